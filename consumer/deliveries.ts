@@ -1,15 +1,8 @@
+import { hash } from 'node:crypto';
 import type { ConsumeMessage } from 'amqplib';
-import {
-  claimedMessageId,
-  claimedSource,
-  fieldsOf,
-  hashOf,
-  idOfBytes,
-  MOST_IN_LIST,
-  parseBody,
-} from '../messages/body.ts';
+import { claimedMessageId, claimedSource, fieldsOf, idOfBytes, MOST_IN_LIST, parseBody } from '../messages/body.ts';
 import { readContent } from '../messages/content.ts';
-import type { Content, Message, Version } from '../messages/message.ts';
+import { type Arrived, type Content, type Message, newMessage, type Version } from '../messages/message.ts';
 import { storableText, textOf } from '../messages/failure.ts';
 import type { Kinds } from '../messages/kind.ts';
 import { type Position } from '../messages/steps.ts';
@@ -72,16 +65,17 @@ function readMembers(
   if (Array.isArray(parsed)) {
     const list = parsed as unknown[];
     // If one entry has no ID, the whole list is stored as a single unreadable message.
-    if (list.length > 0 && list.length <= MOST_IN_LIST && list.every((one) => claimedMessageId(one) !== undefined)) {
-      return list.map((one) =>
-        readMember(kind, one, () => Buffer.from(JSON.stringify(one)), traceparent, kinds, version),
+    const ids = list.map(claimedMessageId);
+    if (list.length > 0 && list.length <= MOST_IN_LIST && !ids.includes(undefined)) {
+      return list.map((one, n) =>
+        readMember(ids[n], kind, one, () => Buffer.from(JSON.stringify(one)), traceparent, kinds, version),
       );
     }
     return [
       unreadable(kind, undefined, body, `a list must have 1 to ${MOST_IN_LIST} messages, each with a message_id`),
     ];
   }
-  const member = readMember(kind, parsed, () => body, traceparent, kinds, version);
+  const member = readMember(claimedMessageId(parsed), kind, parsed, () => body, traceparent, kinds, version);
   if (messageId === undefined || messageId === member.messageId) return [member];
   return [unreadable(kind, parsed, body, 'the message_id in the body differs from the message_id property')];
 }
@@ -90,6 +84,7 @@ function readMembers(
 type ReadVersion = Pick<Version, 'number'> & { isWalk: boolean };
 
 function readMember(
+  messageId: string | undefined,
   kind: string,
   parsed: unknown,
   body: () => Buffer,
@@ -97,7 +92,6 @@ function readMember(
   kinds: Kinds,
   version: ReadVersion,
 ): Member {
-  const messageId = claimedMessageId(parsed);
   if (messageId === undefined)
     return unreadable(kind, parsed, body(), 'message_id is missing or not a UUID in lower case');
   const isVersion = version.number > 0;
@@ -105,10 +99,9 @@ function readMember(
   // An unreadable version keeps its ID, so that the corrected row replaces it.
   if ('unreadable' in content && !isVersion) return unreadable(kind, parsed, body(), content.unreadable);
   const known = isVersion ? versionOf(version, parsed, content) : undefined;
-  return arrived({ messageId, kind, source: sourceOf(parsed), traceparent, body, content, version: known });
+  return memberOf({ messageId, kind, source: sourceOf(parsed), traceparent, body, version: known }, content);
 }
 
-// Copied field by field, like `arrived`.
 function versionOf({ number, isWalk }: ReadVersion, parsed: unknown, content: Content): Version {
   const fields = fieldsOf(parsed);
   return {
@@ -125,45 +118,21 @@ const NO_CONTENT = new Set(['schema_version', 'message_id', 'origin', 'processin
 function digestOf(fields: Record<string, unknown>): string {
   let text = '';
   for (const name in fields) if (!NO_CONTENT.has(name)) text += `${name}:${JSON.stringify(fields[name])}\n`;
-  return hashOf(text);
+  return hash('md5', text, 'hex');
 }
 
 /** The source is taken from `parsed` if possible, so that the message still counts in the balance of its source. */
 const unreadable = (kind: string, parsed: unknown, body: Buffer, reason: string): Member =>
-  arrived({
-    ...{ messageId: idOfBytes(body), kind, source: sourceOf(parsed), traceparent: undefined },
-    ...{ body: () => body, content: { unreadable: reason }, version: undefined },
-  });
+  memberOf(
+    { messageId: idOfBytes(body), kind, source: sourceOf(parsed), traceparent: undefined, body: () => body },
+    { unreadable: reason },
+  );
 
-// Copied field by field: spreading the object takes several microseconds per message.
-const arrived = ({
-  messageId,
-  kind,
-  source,
-  traceparent,
-  body,
-  content,
-  version,
-}: Pick<Message, 'messageId' | 'kind' | 'source' | 'traceparent' | 'body'> & {
-  content: Content;
-  version: Version | undefined;
-}): Member => ({
-  messageId,
+const memberOf = (arrived: Arrived, content: Content): Member => ({
+  messageId: arrived.messageId,
   cycle: 0,
   attempt: 0,
-  message: {
-    messageId,
-    kind,
-    source,
-    cycle: 0,
-    attempt: 0,
-    traceparent,
-    body,
-    version,
-    content,
-    progress: undefined,
-    state: 'new',
-  },
+  message: newMessage(arrived, content),
 });
 
 const sourceOf = (parsed: unknown): string => claimedSource(parsed) ?? 'unknown';

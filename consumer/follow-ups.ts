@@ -59,13 +59,20 @@ async function followUp(
 }
 
 /** Tickets that bring waiting messages back when they are due. */
-export const ticketsOf = (
+export function ticketsOf(
   messages: readonly KeptMessage[],
   { lanes, transport }: Pick<FollowUpContext, 'lanes' | 'transport'>,
-): Publication[] =>
-  ticketsFor(
-    messages.flatMap(({ messageId: id, cycle, attempt, kind, dueAt }) =>
-      dueAt ? [{ id, cycle, attempt, lane: lanes.of(kind), dueIn: dueAt.getTime() - Date.now() }] : [],
-    ),
+): Publication[] {
+  const now = Date.now();
+  const waiting = messages.filter((message) => message.state === 'waiting');
+  return ticketsFor(
+    waiting.map(({ messageId: id, cycle, attempt, kind, dueAt }) => ({
+      id,
+      cycle,
+      attempt,
+      lane: lanes.of(kind),
+      dueIn: dueAt.getTime() - now,
+    })),
     transport,
   );
+}

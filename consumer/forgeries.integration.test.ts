@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { createEndputPool } from '../db/endput/pool.ts';
-import { settle } from '../db/endput/messages.ts';
+import { settle } from '../db/endput/settle.ts';
 import { createEndput } from '../test/harness/databases.ts';
 import { deliveryOf, orderMessage } from '../test/harness/deliveries.ts';
 import { createFakeBroker } from '../test/harness/fake-broker.ts';

@@ -32,43 +32,45 @@ export function createHandlers(options: HandlerOptions) {
   const { kinds, timeout, cutOff, decide } = options;
   const joinDeadline = createDeadlines(timeout, cutOff);
 
-  return function run(message: Message): End | Promise<End> {
+  const succeeded = ({ message, kind, startedAt }: Run, value: Row | StepDone): Attempt => {
+    const outcome: Outcome = isStepDone(value)
+      ? progressed(message, value)
+      : { state: 'stored', kind, row: checked(value, kind) };
+    return attemptOf(message, outcome, performance.now() - startedAt);
+  };
+  const failed = ({ message, startedAt }: Run, error: unknown): End => {
+    if (cutOff.aborted) return undefined;
+    const unavailable = unavailableService(error);
+    if (unavailable !== undefined) return { unavailable };
+    return attemptOf(message, decide(message, failureOf(error), requestedDelay(error)), performance.now() - startedAt);
+  };
+  const wait = async (run: Run, working: Promise<Row | StepDone>): Promise<End> => {
+    const { deadline } = run;
+    try {
+      return succeeded(run, await Promise.race([working, deadline.aborted]));
+    } catch (error) {
+      if (error instanceof EndputOutageError) throw error;
+      const isStuck = deadline.signal.aborted && !cutOff.aborted && run.asking > 0;
+      if (isStuck && !(await options.isAnswering()))
+        throw new EndputOutageError(`the destination database did not answer a handler within ${timeout} ms`);
+      return failed(run, error);
+    } finally {
+      deadline.leave();
+    }
+  };
+
+  return function runHandler(message: Message): End | Promise<End> {
     const content = contentOf(message, kinds);
     if ('unreadable' in content)
       return attemptOf(message, decide(message, { kind: 'invalid_message', message: content.unreadable }));
     if ('deletion' in content) return attemptOf(message, { state: 'deleted', ...content });
-    const { kind, message: body } = content;
+    const { kind } = content;
     const deadline = joinDeadline();
-    /** Queries of this handler that have not been answered yet. */
-    let asking = 0;
+    const run: Run = { message, kind, deadline, startedAt: performance.now(), asking: 0 };
     const query: AttemptContext['query'] = (text, values) => {
-      asking += 1;
-      return options.query<never>(text, values).finally(() => (asking -= 1));
+      run.asking += 1;
+      return options.query<never>(text, values).finally(() => (run.asking -= 1));
     };
-    const startedAt = performance.now();
-    const end = (outcome: Outcome) => attemptOf(message, outcome, performance.now() - startedAt);
-    const succeeded = (value: Row | StepDone) =>
-      end(isStepDone(value) ? progressed(message, value) : { state: 'stored', kind, row: checked(value, kind) });
-    const failed = (error: unknown): End => {
-      if (cutOff.aborted) return undefined;
-      const unavailable = unavailableService(error);
-      if (unavailable !== undefined) return { unavailable };
-      return end(decide(message, failureOf(error), requestedDelay(error)));
-    };
-    const wait = async (working: Promise<Row | StepDone>): Promise<End> => {
-      try {
-        return succeeded(await Promise.race([working, deadline.aborted]));
-      } catch (error) {
-        if (error instanceof EndputOutageError) throw error;
-        const isStuck = deadline.signal.aborted && !cutOff.aborted && asking > 0;
-        if (isStuck && !(await options.isAnswering()))
-          throw new EndputOutageError(`the destination database did not answer a handler within ${timeout} ms`);
-        return failed(error);
-      } finally {
-        deadline.leave();
-      }
-    };
-
     const { messageId, progress, version } = message;
     const attempt = nextAttempt(message, progress);
     const results = progress?.results ?? {};
@@ -76,15 +78,25 @@ export function createHandlers(options: HandlerOptions) {
     try {
       const about: AttemptContext = { messageId, attempt, results, signal: deadline.signal, query };
       if (version) about.version = version.number;
-      working = kind.handle(body, about);
-      if (!(working instanceof Promise)) return succeeded(working);
+      working = kind.handle(content.message, about);
+      if (!(working instanceof Promise)) return succeeded(run, working);
     } catch (error) {
-      return failed(error);
+      return failed(run, error);
     } finally {
       if (!(working instanceof Promise)) deadline.leave();
     }
-    return wait(working);
+    return wait(run, working);
   };
+}
+
+/** A handler that is running. */
+interface Run {
+  message: Message;
+  kind: AnyKind;
+  deadline: ReturnType<ReturnType<typeof createDeadlines>>;
+  startedAt: number;
+  /** Its queries that have not been answered yet. */
+  asking: number;
 }
 
 export const attemptOf = (message: Message, outcome: Outcome, durationMs?: number): Attempt => ({
@@ -143,8 +155,12 @@ function createDeadlines(timeout: number, cutOff: AbortSignal) {
   };
 }
 
-const VALUES = new Set(['string', 'number', 'boolean', 'undefined']);
-const isValue = (value: unknown): boolean => value === null || VALUES.has(typeof value);
+const isValue = (value: unknown): boolean =>
+  typeof value === 'string' ||
+  typeof value === 'number' ||
+  typeof value === 'boolean' ||
+  value === null ||
+  value === undefined;
 
 /** A handler written in JavaScript can return anything. An invalid row would make its whole group fail, or be lost. */
 function checked(row: Row, { columns, table, isCopy }: AnyKind): Row {

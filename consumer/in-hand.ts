@@ -6,8 +6,22 @@ export interface Named {
   messageId: string;
   members: Member[];
   redelivered: boolean;
+}
+
+/** An unacknowledged delivery. It does not refer to its messages, so a slow one does not keep the others in memory. */
+interface Open {
+  raw: ConsumeMessage;
+  /** How many of its messages are not done. */
+  left: number;
+}
+
+interface Entry extends Named {
   /** One for each of `members`. */
-  deliveries: Delivery[];
+  deliveries: Open[];
+  /** The call of `take` that created the entry. */
+  turn: number;
+  /** Later deliveries, which are judged once the message is done. */
+  next: Entry | undefined;
 }
 
 /**
@@ -15,59 +29,62 @@ export interface Named {
  * message is delivered again while it is in progress, the second delivery waits and is judged afterwards.
  */
 export function createInHand(acknowledge: (deliveries: readonly ConsumeMessage[]) => void) {
-  const inProgress = new Map<string, Named>();
-  /** What is to be judged once the message is done. */
-  const later = new Map<string, Named>();
-  /** How many messages of each delivery are not done. */
-  const open = new Map<Delivery, number>();
-
-  const note = (all: Map<string, Named>, member: Member, delivery: Delivery): void => {
-    const { messageId } = member;
-    const { redelivered } = delivery;
-    const known = all.get(messageId);
-    if (known) {
-      known.members.push(member);
-      known.redelivered ||= redelivered;
-      known.deliveries.push(delivery);
-    } else all.set(messageId, { messageId, members: [member], redelivered, deliveries: [delivery] });
-  };
+  const inProgress = new Map<string, Entry>();
+  let turn = 0;
+  let size = 0;
 
   return {
     /** Returns the messages that can be judged now. */
     take(deliveries: readonly Delivery[]): Named[] {
-      const taken = new Map<string, Named>();
-      for (const delivery of deliveries) {
-        open.set(delivery, delivery.members.length);
-        for (const member of delivery.members) note(inProgress.has(member.messageId) ? later : taken, member, delivery);
+      const taken: Named[] = [];
+      turn += 1;
+      for (const { raw, members, redelivered } of deliveries) {
+        const open = { raw, left: members.length };
+        size += members.length;
+        for (const member of members) {
+          const { messageId } = member;
+          const current = inProgress.get(messageId);
+          const unjudged = current?.turn === turn ? current : current?.next;
+          if (unjudged) {
+            unjudged.members.push(member);
+            unjudged.deliveries.push(open);
+            unjudged.redelivered ||= redelivered;
+            continue;
+          }
+          const entry = { messageId, members: [member], redelivered, deliveries: [open], turn, next: undefined };
+          if (current) current.next = entry;
+          else {
+            inProgress.set(messageId, entry);
+            taken.push(entry);
+          }
+        }
       }
-      for (const [messageId, named] of taken) inProgress.set(messageId, named);
-      return [...taken.values()];
+      return taken;
     },
     /** Returns messages in progress, to judge them once more. The consumer that has moved them may have crashed. */
     again: (messageIds: readonly string[]): Named[] =>
       messageIds.flatMap((messageId) => {
-        const named = inProgress.get(messageId);
-        return named ? { ...named, redelivered: true } : [];
+        const members = inProgress.get(messageId)?.members;
+        return members ? { messageId, members, redelivered: true } : [];
       }),
     isRedelivered: (messageId: string): boolean => inProgress.get(messageId)?.redelivered === true,
+    /** The number of messages that are not done, including duplicates. */
+    size: (): number => size,
     /** Notes that messages are done, and returns those that have to be judged again. */
     done(messageIds: Iterable<string>): Named[] {
       const finished: ConsumeMessage[] = [];
       const again: Named[] = [];
       for (const messageId of messageIds) {
-        for (const delivery of inProgress.get(messageId)?.deliveries ?? []) {
-          const left = (open.get(delivery) ?? 0) - 1;
-          if (left > 0) open.set(delivery, left);
-          else {
-            open.delete(delivery);
-            finished.push(delivery.raw);
-          }
+        const entry = inProgress.get(messageId);
+        if (!entry) continue;
+        size -= entry.deliveries.length;
+        for (const open of entry.deliveries) {
+          open.left -= 1;
+          if (open.left === 0) finished.push(open.raw);
         }
-        const next = later.get(messageId);
-        if (next) {
-          later.delete(messageId);
-          inProgress.set(messageId, next);
-          again.push(next);
+        if (entry.next) {
+          inProgress.set(messageId, entry.next);
+          again.push(entry.next);
         } else inProgress.delete(messageId);
       }
       acknowledge(finished);

@@ -48,7 +48,7 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
   const { members } = delivery;
   const messageId = members[0]?.messageId ?? '';
   const rows = await hold(() => readMessages(pool, [messageId]));
-  const { run, finish, news } = judge([{ messageId, members, redelivered: true, deliveries: [delivery] }], rows);
+  const { run, finish, news } = judge([{ messageId, members, redelivered: true }], rows);
   if (news.length > 0) {
     await takeOver(news, context);
     // The message is judged again, and its ticket leads to its lane.

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { settle } from '../db/endput/messages.ts';
+import { settle } from '../db/endput/settle.ts';
 import { createEndputPool } from '../db/endput/pool.ts';
 import type { AttemptRecord } from '../messages/attempt-record.ts';
 import config from '../ingestion.config.ts';

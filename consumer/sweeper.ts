@@ -1,5 +1,6 @@
 import { readLanes } from '../db/endput/lanes.ts';
-import { forgetBodies, sweepOverdue } from '../db/endput/messages.ts';
+import { forgetBodies } from '../db/endput/bodies.ts';
+import { sweepOverdue } from '../db/endput/messages.ts';
 import type { Pool } from '../db/pool.ts';
 import type { BrokerConnection } from '../rabbitmq/connection.ts';
 import { BACKLOG_THAT_EXPLAINS, readQueueDepth } from '../rabbitmq/management.ts';

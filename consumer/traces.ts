@@ -31,7 +31,7 @@ function recordSpan(
     ...placeOf(message),
   });
   if (!span.isRecorded) return;
-  const error = 'error' in outcome ? outcome.error : undefined;
+  const { error } = outcome;
   span.set({
     'messaging.system': 'rabbitmq',
     'messaging.operation.type': 'process',

@@ -1,5 +1,4 @@
 import pg from 'pg';
-import { SEPARATOR } from '../messages/failure.ts';
 import type { Logger } from '../runtime/logger.ts';
 
 export type { Pool, PoolClient } from 'pg';
@@ -96,53 +95,6 @@ export const takesLock = async (client: pg.ClientBase, name: string): Promise<bo
   const text = 'select pg_try_advisory_xact_lock(hashtextextended($1, 0)) as locked';
   return (await rowsOf<{ locked: boolean }>(client, text, [name]))[0]?.locked === true;
 };
-
-/**
- * Costs half as much as an array parameter. Empty strings become null. Values must not contain `SEPARATOR`, see `storableText`.
- */
-export const column = (values: readonly (string | number | null | undefined)[]): string => values.join(SEPARATOR);
-
-/** SQL that turns a parameter made by `column` into an array. */
-export const arrayOf = (parameter: number, type: string): string =>
-  `string_to_array($${parameter}, e'\\x1f', '')::${type}[]`;
-
-/**
- * Inserts rows with COPY, which costs PostgreSQL about half as much as an insert. `target` is a table with a list of columns. Resolves with
- * the number of rows. Empty strings become null, as in `column`. Rejects with a unique violation if a key exists. COPY ignores rules, and
- * works on a view only with an INSTEAD OF trigger.
- *
- * The package `pg-copy-streams` is not used, because it throws an uncaught error if the server answers after a timeout.
- */
-export const copyRows = (
-  client: pg.ClientBase,
-  target: string,
-  rows: readonly (readonly (string | number | undefined)[])[],
-): Promise<number> =>
-  new Promise((resolve, reject) => {
-    let count = 0;
-    const copy = {
-      // The driver replaces this function, to start and stop its timeout.
-      callback: (error?: Error) => (error ? reject(error) : resolve(count)),
-      submit: (connection: pg.Connection) =>
-        connection.query(`copy ${target} from stdin (delimiter e'\\x1f', null '')`),
-      handleCopyInResponse: (connection: CopyConnection) => {
-        const lines = rows.map((row) => `${column(row).replaceAll(/[\\\n\r]/g, (one) => COPY_ESCAPES[one] ?? '')}\n`);
-        connection.sendCopyFromChunk(Buffer.from(lines.join('')));
-        connection.endCopyFrom();
-      },
-      handleCommandComplete: ({ text }: { text: string }) => void (count = Number(text.split(' ')[1])),
-      handleReadyForQuery: () => copy.callback(),
-      handleError: (error: Error) => copy.callback(error),
-    };
-    client.query(copy);
-  });
-
-interface CopyConnection {
-  sendCopyFromChunk: (data: Buffer) => void;
-  endCopyFrom: () => void;
-}
-
-const COPY_ESCAPES: Record<string, string> = { '\\': '\\\\', '\n': '\\n', '\r': '\\r' };
 
 /**
  * Writes `items` in order. If the database refuses one, the batch is split in half until that item stands alone. `refusalOf`

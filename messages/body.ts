@@ -96,7 +96,13 @@ export const fieldsOf = (value: unknown): Record<string, unknown> =>
  * appended at the end of an index, which costs a fifth of inserting random ones.
  */
 export const timeOrderedId = (time: number, name: string): string =>
-  uuidOf(Math.max(0, time).toString(16).padStart(12, '0') + hash('sha256', name, 'hex'));
+  uuidOf(hexOf(Math.max(0, time)) + hash('sha256', name, 'hex'));
+
+/** Twelve digits. V8 converts two small integers several times faster than one large number. */
+const hexOf = (number: number): string =>
+  Math.floor(number / 2 ** 24)
+    .toString(16)
+    .padStart(6, '0') + (number & 0xffffff).toString(16).padStart(6, '0');
 
 /** A UUIDv8 of the SHA-512 of `name`, for messages without a timestamp. It can never equal an `idOfBytes`, which uses SHA-256. */
 export const idOfName = (name: string): string => uuidOf(hash('sha512', name, 'hex'));

@@ -1,3 +1,4 @@
+import { rememberingLast } from '../runtime/remembering.ts';
 import { hashOf } from './body.ts';
 
 /** In characters. */
@@ -39,4 +40,5 @@ export function causeOf(errorMessage: string): string {
 
 /** A UUID that all dead letters with the same cause share. */
 export const causeKey = (reason: string, errorKind: string, errorMessage: string): string =>
-  hashOf(`${reason}\n${errorKind}\n${causeOf(errorMessage)}`);
+  hashOf(`${reason}\n${errorKind}\n${latestCauseOf(errorMessage)}`);
+const latestCauseOf = rememberingLast(causeOf);

@@ -118,13 +118,8 @@ function messageOf(thrown: unknown, causes = 3): string {
 /** True if PostgreSQL can store the text unchanged: it has no NUL and no half of a surrogate pair. */
 export const isPlain = (text: string): boolean => !text.includes('\0') && text.isWellFormed();
 
-/** Separates values that are sent to the destination as a single text (see `db/pool.ts`). Stored texts never contain it. */
-export const SEPARATOR = '\x1f';
-
-/** Makes a text fit for the destination and for message headers: well-formed, without NUL and `SEPARATOR`, at most 1,000 characters. */
-export function storableText(text: string): string {
-  return text
-    .replaceAll(/[\0\x1f]/g, '')
-    .slice(0, LONGEST_MESSAGE)
-    .toWellFormed();
-}
+/** Makes a text fit for the destination and for message headers: well-formed, without NUL, at most 1,000 characters. */
+export const storableText = (text: string): string =>
+  text.length <= LONGEST_MESSAGE && isPlain(text)
+    ? text
+    : text.replaceAll('\0', '').slice(0, LONGEST_MESSAGE).toWellFormed();

@@ -19,7 +19,7 @@ export interface Deletion {
 export interface Version {
   /** Of two versions, the one with the higher number was read later. */
   number: number;
-  /** A hash of the content. Undefined if the row was deleted. */
+  /** A hash of the content, as 32 hexadecimal digits. Undefined if the row was deleted. */
   digest: string | undefined;
   /** The names and values of the row's primary key, as JSON text. Orders have none. */
   key: string | undefined;
@@ -27,7 +27,8 @@ export interface Version {
   isWalk?: boolean;
 }
 
-interface Known extends Position {
+/** The part of a message that its sender determines. */
+export interface Arrived {
   messageId: string;
   kind: string;
   /** The name of the system that sent it. */
@@ -40,6 +41,9 @@ interface Known extends Position {
   body: () => Buffer | undefined;
   /** Undefined if the message cannot change, because its source does not number versions. */
   version?: Version | undefined;
+}
+
+interface Known extends Arrived, Position {
   /** What the body says, once `contentOf` has read it. */
   content: Content | undefined;
   /** Results of completed steps. Undefined before the first step is done, and for kinds without steps. */
@@ -65,9 +69,9 @@ export type MessageState = KeptMessage['state'];
 
 /** What an attempt made of its message. */
 export type Outcome =
-  | { state: 'stored'; kind: AnyKind; row: Row }
+  | { state: 'stored'; kind: AnyKind; row: Row; error?: undefined }
   /** The deletion of the source row took effect. */
-  | { state: 'deleted'; kind: AnyKind; deletion: Deletion }
+  | { state: 'deleted'; kind: AnyKind; deletion: Deletion; error?: undefined }
   /** The next attempt is due after `delay` ms. Without an error, a step is done or postponed, and `progress` says how far the message is. */
   | { state: 'waiting'; delay: number; error: Failure; progress?: undefined }
   | { state: 'waiting'; delay: number; error?: undefined; progress: Progress }
@@ -84,26 +88,37 @@ export interface Attempt {
   durationMs: number | undefined;
 }
 
+/** A message that has no row yet. */
+export const newMessage = (arrived: Arrived, content: Content): Message => messageFrom(arrived, content) as Message;
+
+// Copied field by field: spreading the object takes several microseconds per message.
+const messageFrom = (arrived: Arrived, content: Content | undefined) =>
+  ({
+    messageId: arrived.messageId,
+    kind: arrived.kind,
+    source: arrived.source,
+    cycle: 0,
+    attempt: 0,
+    traceparent: arrived.traceparent,
+    body: arrived.body,
+    version: arrived.version,
+    content,
+    progress: undefined as Message['progress'],
+    state: 'new' as Message['state'],
+    settledAt: undefined as Message['settledAt'],
+    dueAt: undefined as Message['dueAt'],
+    reason: undefined as Message['reason'],
+    error: undefined as Message['error'],
+  }) satisfies Record<keyof Message, unknown>;
+
 /** The message once the attempt is settled. */
 export function messageAfter({ message, outcome, endedAt }: Attempt): KeptMessage {
-  // Copied field by field: spreading the object takes several microseconds per message.
-  const after = {
-    messageId: message.messageId,
-    kind: message.kind,
-    source: message.source,
-    cycle: message.cycle,
-    attempt: message.attempt + 1,
-    traceparent: message.traceparent,
-    body: message.body,
-    version: message.version,
-    content: message.content,
-    progress: message.progress,
-    state: outcome.state,
-    settledAt: endedAt,
-    dueAt: undefined as Date | undefined,
-    reason: undefined as DeadLetterReason | undefined,
-    error: undefined as Failure | undefined,
-  };
+  const after = messageFrom(message, message.content);
+  after.cycle = message.cycle;
+  after.attempt = message.attempt + 1;
+  after.progress = message.progress;
+  after.state = outcome.state;
+  after.settledAt = endedAt;
   if (outcome.state === 'waiting') {
     after.dueAt = new Date(endedAt.getTime() + outcome.delay);
     after.error = outcome.error;

@@ -1,5 +1,7 @@
 import { hostname } from 'node:os';
+import { rememberingLast } from '../runtime/remembering.ts';
 import type { AttemptOutcome, AttemptRecord, RecordedContent } from './attempt-record.ts';
+import { fieldsOf } from './body.ts';
 import { contentOf } from './content.ts';
 import type { Failure } from './failure.ts';
 import type { Kinds } from './kind.ts';
@@ -28,39 +30,38 @@ export const outcomeOf = ({ state, error }: { state: MessageState; error?: Failu
 export function recordOf(
   message: KeptMessage,
   maxAttempts: number,
-  { processing_times, ...content }: RecordedContent = {},
+  content: RecordedContent = {},
   durationMs?: number,
 ): AttemptRecord {
   const { attempt, settledAt, dueAt, error, version } = message;
   const outcome = outcomeOf(message);
+  const delay = dueAt ? Math.max(0, dueAt.getTime() - settledAt.getTime()) : 0;
   const record: AttemptRecord = {
     message_id: message.messageId,
     cycle: message.cycle,
     processing: {
       processing_attempts: attempt,
-      processing_info: infoOf(outcome, attempt, maxAttempts, content.step, dueAt && dueAt > settledAt),
-      ...(processing_times !== undefined && { processing_times }),
+      processing_info: infoOf(outcome, attempt, maxAttempts, content.step, delay > 0),
     },
-    processed_at: isoTime(settledAt),
+    processed_at: textOfEnd(settledAt.getTime()),
     outcome,
     consumer: CONSUMER,
-    ...content,
   };
+  // Spreading `content` would take longer than the rest of this function.
+  for (const name in content)
+    fieldsOf(name === 'processing_times' ? record.processing : record)[name] = fieldsOf(content)[name];
   if (error) {
     record.error = error;
-    if (dueAt) record.next_attempt_at = (dueAt > settledAt ? dueAt : settledAt).toISOString();
+    if (dueAt) record.next_attempt_at = textOfNextAttempt(settledAt.getTime() + delay);
   }
   if (version) record.version = version.number;
   if (durationMs !== undefined) record.duration_ms = Math.round(durationMs * 1000) / 1000;
   return record;
 }
 
-/** Formatting a time takes a microsecond, and most attempts of a group end in the same millisecond. */
-function isoTime(time: Date): string {
-  if (time.getTime() !== latest.time) latest = { time: time.getTime(), text: time.toISOString() };
-  return latest.text;
-}
-let latest = { time: NaN, text: '' };
+const isoTime = (time: number) => new Date(time).toISOString();
+const textOfEnd = rememberingLast(isoTime);
+const textOfNextAttempt = rememberingLast(isoTime);
 
 function infoOf(outcome: AttemptOutcome, attempt: number, maxAttempts: number, step = '', isDelayed = false): string {
   switch (outcome) {

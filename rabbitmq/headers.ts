@@ -32,5 +32,5 @@ export function readTraceparent(headers: Record<string, unknown> | undefined): s
 /** Reads a header as a count. Returns 0 if it is missing or is not a positive integer. */
 export function readCount(headers: Record<string, unknown> | undefined, name: string): number {
   const count = headers?.[name];
-  return typeof count === 'number' && Number.isInteger(count) && count > 0 ? count : 0;
+  return typeof count === 'number' && Number.isSafeInteger(count) && count > 0 ? count : 0;
 }

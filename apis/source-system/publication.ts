@@ -2,10 +2,11 @@ import type { PublishableRow } from '../../db/attached/pages.ts';
 import type { SourceIdentity } from '../../db/source/identity.ts';
 import type { SourceOrder } from '../../db/source/orders.ts';
 import { MAX_BODY_BYTES, MOST_IN_LIST, timeOrderedId, traceparentOf } from '../../messages/body.ts';
-import { type OrderMessage, orderMessageId } from '../../messages/order/message.ts';
+import { orderMessageId, type Origin } from '../../messages/order/message.ts';
 import { HEADERS } from '../../rabbitmq/headers.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';
 import { laneKey, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
+import { rememberingLast } from '../../runtime/remembering.ts';
 
 /** A message as JSON text. */
 export interface Written {
@@ -72,22 +73,16 @@ export const messageIdOf = (
 
 /** The same order always produces the same text. `json` is the order as the database wrote it, which saves time. */
 export function writeOrder(order: SourceOrder, stamp: OrderStamp, json = JSON.stringify(order)): Written {
-  const { system, identity, simulation } = stamp;
   const messageId = messageIdOf(order, stamp);
-  const times = processingTimes({ messageId, securityCheck: order.security_check }, simulation);
-  const head: Omit<OrderMessage, 'order'> = {
-    schema_version: 1,
-    message_id: messageId,
-    processing: { processing_times: times },
-    origin: {
-      system,
-      database_resource: identity.database_resource,
-      schema_resource: identity.schema_resource,
-      table_resource: identity.table_resource,
-    },
-  };
-  return { messageId, text: `${JSON.stringify(head).slice(0, -1)},"order":${json}}` };
+  const times = processingTimes({ messageId, securityCheck: order.security_check }, stamp.simulation);
+  const text = `{"schema_version":1,"message_id":"${messageId}","processing":{"processing_times":${times}},"origin":${originOf(stamp)},"order":${json}}`;
+  return { messageId, text };
 }
+
+const originOf = rememberingLast(({ system, identity }: OrderStamp): string => {
+  const { database_resource, schema_resource, table_resource } = identity;
+  return JSON.stringify({ system, database_resource, schema_resource, table_resource } satisfies Origin);
+});
 
 /** Simulated failures: the attempt at which a row succeeds. Derived from the message ID, so it stays the same. */
 export function processingTimes(

@@ -141,14 +141,17 @@ const readPage = (pool: Pool, limit: number, query: { text: string; values: unkn
     );
     // A statement of its own, so that it sees all rows that were committed before the version was assigned.
     const { rows } = await client.query<RowColumns>({ ...query, rowMode: 'array' });
-    const numbers = rows.flatMap((row) => row[2] ?? []).join(',');
-    const places = rows.flatMap((row) => row[3] ?? []).join(',');
+    const listed = rows.filter((row) => row[2] !== null);
+    const numbers = listed.map((row) => row[2]).join(',');
+    const places = listed.map((row) => row[3]).join(',');
     return {
       version,
       // A page ends early at `MAX_ENTRIES`, and then has fewer rows.
       isFull: rows.length === limit || (numbers.match(/,/g)?.length ?? 0) + 1 >= MAX_ENTRIES,
-      rows: rows.map(([json, tooLarge, , , ...key]) => ({
-        ...{ key, json: json ?? undefined, tooLarge: tooLarge ?? undefined },
+      rows: rows.map((row) => ({
+        key: row.slice(4) as string[],
+        json: row[0] ?? undefined,
+        tooLarge: row[1] ?? undefined,
       })),
       entries: { numbers: `{${numbers}}`, places: `{${places}}`, server },
     };

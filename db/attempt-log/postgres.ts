@@ -4,21 +4,12 @@ import { type AttemptRecord, instantOf } from '../../messages/attempt-record.ts'
 import { UUID_TEXT } from '../../messages/body.ts';
 import { pause } from '../../runtime/abort.ts';
 import { type Logger, reasonOf, withoutPassword } from '../../runtime/logger.ts';
+import { rememberingLast } from '../../runtime/remembering.ts';
 import { listRun, runSteps, type Steps, type Store, withMigrationClient } from '../migrate.ts';
 import { findOwnSteps } from '../own-schema.ts';
 import { isDatabaseError, refusalOf } from '../errors.ts';
-import {
-  arrayOf,
-  column,
-  copyRows,
-  createPool,
-  inTransaction,
-  isolateRefused,
-  type Pool,
-  rowsOf,
-  takesLock,
-  withClient,
-} from '../pool.ts';
+import { bulkOf } from '../bulk.ts';
+import { createPool, inTransaction, isolateRefused, type Pool, rowsOf, takesLock, withClient } from '../pool.ts';
 import { type AttemptLog, AttemptLogUnavailableError, type Entry, toEntries, withDates } from './attempt-log.ts';
 
 const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
@@ -77,7 +68,7 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
             texts?.[index] ?? JSON.stringify(withDates(record, (date) => instantOf(date).toISOString())),
         );
         for (const part of partsOf(entries.sort(compareKeys))) {
-          const isolated = await isolateRefused(part, (some) => insert(pool, some), refusalOf);
+          const isolated = await isolateRefused(part, (some) => insert(pool, some), refusalOfRecords);
           refused.push(...isolated.map(({ item, reason }) => ({ record: item.record, reason })));
         }
         return refused;
@@ -120,15 +111,22 @@ function* partsOf(rows: readonly Row[]): Generator<Row[]> {
   if (part.length > 0) yield part;
 }
 
-const ARRAYS = ['uuid', 'integer', 'integer', 'timestamptz', 'json'].map((type, index) => arrayOf(index + 1, type));
+const timeOf = rememberingLast(Date.parse);
+const ATTEMPTS = bulkOf<Row>({
+  message_id: ['uuid', ({ record }) => record.message_id],
+  cycle: ['int4', ({ record }) => record.cycle],
+  attempt: ['int4', ({ record }) => record.processing.processing_attempts],
+  processed_at: ['timestamptz', ({ record }) => timeOf(record.processed_at)],
+  document: ['json', ({ document }) => document],
+});
+
+/** A `RangeError` means that a value does not fit its column. */
+const refusalOfRecords = (error: unknown) => (error instanceof RangeError ? error.message : refusalOf(error));
 
 async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
   const isDone = await withClient(pool, async (client, isBroken) => {
     try {
-      const values = rows.map(({ record: { message_id, cycle, processing, processed_at }, document }) => [
-        ...[message_id, cycle, processing.processing_attempts, processed_at, document],
-      ]);
-      await copyRows(client, 'ingestion_log.attempts (message_id, cycle, attempt, processed_at, document)', values);
+      await ATTEMPTS.copy(client, 'ingestion_log.attempts', rows);
       return true;
     } catch (error) {
       // After a timeout, the connection is still busy.
@@ -145,17 +143,8 @@ async function insertMissing(pool: Pool, rows: readonly Row[]): Promise<void> {
   await pool.query({
     // A named statement is planned once. Otherwise PostgreSQL would parse all values for each plan.
     name: 'insert_attempts',
-    text: `
-      insert into ingestion_log.attempts (message_id, cycle, attempt, processed_at, document)
-      select * from unnest(${ARRAYS.join(', ')}) on conflict do nothing`,
-    values: [
-      column(rows.map(({ record }) => record.message_id)),
-      column(rows.map(({ record }) => record.cycle)),
-      column(rows.map(({ record }) => record.processing.processing_attempts)),
-      column(rows.map(({ record }) => record.processed_at)),
-      // JSON escapes control characters, so it cannot contain the separator.
-      column(rows.map(({ document }) => document)),
-    ],
+    text: `insert into ingestion_log.attempts (${ATTEMPTS.names}) select * from ${ATTEMPTS.unnest()} on conflict do nothing`,
+    values: ATTEMPTS.values(rows),
   });
 }
 

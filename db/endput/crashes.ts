@@ -8,7 +8,7 @@ import { insertWaiting } from './messages.ts';
  */
 export const expectCrash = (pool: Pool, message: Message): Promise<number | undefined> =>
   inTransaction(pool, async (client) => {
-    if (message.state === 'new') await insertWaiting(client, message);
+    if (message.state === 'new') await insertWaiting(client, [message]);
     const [row] = await rowsOf<{ deaths: number }>(
       client,
       `update ingestion.messages set deaths = deaths + 1 where ${IS_THERE} returning deaths`,

@@ -12,7 +12,7 @@ import {
   type DeadLetterRow,
   type LetterGroup,
 } from './dead-letters.ts';
-import { settle } from './messages.ts';
+import { settle } from './settle.ts';
 import { createStorefrontPool } from './pool.ts';
 import { foldTotals } from './totals.ts';
 

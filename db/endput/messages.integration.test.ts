@@ -6,7 +6,9 @@ import { dead, stored, waiting } from '../../test/harness/settlements.ts';
 import { createPool } from '../pool.ts';
 import type { Attempt, KeptMessage } from '../../messages/message.ts';
 import { expectCrash, takeCrashBack } from './crashes.ts';
-import { forgetBodies, insertAllWaiting, readMessages, settle, sweepOverdue } from './messages.ts';
+import { forgetBodies } from './bodies.ts';
+import { insertAllWaiting, readMessages, sweepOverdue } from './messages.ts';
+import { settle } from './settle.ts';
 
 const dueIn = (message: KeptMessage | undefined) => (message?.dueAt?.getTime() ?? NaN) - Date.now();
 const logger = pino({ level: 'silent' });
@@ -17,7 +19,7 @@ const standing = async (id: string) => {
   return row && { state: row.state, cycle: row.cycle, attempt: row.attempt };
 };
 /** True if the message was at the position at which the attempt started. */
-const moves = async (settlement: Attempt) => (await settle(pool, [settlement])).size === 1;
+const moves = async (settlement: Attempt) => (await settle(pool, [settlement])).length === 1;
 
 test('an attempt is settled only from the current position of its message, and only once', async () => {
   const messageId = randomUUID();

@@ -1,11 +1,10 @@
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
-import { causeKey } from '../../messages/cause.ts';
 import type { FailureKind } from '../../messages/failure.ts';
-import type { Attempt, DeadLetterReason, KeptMessage, Message, MessageState, Version } from '../../messages/message.ts';
+import type { Arrived, DeadLetterReason, KeptMessage, MessageState } from '../../messages/message.ts';
 import type { Position, Progress } from '../../messages/steps.ts';
-import { isDatabaseError } from '../errors.ts';
-import { arrayOf, column, copyRows, inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../pool.ts';
-import { storeRows } from './rows.ts';
+import { bulkOf, type Columns } from '../bulk.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../pool.ts';
+import { keepBodies } from './bodies.ts';
 
 /**
  * Table `messages` is the only authority on the state of a message. Every change is a compare-and-swap on the previous position, so
@@ -15,17 +14,17 @@ import { storeRows } from './rows.ts';
 /** Columns of `messages m` and `message_bodies b`. */
 export const MESSAGE_COLUMNS = `
   m.message_id as "messageId", m.kind, m.source, m.state, m.cycle, m.attempt,
-  coalesce(m.died_at, m.changed_at) as "settledAt",
-  (extract(epoch from m.due_at - clock_timestamp()) * 1000)::float8 as "dueIn", m.reason,
+  date_part('epoch', coalesce(m.died_at, m.changed_at)) * 1000 as "settledAt",
+  date_part('epoch', m.due_at - clock_timestamp()) * 1000 as "dueIn", m.reason,
   m.error_kind as "errorKind", m.error_message as "errorMessage", b.traceparent, encode(b.body, 'escape') as "escapedBody",
-  b.progress, m.version::float8 as version, m.content, m.row_key as "rowKey"`;
+  b.progress, m.version::float8 as version, encode(uuid_send(m.content), 'hex') as content, m.row_key as "rowKey"`;
 
 export interface MessageColumns extends Position {
   messageId: string;
   kind: string;
   source: string;
   state: MessageState;
-  settledAt: Date;
+  settledAt: number;
   dueIn: number | null;
   reason: DeadLetterReason | null;
   errorKind: FailureKind | null;
@@ -57,7 +56,7 @@ export function messageOf(row: MessageColumns): KeptMessage {
     content: undefined,
     progress: row.progress ?? undefined,
     state: row.state,
-    settledAt: row.settledAt,
+    settledAt: new Date(row.settledAt),
     dueAt: row.dueIn === null ? undefined : new Date(Date.now() + row.dueIn),
     reason: row.reason ?? undefined,
     error: errorKind === null ? undefined : { kind: errorKind, message: errorMessage ?? '' },
@@ -94,6 +93,8 @@ export const BEGINS_CYCLE = `state = 'waiting', cycle = m.cycle + 1, attempt = 0
 export const joinBodies = (largest = 16 * 1024 * 1024): string =>
   `left join ingestion.message_bodies b on b.message_id = m.message_id and octet_length(b.body) <= ${largest}`;
 
+const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });
+
 export async function readMessages(
   client: Pool | PoolClient,
   messageIds: readonly string[],
@@ -103,250 +104,59 @@ export async function readMessages(
     name: 'read_messages',
     text: `
       select ${MESSAGE_COLUMNS}
-        from ingestion.messages m ${joinBodies()} where m.message_id = any (${arrayOf(1, 'uuid')})`,
-    values: [column(messageIds)],
+        from ingestion.messages m ${joinBodies()} where m.message_id = any ($1::uuid[])`,
+    values: IDS.values(messageIds),
   });
   return new Map(rows.map((row) => [row.messageId, messageOf(row)]));
 }
 
-/**
- * Settles attempts of different messages in one transaction. Resolves with the IDs of the messages that it moved. Another process
- * had already moved the others. If it rejects, nothing is settled, unless the connection was lost during the commit.
- */
-export async function settle(pool: Pool, attempts: readonly Attempt[]): Promise<Set<string>> {
-  try {
-    return await settleWith(copyMessages, pool, attempts);
-  } catch (error) {
-    if (!isDatabaseError(error, 'unique_violation')) throw error;
-    // Another process may have inserted one of the new messages.
-    return settleWith(insertMessages, pool, attempts);
-  }
-}
+/** To avoid deadlocks, every process changes rows in this order. */
+export const byMessageId = (a: { messageId: string }, b: { messageId: string }): number =>
+  a.messageId < b.messageId ? -1 : 1;
 
-function settleWith(insertNew: typeof insertMessages, pool: Pool, attempts: readonly Attempt[]): Promise<Set<string>> {
-  // To avoid deadlocks, every process changes rows in the same order: new ones first, each sorted by ID.
-  const sorted = [...attempts].sort((a, b) => (a.message.messageId < b.message.messageId ? -1 : 1));
-  const first = sorted.filter(({ message }) => message.state === 'new');
-  const others = sorted.filter(({ message }) => message.state !== 'new');
-  return inTransaction(pool, async (client) => {
-    const inserted = first.length > 0 ? await insertNew(client, first) : [];
-    const updated = others.length > 0 ? await updateMessages(client, others) : [];
-    const moved = new Set([...inserted, ...updated].map((row) => row.message_id));
-    const settled =
-      moved.size === sorted.length ? sorted : sorted.filter(({ message }) => moved.has(message.messageId));
-    // The next delivery of these messages is a ticket, which does not contain the body.
-    const unstored = settled.filter(
-      ({ message, outcome }) => message.state === 'new' && (outcome.state === 'waiting' || outcome.state === 'dead'),
-    );
-    await keepBodies(
-      client,
-      unstored.map(({ message }) => message),
-    );
-    await keepProgress(client, settled);
-    await storeRows(client, settled);
-    return moved;
-  });
-}
-
-/** The values of `OUTCOME_NAMES`. */
-function outcomeFields({ message: { messageId }, outcome }: Attempt): (string | number | undefined)[] {
-  const none = undefined;
-  if (outcome.state === 'stored' || outcome.state === 'deleted')
-    return [messageId, outcome.state, none, none, none, none, none, none];
-  const { kind, message } = outcome.error ?? {};
-  if (outcome.state === 'waiting') return [messageId, 'waiting', outcome.delay, none, kind, message, none, none];
-  const { reason, error, title } = outcome;
-  return [messageId, 'dead', none, reason, kind, message, causeKey(reason, error.kind, error.message), title];
-}
-
-const outcomeColumns = (attempts: readonly Attempt[]): string[] => {
-  const rows = attempts.map(outcomeFields);
-  return OUTCOME_TYPES.map((_, index) => column(rows.map((row) => row[index])));
+/** The columns that a message has from its arrival. Every statement that inserts messages writes all of them. */
+export const ARRIVED: Columns<Arrived> = {
+  message_id: ['uuid', ({ messageId }) => messageId],
+  kind: ['text', ({ kind }) => kind],
+  source: ['text', ({ source }) => source],
+  version: ['int8', ({ version }) => version?.number],
+  content: ['uuid', ({ version }) => version?.digest],
+  row_key: ['text', ({ version }) => version?.key],
 };
-const OUTCOME_TYPES = ['uuid', 'text', 'bigint', 'text', 'text', 'text', 'uuid', 'text'];
-const OUTCOME_ARRAYS = OUTCOME_TYPES.map((type, index) => arrayOf(index + 1, type)).join(', ');
-const OUTCOME_NAMES = 'message_id, state, delay, reason, error_kind, error_message, cause_key, title';
-const DUE_AT = `now() + i.delay * interval '1 ms'`;
-const DIED_AT = `case when i.state = 'dead' then now() end`;
 
-const NO_VERSION: Partial<Version> = {};
-
-/** Costs PostgreSQL half as much as `insertMessages`, but rejects with a unique violation if one of the messages exists. */
-async function copyMessages(client: PoolClient, attempts: readonly Attempt[]): Promise<{ message_id: string }[]> {
-  const isTimed = attempts.some(({ outcome }) => outcome.state !== 'stored');
-  // Times follow the clock of the database.
-  const [clock] = isTimed ? await rowsOf<{ now: Date }>(client, 'select now()') : [];
-  const after = (delay: number) => clock && new Date(clock.now.getTime() + delay).toISOString();
-  const rows = attempts.map((attempt) => {
-    const { kind, source, version } = attempt.message;
-    const [messageId, state, delay, ...more] = outcomeFields(attempt);
-    const dueAt = state === 'waiting' ? after(Number(delay)) : undefined;
-    const diedAt = state === 'dead' ? after(0) : undefined;
-    const { number, digest, key } = version ?? NO_VERSION;
-    return [messageId, kind, source, state, 1, dueAt, diedAt, ...more, number, digest, key];
-  });
-  const columns = `message_id, kind, source, state, attempt, due_at, died_at, reason, error_kind, error_message, cause_key, title, version, content, row_key`;
-  await copyRows(client, `ingestion.messages (${columns})`, rows);
-  return attempts.map(({ message }) => ({ message_id: message.messageId }));
-}
-
-/** A message that has no row yet. */
-type Arrived = Pick<Message, 'messageId' | 'kind' | 'source' | 'traceparent' | 'body' | 'version'>;
-
-/** Kind, source, version, content and row_key. */
-const arrivedColumns = (messages: readonly Pick<Arrived, 'kind' | 'source' | 'version'>[]): string[] => [
-  column(messages.map(({ kind }) => kind)),
-  column(messages.map(({ source }) => source)),
-  column(messages.map(({ version }) => version?.number)),
-  column(messages.map(({ version }) => version?.digest)),
-  column(messages.map(({ version }) => version?.key)),
-];
-const ARRIVED_TYPES = ['text', 'text', 'bigint', 'uuid', 'text'];
-const arrivedArrays = (first: number) => ARRIVED_TYPES.map((type, n) => arrayOf(first + n, type)).join(', ');
-const ARRIVED_ARRAYS = arrivedArrays(OUTCOME_TYPES.length + 1);
-
-const insertMessages = (client: PoolClient, attempts: readonly Attempt[]): Promise<{ message_id: string }[]> =>
-  rowsOf(client, {
-    name: 'insert_messages',
-    text: `
-      insert into ingestion.messages as m (message_id, kind, source, state, attempt, due_at, died_at, reason, error_kind, error_message,
-                                 cause_key, title, version, content, row_key)
-      select i.message_id, i.kind, i.source, i.state, 1, ${DUE_AT}, ${DIED_AT}, i.reason, i.error_kind, i.error_message,
-             i.cause_key, i.title, i.version, i.content, i.row_key
-        from unnest(${OUTCOME_ARRAYS}, ${ARRIVED_ARRAYS}) as i (${OUTCOME_NAMES}, kind, source, version, content, row_key)
-       order by i.message_id
-      on conflict (message_id) do update
-         set state = excluded.state, attempt = 1, deaths = 0, revision = m.revision + 1, changed_at = now(),
-             due_at = excluded.due_at, died_at = excluded.died_at, reason = excluded.reason, error_kind = excluded.error_kind,
-             error_message = excluded.error_message, cause_key = excluded.cause_key, title = excluded.title
-       where m.state = 'waiting' and m.cycle = 0 and m.attempt = 0 and m.version is not distinct from excluded.version
-         and m.content is not distinct from excluded.content
-      returning message_id`,
-    values: [...outcomeColumns(attempts), ...arrivedColumns(attempts.map(({ message }) => message))],
-  });
-
-const updateMessages = (client: PoolClient, attempts: readonly Attempt[]): Promise<{ message_id: string }[]> =>
-  rowsOf(client, {
-    name: 'update_messages',
-    // The state is a column like the position. With a constant instead, the planner may read all waiting messages.
-    text: `
-      update ingestion.messages m
-         set state = i.state, attempt = m.attempt + 1, deaths = 0, revision = m.revision + 1, changed_at = now(),
-             due_at = ${DUE_AT}, died_at = ${DIED_AT}, reason = i.reason, error_kind = i.error_kind,
-             error_message = i.error_message, cause_key = i.cause_key, title = coalesce(i.title, m.title)
-        from (select * from unnest(${OUTCOME_ARRAYS}, ${arrayOf(9, 'text')}, ${arrayOf(10, 'int')}, ${arrayOf(11, 'int')})
-                as i (${OUTCOME_NAMES}, was, cycle, attempt) order by message_id) i
-       where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and m.attempt = i.attempt
-      returning m.message_id`,
-    values: [
-      ...outcomeColumns(attempts),
-      column(attempts.map(() => 'waiting')),
-      column(attempts.map(({ message }) => message.cycle)),
-      column(attempts.map(({ message }) => message.attempt)),
-    ],
-  });
-
-type WithBody = Pick<Arrived, 'messageId' | 'traceparent' | 'body'>;
-
-const keepBodies = (client: PoolClient, messages: readonly WithBody[]): Promise<void> =>
-  writeBodies(client, messages, 'keep_bodies', 'nothing');
-
-/** The bodies of newer versions. */
-export const replaceBodies = (client: PoolClient, messages: readonly WithBody[]): Promise<void> =>
-  writeBodies(
-    client,
-    messages,
-    'replace_bodies',
-    'update set traceparent = excluded.traceparent, body = excluded.body, progress = null',
-  );
-
-async function writeBodies(
-  client: PoolClient,
-  messages: readonly WithBody[],
-  name: string,
-  onConflict: string,
-): Promise<void> {
-  if (messages.length === 0) return;
-  await client.query({
-    name,
-    text: `
-      insert into ingestion.message_bodies (message_id, traceparent, body)
-      select i.message_id, i.traceparent, decode(coalesce(i.body, ''), 'base64')
-        from unnest(${arrayOf(1, 'uuid')}, ${arrayOf(2, 'text')}, ${arrayOf(3, 'text')}) as i (message_id, traceparent, body)
-      on conflict (message_id) do ${onConflict}`,
-    values: [
-      column(messages.map(({ messageId }) => messageId)),
-      column(messages.map(({ traceparent }) => traceparent)),
-      column(messages.map(({ body }) => body()?.toString('base64'))),
-    ],
-  });
-}
-
-async function keepProgress(client: PoolClient, attempts: readonly Attempt[]): Promise<void> {
-  const advanced = attempts.flatMap(({ message, outcome }) =>
-    outcome.state === 'waiting' && outcome.progress
-      ? [{ message_id: message.messageId, progress: outcome.progress }]
-      : [],
-  );
-  if (advanced.length === 0) return;
-  await client.query({
-    name: 'keep_progress',
-    text: `
-      update ingestion.message_bodies b set progress = i.progress
-        from json_to_recordset($1) as i (message_id uuid, progress json) where b.message_id = i.message_id`,
-    values: [JSON.stringify(advanced)],
-  });
-}
+/** The additional fields are for messages that arrived by HTTP. */
+type Waiting = Arrived & { owner?: string | undefined; requestHash?: string; title?: string | undefined };
+const WAITING = bulkOf<Waiting>({
+  ...ARRIVED,
+  owner: ['text', ({ owner }) => owner],
+  request_hash: ['uuid', ({ requestHash }) => requestHash],
+  title: ['text', ({ title }) => title],
+});
 
 /**
- * Inserts a message that waits for its first attempt. Returns false if it exists. The last parameter is for messages that arrived
- * by HTTP.
+ * Inserts messages that wait for their first attempt, and leaves those that exist as they are. Resolves with the IDs of the new ones.
+ * `client` must be in a transaction.
  */
-export async function insertWaiting(
-  client: PoolClient,
-  message: Arrived,
-  { owner, requestHash, title }: { owner?: string | undefined; requestHash?: string; title?: string | undefined } = {},
-): Promise<boolean> {
-  const { version } = message;
-  const { rowCount } = await client.query(
-    `insert into ingestion.messages (message_id, kind, source, state, due_at, owner, request_hash, title, version, content, row_key)
-     values ($1, $2, $3, 'waiting', now(), $4, $5, $6, $7, $8, $9) on conflict (message_id) do nothing`,
-    [
-      message.messageId,
-      message.kind,
-      message.source,
-      owner,
-      requestHash,
-      title,
-      version?.number,
-      version?.digest,
-      version?.key,
-    ],
+export async function insertWaiting(client: PoolClient, messages: readonly Waiting[]): Promise<string[]> {
+  const sorted = messages.toSorted(byMessageId);
+  const inserted = await rowsOf<{ message_id: string }>(client, {
+    name: 'insert_waiting',
+    text: `
+      insert into ingestion.messages (${WAITING.names}, state, due_at) select *, 'waiting', now() from ${WAITING.unnest()}
+      on conflict (message_id) do nothing returning message_id`,
+    values: WAITING.values(sorted),
+  });
+  const ids = new Set(inserted.map((row) => row.message_id));
+  await keepBodies(
+    client,
+    sorted.filter(({ messageId }) => ids.has(messageId)),
   );
-  if (rowCount === 1) await keepBodies(client, [message]);
-  return rowCount === 1;
+  return [...ids];
 }
 
-/** Inserts messages that wait for their first attempt, and leaves those that exist as they are. Resolves with the IDs of the new ones. */
+/** The same in a transaction of its own. */
 export const insertAllWaiting = (pool: Pool, messages: readonly Arrived[]): Promise<string[]> =>
-  inTransaction(pool, async (client) => {
-    const sorted = [...messages].sort((a, b) => (a.messageId < b.messageId ? -1 : 1));
-    const inserted = await rowsOf<{ message_id: string }>(client, {
-      name: 'insert_all_waiting',
-      text: `
-        insert into ingestion.messages (message_id, kind, source, state, due_at, version, content, row_key)
-        select i.message_id, i.kind, i.source, 'waiting', now(), i.version, i.content, i.row_key
-          from unnest(${arrayOf(1, 'uuid')}, ${arrivedArrays(2)}) as i (message_id, kind, source, version, content, row_key)
-        on conflict (message_id) do nothing returning message_id`,
-      values: [column(sorted.map(({ messageId }) => messageId)), ...arrivedColumns(sorted)],
-    });
-    const ids = new Set(inserted.map((row) => row.message_id));
-    await keepBodies(
-      client,
-      sorted.filter(({ messageId }) => ids.has(messageId)),
-    );
-    return [...ids];
-  });
+  inTransaction(pool, (client) => insertWaiting(client, messages));
 
 /**
  * Passes messages that are overdue by more than `overdue` ms to `publishAgain`, and then sets their due time to now, so that the next
@@ -372,31 +182,9 @@ export const sweepOverdue = (
     await publishAgain(rows.map(messageOf));
     await client.query(
       // Some messages may have been attempted meanwhile and wait for a retry.
-      `update ingestion.messages m set due_at = now() from unnest(${arrayOf(1, 'uuid')}) i (message_id)
+      `update ingestion.messages m set due_at = now() from ${IDS.unnest()}
         where m.message_id = i.message_id and m.due_at < now() - $2 * interval '1 ms'`,
-      [column(rows.map(({ messageId }) => messageId).sort()), overdue],
+      [...IDS.values(rows.map(({ messageId }) => messageId).sort()), overdue],
     );
     return rows.length;
   });
-
-const BODIES_AT_ONCE = 5_000;
-
-/** Deletes the bodies of messages that were stored more than `after` ms ago. */
-export async function forgetBodies(pool: Pool, after: number, stop: AbortSignal): Promise<void> {
-  for (let from: string | undefined = '00000000-0000-0000-0000-000000000000'; from !== undefined && !stop.aborted;) {
-    const found: { rows: { last: string; looked: number }[] } = await pool.query({
-      name: 'forget_bodies',
-      text: `
-        with page as materialized (
-          select message_id from ingestion.message_bodies where message_id > $1 order by message_id limit ${BODIES_AT_ONCE}
-        ), gone as (
-          delete from ingestion.message_bodies b using page p join ingestion.messages m using (message_id)
-           where b.message_id = p.message_id and m.state in ('stored', 'deleted') and m.changed_at < now() - $2 * interval '1 ms'
-        )
-        select message_id as last, (select count(*)::int from page) as looked from page order by message_id desc limit 1`,
-      values: [from, after],
-    });
-    const [page] = found.rows;
-    from = page?.looked === BODIES_AT_ONCE ? page.last : undefined;
-  }
-}

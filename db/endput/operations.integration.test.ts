@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { openEndput } from '../../test/harness/databases.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';
 import { readLetterDetails } from './dead-letters.ts';
-import { readMessages, settle } from './messages.ts';
+import { readMessages } from './messages.ts';
+import { settle } from './settle.ts';
 import { startEdit, startOperation, previewCommand } from './commands.ts';
 import {
   actOn,
@@ -72,9 +73,11 @@ test('a redrive starts a new cycle, a discard and a restore keep the position of
     ...{ state: 'waiting', cycle: 1, attempt: 0, reason: undefined, error: undefined },
   });
   // An old ticket and an old copy of the order change nothing.
-  expect(await settle(pool, [stored({ messageId: id, at: { cycle: 0, attempt: 1 } })])).toEqual(new Set());
-  expect(await settle(pool, [stored({ messageId: id })])).toEqual(new Set());
-  expect(await settle(pool, [stored({ messageId: id, at: { cycle: 1, attempt: 0 } })])).toEqual(new Set([id]));
+  expect(await settle(pool, [stored({ messageId: id, at: { cycle: 0, attempt: 1 } })])).toEqual([]);
+  expect(await settle(pool, [stored({ messageId: id })])).toEqual([]);
+  expect(await settle(pool, [stored({ messageId: id, at: { cycle: 1, attempt: 0 } })])).toMatchObject([
+    { messageId: id },
+  ]);
   const details = await readLetterDetails(pool, id);
   expect(details).toMatchObject({ state: 'stored', cycle: 1, attempt: 1 });
   expect(details?.events.map((event) => [event.act, event.actor, event.comment, event.reason])).toEqual(

@@ -1,7 +1,7 @@
 import type { KeptMessage } from '../../messages/message.ts';
-import { arrayOf, column, inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf, transactionOn } from '../pool.ts';
+import { inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf, transactionOn } from '../pool.ts';
 import { conditionOf, type DeadLetterFilter, type Death, type LetterState } from './dead-letters.ts';
-import { BEGINS_CYCLE, joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageOf } from './messages.ts';
+import { BEGINS_CYCLE, byMessageId, joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageOf } from './messages.ts';
 import { TOTALS_NOW } from './totals.ts';
 import { writeAudit } from './users.ts';
 
@@ -227,7 +227,7 @@ export function actOn(
   letters: readonly TakenLetter[],
   source: string | null,
 ): Promise<{ id: string; cycle: number }[]> {
-  const sorted = letters.toSorted((a, b) => (a.messageId < b.messageId ? -1 : 1));
+  const sorted = letters.toSorted(byMessageId);
   return transactionOn(client, async () => {
     let changed: { id: string; cycle: number }[] = [];
     // The operation may have been paused or canceled while the broker was publishing.
@@ -242,7 +242,7 @@ export function actOn(
         client,
         `with changed as (
            update ingestion.messages m set ${WHAT[act]}, operation = $1, revision = m.revision + 1, changed_at = now()
-             from (select * from unnest(${arrayOf(2, 'uuid')}, ${arrayOf(3, 'int')}) as i (message_id, revision) order by 1) i
+             from (select * from unnest($2::uuid[], $3::int[]) as i (message_id, revision) order by 1) i
             where m.message_id = i.message_id and m.state = $4 and m.revision = i.revision
            returning m.message_id, m.cycle
          ), noted as (
@@ -256,8 +256,8 @@ export function actOn(
          select message_id as id, cycle from changed`,
         [
           id,
-          column(sorted.map(({ messageId }) => messageId)),
-          column(sorted.map(({ revision }) => revision)),
+          sorted.map(({ messageId }) => messageId),
+          sorted.map(({ revision }) => revision),
           TAKES[act],
           ...(act === 'edit' ? [source] : []),
         ],

@@ -48,9 +48,10 @@ export function acceptRequest(
   // The stored body may differ from the requested one, and may be deleted or edited before the request is repeated.
   const requestHash = (messageId: string) => hash('md5', requested(messageId), 'hex');
   return inTransaction(pool, async (client) => {
-    const insert = (messageId: string) => {
+    const insert = async (messageId: string) => {
       const arrived = { ...message, messageId, body: () => completed(messageId) };
-      return insertWaiting(client, arrived, { owner, requestHash: requestHash(messageId), title });
+      const inserted = await insertWaiting(client, [{ ...arrived, owner, requestHash: requestHash(messageId), title }]);
+      return inserted.length > 0;
     };
     if (await insert(requestId)) return { messageId: requestId };
 

@@ -4,6 +4,7 @@ import type { AnyKind } from '../../messages/kind.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { openEndput } from '../../test/harness/databases.ts';
 import { withClient } from '../pool.ts';
+import { FEWEST_COPIED } from './copy-rows.ts';
 import { probeEndput } from './prepare.ts';
 import { storeRows } from './rows.ts';
 
@@ -44,4 +45,53 @@ test('a deletion removes the row that its message has stored, even if the kind f
   await store(stored(kind, { name: 'a' }, {}));
   await store(deleted(kind, { id: '7' }));
   expect((await pool.query('select from keyed')).rowCount).toBe(0);
+});
+
+/** Stores the same row several times. Resolves with what the table contains, or with the code of the error. */
+async function storeRepeatedly(count: number, value: unknown) {
+  const kind = { name: 'many', table: 'many', columns: ['value'] } as unknown as AnyKind;
+  const attempt = {
+    message: { messageId: ID },
+    outcome: { state: 'stored', kind, row: { value } },
+  } as unknown as Attempt;
+  await pool.query('truncate many');
+  return store(...Array.from({ length: count }, () => attempt)).then(
+    async () => {
+      const text = 'select message_id, value::text, count(*) / $1::float8 as share from many group by 1, 2';
+      return (await pool.query<object>(text, [count])).rows;
+    },
+    (error: unknown) => (error as { code: string }).code,
+  );
+}
+
+test.each([
+  ['text', ['', '\\N', 'a\tb\r\n\\.\n"c" 🙂', null, true, 1e21, NaN, ['a'], '\ud800'], ''],
+  ['numeric(4, 1)', ['1.25', 3, 1e9, 'many'], ''],
+  ['varchar(2)', ['ab', 'abc'], ''],
+  ['jsonb', ['{"a": 1}', 'a'], ''],
+  ['int[]', [[1, null], '{1}'], ''],
+  ['int generated always as identity', [1], ''],
+  ['text', ['a'], 'create rule ignored as on insert to many do instead nothing'],
+  [
+    'text',
+    ['a'],
+    'alter table many enable row level security, force row level security; create policy open on many using (true)',
+  ],
+  [
+    'text',
+    ['a'],
+    `create function skip() returns trigger language plpgsql as 'begin return null; end';
+     create trigger skip before insert on many for each row execute function skip()`,
+  ],
+])('many rows are stored like a single one: %s, case %#', async (type, values, change) => {
+  await pool.query(`drop table if exists many; create table many (message_id uuid, value ${type}); ${change}`);
+  for (const value of values)
+    expect(await storeRepeatedly(FEWEST_COPIED, value)).toEqual(await storeRepeatedly(1, value));
+});
+
+test('many rows are stored with COPY', async () => {
+  await pool.query('drop table if exists many');
+  await pool.query('create table many (message_id uuid, value text, statement text default current_query())');
+  expect(await storeRepeatedly(FEWEST_COPIED, 'a\tb')).toEqual([{ message_id: ID, value: 'a\tb', share: 1 }]);
+  expect((await pool.query('select distinct left(statement, 4) as how from many')).rows).toEqual([{ how: 'copy' }]);
 });

@@ -1,47 +1,38 @@
+import { hash } from 'node:crypto';
 import pg from 'pg';
 import type { AnyKind, Row } from '../../messages/kind.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { isDatabaseError, RowLeftOutError } from '../errors.ts';
 import type { PoolClient } from '../pool.ts';
+import { copyRows, type NewRow } from './copy-rows.ts';
 
 type TableOfKind = Pick<AnyKind, 'name' | 'table' | 'columns' | 'hasNoMessageId' | 'isCopy'>;
 
 /** The table of a message kind with its schema. */
 export const tableOf = ({ table }: Pick<AnyKind, 'table'>): string => (table.includes('.') ? table : `public.${table}`);
 
-/** A statement that writes rows, which it gets as a JSON array. */
+/** Rows that one statement writes. */
 interface Write {
-  name: string;
-  text: string;
-  table: string;
-  /** Whether it has to write each row. */
-  isExact: boolean;
-  isCopy: boolean;
-  /** JSON texts. */
-  rows: string[];
+  kind: AnyKind;
+  how: 'insert' | 'replace' | 'delete';
+  /** The columns that identify a row. */
+  key: readonly string[];
+  rows: NewRow[];
 }
+const BY_MESSAGE_ID = ['message_id'];
 
 /**
  * Writes the rows of attempts that succeeded, and deletes those whose source rows were deleted, if the source asks for that. Rejects with a
  * `RowLeftOutError` if a rule or trigger suppressed one.
  */
 export async function storeRows(client: PoolClient, attempts: readonly Attempt[]): Promise<void> {
-  const writes = new Map<string, Write>();
-  const add = (
-    kind: AnyKind,
-    how: 'insert' | 'replace' | 'delete',
-    key: readonly string[],
-    row: Row,
-    messageId?: string,
-  ) => {
-    const name = kind.isCopy ? `${how} ${kind.name} ${key.join(' ')}` : `${how} ${kind.name}`;
-    let write = writes.get(name);
-    if (!write)
-      writes.set(
-        name,
-        (write = { name, ...WRITES[how](kind, key, row), table: kind.table, isCopy: kind.isCopy === true, rows: [] }),
-      );
-    write.rows.push(messageId === undefined ? JSON.stringify(row) : withMessageId(messageId, JSON.stringify(row)));
+  const writes: Write[] = [];
+  const add = (kind: AnyKind, how: Write['how'], key: Write['key'], row: Row, messageId?: string) => {
+    const write = writes.find(
+      (one) => one.kind === kind && one.how === how && (one.key === key || one.key.join() === key.join()),
+    );
+    if (write) write.rows.push({ messageId, row });
+    else writes.push({ kind, how, key, rows: [{ messageId, row }] });
   };
   for (const { message, outcome } of attempts) {
     const { messageId, version, cycle } = message;
@@ -51,39 +42,53 @@ export async function storeRows(client: PoolClient, attempts: readonly Attempt[]
       // Each new version begins a cycle, and an earlier one may have stored a row.
       const isFirst = !version || cycle === 0;
       const how = key || !(isFirst || kind.hasNoMessageId) ? 'replace' : 'insert';
-      add(kind, how, key ?? ['message_id'], outcome.row, kind.isCopy ? undefined : messageId);
+      add(kind, how, key ?? BY_MESSAGE_ID, outcome.row, kind.hasNoMessageId ? undefined : messageId);
     } else if (outcome.state === 'deleted' && outcome.deletion.isFollowed) {
       const { kind, deletion } = outcome;
       const row = kind.isCopy ? deletion.key : { message_id: messageId };
       add(kind, 'delete', Object.keys(row), row);
     }
   }
-  for (const { name, text, table, isExact, isCopy, rows } of writes.values()) {
-    const { rowCount } = await client.query({ name, text, values: [`[${rows.join(',')}]`] }).catch((error: unknown) => {
-      // Only the source knows the key of a copy, so nobody has checked whether the table has its columns.
-      throw isCopy && isDatabaseError(error, 'undefined_column') ? new RowLeftOutError(error.message) : error;
-    });
-    if (isExact && rowCount !== rows.length)
-      throw new RowLeftOutError(
-        `table ${table} stored only ${rowCount ?? 0} of ${rows.length} rows: check its triggers and rules`,
-      );
-  }
+  for (const write of writes) await writeRows(client, write);
 }
 
-/** Adds it to the text of a row, because copying the row would take longer than writing it. */
-const withMessageId = (messageId: string, row: string): string =>
-  `{"message_id":"${messageId}"${row === '{}' ? '' : ','}${row.slice(1)}`;
+async function writeRows(client: PoolClient, { kind, how, key, rows }: Write): Promise<void> {
+  const { text, isExact } = STATEMENTS[how](kind, key, rows[0]?.row ?? {});
+  let count = how === 'insert' ? await copyRows(client, tableOf(kind), kind.columns, rows) : undefined;
+  if (count === undefined) {
+    // PostgreSQL cuts the name of a statement after 63 bytes, so it cannot consist of the names of a table and its key.
+    const query = { name: hash('md5', text), text, values: [`[${rows.map(jsonOf).join(',')}]`] };
+    const { rowCount } = await client.query(query).catch((error: unknown) => {
+      // Only the source knows the key of a copy, so nobody has checked whether the table has its columns.
+      throw kind.isCopy && isDatabaseError(error, 'undefined_column') ? new RowLeftOutError(error.message) : error;
+    });
+    count = rowCount ?? 0;
+  }
+  if (isExact && count !== rows.length)
+    throw new RowLeftOutError(
+      `table ${kind.table} stored only ${count} of ${rows.length} rows: check its triggers and rules`,
+    );
+}
 
-type Statement = Pick<Write, 'text' | 'isExact'>;
-const WRITES: Record<'insert' | 'replace' | 'delete', (kind: AnyKind, key: readonly string[], row: Row) => Statement> =
-  {
-    insert: (kind) => ({ text: insertRows(kind), isExact: true }),
-    replace: replaceRows,
-    delete: (kind, key) => ({
-      text: `delete from ${tableOf(kind)} t using ${rowsFrom(kind)} s where ${isSameRow(kind, key)}`,
-      isExact: false,
-    }),
-  };
+/** Adds the message ID to the text, because copying the row would take longer than writing it. */
+function jsonOf({ messageId, row }: NewRow): string {
+  const text = JSON.stringify(row);
+  return messageId === undefined ? text : `{"message_id":"${messageId}"${text === '{}' ? '' : ','}${text.slice(1)}`;
+}
+
+/** A statement that gets its rows as a JSON array. `isExact`: it has to write each of them. */
+interface Statement {
+  text: string;
+  isExact: boolean;
+}
+const STATEMENTS: Record<Write['how'], (kind: AnyKind, key: Write['key'], row: Row) => Statement> = {
+  insert: (kind) => ({ text: insertRows(kind), isExact: true }),
+  replace: replaceRows,
+  delete: (kind, key) => ({
+    text: `delete from ${tableOf(kind)} t using ${rowsFrom(kind)} s where ${isSameRow(kind, key)}`,
+    isExact: false,
+  }),
+};
 
 /** Columns that the kind does not name get their defaults. */
 export function insertRows({ columns, hasNoMessageId, ...kind }: Omit<TableOfKind, 'name'>): string {

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createEndput, type TestDatabase } from '../../test/harness/databases.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';
 import type { Pool } from '../pool.ts';
-import { settle } from './messages.ts';
+import { settle } from './settle.ts';
 import { createEndputPool } from './pool.ts';
 import { countProducts, readBestSold } from './orders.ts';
 import { foldTotals, readNextDue, readTotals, readUnknownMessages } from './totals.ts';
@@ -105,10 +105,10 @@ test('the sales of a product follow its orders, including deleted ones', async (
 test('a deleted order is unknown, and its source can publish it again', async () => {
   const settlement = stored();
   await settle(pool, [settlement]);
-  expect(await settle(pool, [settlement])).toEqual(new Set());
+  expect(await settle(pool, [settlement])).toEqual([]);
   await pool.query('delete from orders');
   expect(await readUnknownMessages(pool, [settlement.messageId])).toEqual(new Set([settlement.messageId]));
-  expect(await settle(pool, [settlement])).toEqual(new Set([settlement.messageId]));
+  expect(await settle(pool, [settlement])).toEqual([settlement]);
   expect(await readUnknownMessages(pool, [settlement.messageId])).toEqual(new Set());
 });
 

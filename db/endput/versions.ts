@@ -1,6 +1,8 @@
 import type { KeptMessage, Message } from '../../messages/message.ts';
-import { arrayOf, column, inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
-import { BEGINS_CYCLE, replaceBodies } from './messages.ts';
+import { bulkOf, columnsVia } from '../bulk.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
+import { replaceBodies } from './bodies.ts';
+import { ARRIVED, BEGINS_CYCLE, byMessageId } from './messages.ts';
 
 /** A message, and a newer version of it. */
 interface Newer {
@@ -8,24 +10,24 @@ interface Newer {
   arrived: Message;
 }
 
+const NEWER = bulkOf<Newer>({
+  ...columnsVia(({ arrived }: Newer) => arrived, ARRIVED),
+  was: ['text', ({ row }) => row.state],
+  cycle: ['int4', ({ row }) => row.cycle],
+  attempt: ['int4', ({ row }) => row.attempt],
+  known: ['int8', ({ row }) => row.version?.number ?? 0],
+});
+
 /** Notes that newer versions have the same content. Messages without a version get it. */
 export async function raiseVersions(pool: Pool, newer: readonly Newer[]): Promise<void> {
-  const sorted = sortedById(newer);
   await pool.query({
     name: 'raise_versions',
     text: `
       update ingestion.messages m set version = i.version, content = i.content, row_key = coalesce(m.row_key, i.row_key)
-        from (select * from unnest(${arrayOf(1, 'uuid')}, ${arrayOf(2, 'bigint')}, ${arrayOf(3, 'uuid')},
-                                    ${arrayOf(4, 'text')})
-                as i (message_id, version, content, row_key) order by message_id) i
+        from (select * from ${NEWER.unnest()} order by message_id) i
        where m.message_id = i.message_id
          and (m.version is null or (m.version < i.version and m.content is not distinct from i.content))`,
-    values: [
-      column(sorted.map(({ row }) => row.messageId)),
-      column(sorted.map(({ arrived }) => arrived.version?.number)),
-      column(sorted.map(({ arrived }) => arrived.version?.digest)),
-      column(sorted.map(({ arrived }) => arrived.version?.key)),
-    ],
+    values: NEWER.values(newer),
   });
 }
 
@@ -35,7 +37,7 @@ export async function raiseVersions(pool: Pool, newer: readonly Newer[]): Promis
  */
 export const beginVersions = (pool: Pool, newer: readonly Newer[]): Promise<void> =>
   inTransaction(pool, async (client) => {
-    const sorted = sortedById(newer);
+    const sorted = newer.toSorted((a, b) => byMessageId(a.row, b.row));
     const [discarded, others] = [true, false].map((isDiscarded) =>
       sorted.filter(({ row }) => (row.state === 'discarded') === isDiscarded),
     );
@@ -87,29 +89,12 @@ export async function findOlder(
   };
 }
 
-/** To avoid deadlocks, every process changes rows in the same order. */
-const sortedById = (newer: readonly Newer[]): Newer[] =>
-  newer.toSorted((a, b) => (a.row.messageId < b.row.messageId ? -1 : 1));
-
 /** The history of a dead letter has its latest updates. Without a limit, a row that is often changed would fill the table. */
 const UPDATES_KEPT = 10;
 
 /** Resolves with the IDs of the messages that have changed. `set` is what changes besides the version. */
 async function changeMessages(client: PoolClient, newer: readonly Newer[], set: string): Promise<string[]> {
   if (newer.length === 0) return [];
-  const columns = [
-    newer.map(({ row }) => row.messageId),
-    newer.map(({ row }) => row.state),
-    newer.map(({ row }) => row.cycle),
-    newer.map(({ row }) => row.attempt),
-    newer.map(({ row }) => row.version?.number ?? 0),
-    newer.map(({ arrived }) => arrived.version?.number),
-    newer.map(({ arrived }) => arrived.version?.digest),
-    newer.map(({ arrived }) => arrived.version?.key),
-    newer.map(({ arrived }) => arrived.kind),
-    newer.map(({ arrived }) => arrived.source),
-  ];
-  const types = ['uuid', 'text', 'int', 'int', 'bigint', 'bigint', 'uuid', 'text', 'text', 'text'];
   const changed = await rowsOf<{ id: string }>(client, {
     name: set === '' ? 'follow_versions' : 'begin_versions',
     text: `
@@ -117,8 +102,7 @@ async function changeMessages(client: PoolClient, newer: readonly Newer[], set: 
         update ingestion.messages m
            set version = i.version, content = i.content, row_key = i.row_key, kind = i.kind, source = i.source,
                revision = m.revision + 1, changed_at = now()${set}
-          from (select * from unnest(${types.map((type, n) => arrayOf(n + 1, type)).join(', ')})
-                  as i (message_id, was, cycle, attempt, known, version, content, row_key, kind, source) order by message_id) i
+          from (select * from ${NEWER.unnest()} order by message_id) i
          where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and m.attempt = i.attempt
            and coalesce(m.version, 0) = i.known
         returning m.message_id
@@ -134,7 +118,7 @@ async function changeMessages(client: PoolClient, newer: readonly Newer[], set: 
                error_kind = excluded.error_kind, error_message = excluded.error_message, body_before = excluded.body_before
       )
       select message_id as id from changed`,
-    values: columns.map(column),
+    values: NEWER.values(newer),
   });
   return changed.map(({ id }) => id);
 }

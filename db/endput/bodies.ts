@@ -1,0 +1,77 @@
+import type { Attempt, Message } from '../../messages/message.ts';
+import { bulkOf } from '../bulk.ts';
+import type { Pool, PoolClient } from '../pool.ts';
+
+/** Table `message_bodies` has what the next attempt of a message needs, because tickets contain only IDs. */
+
+type WithBody = Pick<Message, 'messageId' | 'traceparent' | 'body'>;
+
+const BODIES = bulkOf<WithBody>({
+  message_id: ['uuid', ({ messageId }) => messageId],
+  traceparent: ['text', ({ traceparent }) => traceparent],
+  body: ['bytea', ({ body }) => body() ?? Buffer.alloc(0)],
+});
+
+/** Rejects with a unique violation if one of the messages already has a body. */
+export async function copyBodies(client: PoolClient, messages: readonly WithBody[]): Promise<void> {
+  if (messages.length > 0) await BODIES.copy(client, 'ingestion.message_bodies', messages);
+}
+
+const writeBodies =
+  (name: string, onConflict: string) =>
+  async (client: PoolClient, messages: readonly WithBody[]): Promise<void> => {
+    if (messages.length === 0) return;
+    await client.query({
+      name,
+      text: `
+        insert into ingestion.message_bodies (${BODIES.names}) select * from ${BODIES.unnest()}
+        on conflict (message_id) do ${onConflict}`,
+      values: BODIES.values(messages),
+    });
+  };
+
+/** Leaves existing bodies as they are. */
+export const keepBodies = writeBodies('keep_bodies', 'nothing');
+
+/** Writes the bodies of newer versions. */
+export const replaceBodies = writeBodies(
+  'replace_bodies',
+  'update set traceparent = excluded.traceparent, body = excluded.body, progress = null',
+);
+
+export async function keepProgress(client: PoolClient, attempts: readonly Attempt[]): Promise<void> {
+  const advanced = [];
+  for (const { message, outcome } of attempts)
+    if (outcome.state === 'waiting' && outcome.progress)
+      advanced.push({ message_id: message.messageId, progress: outcome.progress });
+  if (advanced.length === 0) return;
+  await client.query({
+    name: 'keep_progress',
+    text: `
+      update ingestion.message_bodies b set progress = i.progress
+        from json_to_recordset($1) as i (message_id uuid, progress json) where b.message_id = i.message_id`,
+    values: [JSON.stringify(advanced)],
+  });
+}
+
+const BODIES_AT_ONCE = 5_000;
+
+/** Deletes the bodies of messages that were stored more than `after` ms ago. */
+export async function forgetBodies(pool: Pool, after: number, stop: AbortSignal): Promise<void> {
+  for (let from: string | undefined = '00000000-0000-0000-0000-000000000000'; from !== undefined && !stop.aborted;) {
+    const found: { rows: { last: string; looked: number }[] } = await pool.query({
+      name: 'forget_bodies',
+      text: `
+        with page as materialized (
+          select message_id from ingestion.message_bodies where message_id > $1 order by message_id limit ${BODIES_AT_ONCE}
+        ), gone as (
+          delete from ingestion.message_bodies b using page p join ingestion.messages m using (message_id)
+           where b.message_id = p.message_id and m.state in ('stored', 'deleted') and m.changed_at < now() - $2 * interval '1 ms'
+        )
+        select message_id as last, (select count(*)::int from page) as looked from page order by message_id desc limit 1`,
+      values: [from, after],
+    });
+    const [page] = found.rows;
+    from = page?.looked === BODIES_AT_ONCE ? page.last : undefined;
+  }
+}

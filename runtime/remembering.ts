@@ -1,0 +1,13 @@
+/**
+ * Wraps a pure function so that it is not called again for the same argument as last time. Consecutive messages often have the same time or
+ * the same error, and converting one takes a microsecond or more.
+ */
+export function rememberingLast<Argument extends string | number | object, Result>(
+  convert: (argument: Argument) => Result,
+): (argument: Argument) => Result {
+  let last: { argument: Argument; result: Result } | undefined;
+  return (argument) => {
+    if (last?.argument !== argument) last = { argument, result: convert(argument) };
+    return last.result;
+  };
+}
