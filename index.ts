@@ -19,6 +19,8 @@ export {
   type LaneOptions,
   type RetryOptions,
 } from './messages/kind.ts';
+export type { Listener } from './messages/listener.ts';
+export type { Attempt, Message } from './messages/message.ts';
 export type { Finding, StoreSteps };
 export { order, orderRow } from './messages/order/kind.ts';
 export type { Order, OrderMessage } from './messages/order/message.ts';
@@ -32,7 +34,7 @@ export { ConfigurationError } from './runtime/configuration.ts';
  */
 export async function runConsumer(env: NodeJS.ProcessEnv, config: Config | Kinds): Promise<void> {
   const { runConsumer: run } = await import('./consumer/process.ts');
-  return 'kinds' in config ? run(environmentOf(config, env), config.kinds) : run(env, config);
+  return 'kinds' in config ? run(environmentOf(config, env), config.kinds, config.listeners) : run(env, config);
 }
 
 /** Runs the API of the source system that `env.SYSTEM` names. See `runConsumer`. Its database is `url` in the config, if that is set. */

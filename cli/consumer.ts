@@ -7,5 +7,5 @@ export const consumer = new Command('consumer')
   .action(async ({ lanes }: { lanes?: string }) => {
     const { env, config } = await openProject();
     const { runConsumer } = await import('../consumer/process.ts');
-    await runConsumer(lanes === undefined ? env : { ...env, LANES: lanes }, config.kinds);
+    await runConsumer(lanes === undefined ? env : { ...env, LANES: lanes }, config.kinds, config.listeners);
   });

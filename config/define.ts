@@ -1,7 +1,9 @@
 import { closestMatch } from 'leven';
 import type { Static, TObject, TSchema } from 'typebox';
+import { fieldsOf } from '../messages/body.ts';
 import { type AnyKind, type Kinds, kindsOf } from '../messages/kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
+import { EVENTS, type Listener } from '../messages/listener.ts';
 import { ORDER_TYPE } from '../messages/order/message.ts';
 import { policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import type { AttachedTable, SourceTable } from '../messages/source-table.ts';
@@ -63,6 +65,8 @@ export interface ConfigDefinition {
   kinds?: readonly AnyKind[];
   /** Source APIs by name. Without `url` and `tables`, they publish messages of kind `order`. */
   sources?: Readonly<Record<string, Source>>;
+  /** They observe each consumer, for example to report dead letters. */
+  listeners?: readonly Listener[];
   /** Defaults for settings. Environment variables take precedence, and secrets belong there. */
   settings?: Settings;
   programs?: Readonly<Record<string, Program>>;
@@ -73,13 +77,14 @@ export interface ConfigDefinition {
 export interface Config {
   readonly kinds: Kinds;
   readonly sources: Readonly<Record<string, ConfiguredSource>>;
+  readonly listeners: readonly Listener[];
   /** As texts, like environment variables. */
   readonly settings: Readonly<Record<string, string>>;
   readonly programs: Readonly<Record<string, Program>>;
   readonly compose: string | undefined;
 }
 
-const OPTIONS = ['kinds', 'sources', 'settings', 'programs', 'compose'];
+const OPTIONS = ['kinds', 'sources', 'listeners', 'settings', 'programs', 'compose'];
 
 /** Suggests the most similar name, or else lists all of them. */
 const suggest = (name: string, names: readonly string[], all = `Use ${names.join(', ')}`): string => {
@@ -95,7 +100,7 @@ const suggest = (name: string, names: readonly string[], all = `Use ${names.join
 /** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
 export function defineConfig(definition: ConfigDefinition): Config {
   const { sources: given = {}, settings = {}, programs = {}, compose, ...more } = definition;
-  const { kinds: listed = [], ...others } = more;
+  const { kinds: listed = [], listeners = [], ...others } = more;
   const sources = Object.fromEntries(Object.entries(given).map(([name, source]) => [name, configured(source)]));
   const kinds = Array.isArray(listed) ? withKindsOfTables(listed, sources) : listed;
   const faults = [
@@ -103,10 +108,11 @@ export function defineConfig(definition: ConfigDefinition): Config {
     ...faultsOfKinds(kinds),
     ...faultsOfSources(sources, kinds),
     ...faultsOfTables(sources),
+    ...faultsOfListeners(listeners),
     ...faultsOfSettings(settings),
   ];
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
-  return { kinds: kindsOf(...kinds), sources, settings: textsOf(settings), programs, compose };
+  return { kinds: kindsOf(...kinds), sources, listeners, settings: textsOf(settings), programs, compose };
 }
 
 function faultsOfKinds(kinds: unknown): string[] {
@@ -169,6 +175,16 @@ function faultsOfTables(sources: Readonly<Record<string, ConfiguredSource>>): st
     if (deletes === 'follow' && kind.hasNoMessageId && !kind.isCopy)
       return `${place}: table ${kind.table} has no message_id, so deleted rows cannot be found in it. Add this column, or use deletes: 'keep'`;
     return [];
+  });
+}
+
+function faultsOfListeners(listeners: unknown): string[] {
+  const example = '{ dead: (attempt) => ... }';
+  if (!Array.isArray(listeners)) return [`listeners must be a list, such as [${example}]`];
+  return listeners.flatMap((listener: unknown, n) => {
+    const given = EVENTS.flatMap((event) => fieldsOf(listener)[event] ?? []);
+    if (given.length > 0 && given.every((one) => typeof one === 'function')) return [];
+    return `listeners[${n}] must be an object with functions for some of the events ${EVENTS.join(', ')}, such as ${example}`;
   });
 }
 

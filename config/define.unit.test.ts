@@ -46,7 +46,7 @@ test('all mistakes are named at once', () => {
 
 test.each<[string, object, string]>([
   ['no kinds', {}, 'kinds must be a list with at least one kind'],
-  ['an unknown option', { kinds: [order], database: '' }, 'Use kinds, sources, settings, programs, compose'],
+  ['an unknown option', { kinds: [order], database: '' }, 'Use kinds, sources, listeners, settings, programs, compose'],
   [
     'two kinds with one path',
     { kinds: [kind('a', '/texts'), kind('b', '/texts')] },
@@ -91,3 +91,12 @@ test('tables of other applications add their kinds, and mistakes in them are nam
   expect(faultsOfTable({ kind: keyed })).toEqual([]);
   expect(faultsOfTable({ kind: keyed, deletes: 'follow' })).toEqual([expect.stringContaining('cannot be found in it')]);
 });
+
+test.each([{ dead: () => 0 }, [() => 0], [{ died: () => 0 }], [{ dead: true }], [undefined]].map((one) => [one]))(
+  'listeners that could never be called are refused with an example, case %#',
+  (listeners) => {
+    expect(() => defineConfig({ kinds: [order], listeners: listeners as never })).toThrow(
+      /^listeners.* must be .*such as/,
+    );
+  },
+);

@@ -3,6 +3,7 @@ import { brokerOf } from '../rabbitmq/declare.ts';
 import { LONGEST_DELAY } from '../messages/failure.ts';
 import type { Kinds } from '../messages/kind.ts';
 import { type Lane, lanesOf } from '../messages/lanes.ts';
+import type { Listener } from '../messages/listener.ts';
 import { delaysOf, policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import { listOrigins } from '../runtime/allowed-origins.ts';
 import { ConfigurationError, parseDuration, parseDurations, readConfiguration } from '../runtime/configuration.ts';
@@ -88,7 +89,7 @@ export const longestInHand = ({
 }: Pick<ConsumerConfiguration, 'handlerTimeout' | 'outageHold'>): number => 2 * PATIENCE + handlerTimeout + outageHold;
 
 /** Reads the settings for a consumer of these kinds, and combines them with what the kinds say. Throws a `ConfigurationError`. */
-export function setUpConsumer(env: NodeJS.ProcessEnv, kinds: Kinds) {
+export function setUpConsumer(env: NodeJS.ProcessEnv, kinds: Kinds, listeners: readonly Listener[] = []) {
   const configuration = readConsumerConfiguration(env);
   const lanes = lanesOf(kinds);
   const unknown = configuration.lanes.filter((name) => !lanes.all.has(name));
@@ -99,7 +100,7 @@ export function setUpConsumer(env: NodeJS.ProcessEnv, kinds: Kinds) {
   const policyOf = policiesOf(kinds, configuration.policy);
   const user = userOf(configuration.rabbitmq.url);
   return {
-    ...{ configuration, kinds, lanes },
+    ...{ configuration, kinds, lanes, listeners },
     trust: { user, sources: new Set<unknown>([user, ...configuration.sourceUsers]) } satisfies Trust,
     decide: createDecide(kinds, policyOf),
     maxAttemptsOf: (kind: string) => policyOf(kind).maxAttempts,

@@ -25,7 +25,7 @@ export interface Verdicts {
 }
 
 /** Tolerated clock skew in milliseconds. */
-const EARLY = 1_000;
+const EARLY = 50;
 
 /**
  * Decides what to do with each message, once for all deliveries that name it. A newer version of a source row is taken over first, and an

@@ -12,7 +12,10 @@ const INTERVAL = 1_000;
 const CONFIRM = 20_000;
 
 /** Connects the lanes of this consumer with the desk: pauses them, and reports which of them are held. */
-export function createLaneStates({ pool, metrics, logger }: { pool: Pool; metrics: ConsumerMetrics; logger: Logger }) {
+export async function openLaneStates(
+  served: readonly string[],
+  { pool, metrics, logger }: { pool: Pool; metrics: ConsumerMetrics; logger: Logger },
+) {
   const gates = new Map<string, Gate<Message>>();
   const holds = new Map<string, Hold>();
   const paused = new Set<string>();
@@ -36,21 +39,26 @@ export function createLaneStates({ pool, metrics, logger }: { pool: Pool; metric
       });
     }
     const states = await readLanes(pool);
-    for (const [lane, gate] of gates) {
-      metrics.laneRunning.set({ lane }, gate.running());
+    for (const lane of served) {
+      const gate = gates.get(lane);
+      metrics.laneRunning.set({ lane }, gate?.running() ?? 0);
       const isPaused = states.some(({ name, pausedAt }) => name === lane && pausedAt !== null);
       metrics.lanePaused.set({ lane }, isPaused ? 1 : 0);
       if (isPaused === paused.has(lane)) continue;
       if (isPaused) paused.add(lane);
       else paused.delete(lane);
       logger.info({ lane }, isPaused ? 'the lane was paused at the desk' : 'the lane was resumed at the desk');
-      gate.pause(isPaused);
+      gate?.pause(isPaused);
     }
   };
+
+  // Otherwise, a paused lane would run for a moment whenever a consumer starts or reconnects.
+  await exchange();
 
   return {
     onGate: (lane: string, gate: Gate<Message>): void => {
       gates.set(lane, gate);
+      gate.pause(paused.has(lane));
     },
     onHold(lane: string, hold: Hold | undefined): void {
       hasChanged = true;

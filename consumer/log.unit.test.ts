@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { recordingLogger } from '../test/harness/recording-logger.ts';
 import { dead, stored, waiting } from '../test/harness/settlements.ts';
-import { toAll } from './listener.ts';
+import { createEvents } from './events.ts';
 import { createAttemptsLog } from './log.ts';
 import { createConsumerMetrics, metricsListener } from './metrics.ts';
 
@@ -11,7 +11,7 @@ test('each dead letter is logged as a warning with its reason, and all attempts 
   const metrics = createConsumerMetrics();
   const log = createAttemptsLog(logger);
   const letter = dead({ at: { cycle: 0, attempt: 4 } });
-  toAll([log, metricsListener(metrics)]).settled([stored(), waiting(), letter]);
+  createEvents([log, metricsListener(metrics)], logger).settled([stored(), waiting(), letter]);
   log.close();
   log.close();
   const { messageId: message_id } = letter;

@@ -1,5 +1,5 @@
 import { classifyEndputError } from '../db/errors.ts';
-import { backoffDelay, pause } from '../runtime/abort.ts';
+import { retry } from '../runtime/keep-running.ts';
 import { type Logger, reasonOf } from '../runtime/logger.ts';
 
 /** The outage lasted longer than a batch is held. The batch returns to the broker without using up an attempt. */
@@ -8,12 +8,12 @@ export class EndputOutageError extends Error {
   override readonly name = 'EndputOutageError';
 }
 
-const RETRY = { shortest: 100, longest: 2_000 };
+/** The first pauses are short, because a conflict with another transaction is over at once. */
+const BACKOFF = { shortest: 20, longest: 2_000 };
 
 /**
- * Retries operations on the destination database for up to `limit` ms: almost immediately after a conflict, and with backoff
- * during an outage. Operations must be idempotent, because the answer to a commit can get lost. An error about a rejected row
- * is rethrown.
+ * Retries operations on the destination database with backoff, for up to `limit` ms. Operations must be idempotent, because the answer to a
+ * commit can get lost. An error about a rejected row is rethrown.
  */
 export function createOutageHold(options: {
   limit: number;
@@ -23,28 +23,25 @@ export function createOutageHold(options: {
 }) {
   return async function hold<T>(operation: () => Promise<T>): Promise<T> {
     const startedAt = Date.now();
-    for (let failures = 0; ;) {
-      try {
-        const value = await operation();
-        if (failures > 0) options.onOutage(undefined);
-        return value;
-      } catch (error) {
-        const kind = classifyEndputError(error);
-        if (kind === 'row_refused') throw error;
-        failures += 1;
-        const reason = reasonOf(error);
-        if (kind === 'outage') {
-          options.onOutage(`endput: ${reason}`);
-          options.logger.warn({ err: error }, 'the destination database is unavailable, holding the batch');
-        }
-        const heldFor = Date.now() - startedAt;
-        if (options.cutOff.aborted || heldFor >= options.limit) {
-          throw new EndputOutageError(`the destination database was unavailable for ${heldFor} ms: ${reason}`, {
-            cause: error,
-          });
-        }
-        await pause(kind === 'conflict' ? Math.random() * 20 : backoffDelay(failures, RETRY), options.cutOff);
+    let hasFailed = false as boolean;
+    const onFailure = (error: unknown) => {
+      const kind = classifyEndputError(error);
+      if (kind === 'row_refused') throw error;
+      hasFailed = true;
+      if (kind === 'outage') {
+        options.onOutage(`endput: ${reasonOf(error)}`);
+        options.logger.warn({ err: error }, 'the destination database is unavailable, holding the batch');
       }
+      if (Date.now() - startedAt >= options.limit) throw error;
+    };
+    try {
+      const value = await retry(operation, { stop: options.cutOff, backoff: BACKOFF, onFailure });
+      if (hasFailed) options.onOutage(undefined);
+      return value;
+    } catch (error) {
+      if (classifyEndputError(error) === 'row_refused') throw error;
+      const message = `the destination database was unavailable for ${Date.now() - startedAt} ms: ${reasonOf(error)}`;
+      throw new EndputOutageError(message, { cause: error });
     }
   };
 }

@@ -20,7 +20,7 @@ import { TRUST } from '../test/harness/fake-broker.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { createBatchSize, type BatchSize } from './batch-size.ts';
 import type { Gate } from './gate.ts';
-import { toAll } from './listener.ts';
+import { createEvents } from './events.ts';
 import { createConsumerMetrics, metricsListener } from './metrics.ts';
 import { createDecide } from './outcome.ts';
 import { createOutageHold } from './outage-hold.ts';
@@ -108,7 +108,7 @@ function startPipeline({
     onHold: (hold) => did.push(hold ? `hold for ${hold.service}` : 'go on'),
     onSettled: () => (settledGroups += 1),
     ...{ trust: TRUST, ttl: 3_600_000 },
-    listener: toAll([metricsListener(metrics)]),
+    events: createEvents([metricsListener(metrics)], logger),
   });
   return {
     ...{ did, taken, recording, published, ended: running },

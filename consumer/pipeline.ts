@@ -9,12 +9,12 @@ import type { Logger } from '../runtime/logger.ts';
 import { createActivities } from './activities.ts';
 import type { BatchSize } from './batch-size.ts';
 import { readDelivery } from './deliveries.ts';
+import type { Events } from './events.ts';
 import { type FollowUpContext, followUpAttempts, followUpMessages, ticketsOf } from './follow-ups.ts';
 import { createGate, type Gate, type Hold } from './gate.ts';
 import { createHandlers, type End, type HandlerOptions } from './handlers.ts';
 import { createInHand, type Named } from './in-hand.ts';
 import { judge } from './judge.ts';
-import type { Listener } from './listener.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 import { takeOver } from './news.ts';
 import type { OutageHold } from './outage-hold.ts';
@@ -39,7 +39,7 @@ export interface PipelineContext extends FollowUpContext, HandlerOptions {
   onHold: (hold: Hold | undefined) => void;
   /** Called after each group that was settled, published and acknowledged. */
   onSettled: () => void;
-  listener: Required<Listener>;
+  events: Events;
   metrics: ConsumerMetrics;
   logger: Logger;
 }
@@ -59,7 +59,7 @@ export const PATIENCE = 10 * 60_000;
  * subscription, after finishing as much as the destination database and the broker allow.
  */
 export async function runPipeline(given: PipelineContext): Promise<void> {
-  const { lane, lanes, subscription, kinds, pool, hold, batchSize, isBlocked, listener, metrics } = given;
+  const { lane, lanes, subscription, kinds, pool, hold, batchSize, isBlocked, events, metrics } = given;
   /** Interrupts handlers when the lane cannot go on. All unacknowledged deliveries return to the queue then. */
   const interruption = new AbortController();
   const cutOff = follow(given.cutOff, interruption.signal);
@@ -97,6 +97,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
       given.logger.warn(some, 'ignoring tickets for messages that the destination database does not have');
       done(unknown);
     }
+    if (here.length > 0) events.received(here);
     gate.add(here);
   }
 
@@ -120,7 +121,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   }
 
   function start(message: Message): void {
-    listener.started(message);
+    events.started(message);
     const end = runHandler(message);
     if (end instanceof Promise) activities.run(end.then((result) => onEnd(message, result)));
     else onEnd(message, end);
@@ -135,6 +136,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
       gate.unavailable(message, end.unavailable);
       return;
     }
+    events.ended(end);
     finished.push(end);
     gate.ended(message);
     if (isDue) return;
@@ -170,7 +172,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     commits += 1;
     const settled = await settleAttempts(attempts, context).finally(() => (commits -= 1));
     settleFinished();
-    listener.settled(settled);
+    events.settled(settled);
     await followUpAttempts(settled, context);
     done(settled.map(({ message }) => message.messageId));
     if (settled.length < attempts.length) {
@@ -193,7 +195,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   try {
     for (;;) {
       await activities.until(() => !isCareful() || (groups === 0 && finished.length === 0));
-      const raw = await subscription.next(batchSize.limit(), given.batchWait);
+      const raw = await subscription.next(batchSize.limit(), given.batchWait, inHand.size);
       if (raw.length === 0) break;
       await judgeAndStart(inHand.take(raw.map((delivery) => readDelivery(delivery, kinds, given.trust.sources))));
     }

@@ -2,13 +2,14 @@ import { checkStores } from '../db/check-stores.ts';
 import { openAttemptLog } from '../db/attempt-log/open.ts';
 import { createEndputPool } from '../db/endput/pool.ts';
 import type { Kinds } from '../messages/kind.ts';
+import type { Listener } from '../messages/listener.ts';
 import { laneQueue } from '../rabbitmq/topology.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { keepHeapSmall, runProcess, startHealthServer } from '../runtime/lifecycle.ts';
 import { createLogger } from '../runtime/logger.ts';
 import { openTracing } from '../runtime/tracing.ts';
 import { type ConsumerSetup, setUpConsumer } from './configuration.ts';
-import { toAll } from './listener.ts';
+import { createEvents } from './events.ts';
 import { createAttemptsLog } from './log.ts';
 import { createConsumerMetrics, metricsListener } from './metrics.ts';
 import { consumeWhilePossible } from './outage-gate.ts';
@@ -24,10 +25,14 @@ const TIME_TO_GIVE_BACK = 2_000;
  * Runs a consumer for these kinds of messages until it is stopped. Prints invalid settings and sets exit code 1. If messages crash the
  * consumer, it starts the program that called this function a second time, to run them there.
  */
-export async function runConsumer(env: NodeJS.ProcessEnv, kinds: Kinds): Promise<void> {
+export async function runConsumer(
+  env: NodeJS.ProcessEnv,
+  kinds: Kinds,
+  listeners: readonly Listener[] = [],
+): Promise<void> {
   keepHeapSmall();
   try {
-    const setup = setUpConsumer(env, kinds);
+    const setup = setUpConsumer(env, kinds, listeners);
     if (process.env[QUARANTINE_VARIABLE]) await runQuarantineProcess(setup, env);
     else await run(setup, env);
   } catch (error) {
@@ -68,7 +73,10 @@ async function run(setup: ConsumerSetup, env: NodeJS.ProcessEnv): Promise<void> 
     const recording = recorder.run(stop.signal);
     const consuming = consumeWhilePossible({
       ...{ ...setup, pool, recorder, metrics, logger },
-      listener: toAll([metricsListener(metrics), log, createTraces(tracing, (kind) => laneQueue(lanes.of(kind)))]),
+      events: createEvents(
+        [metricsListener(metrics), log, createTraces(tracing, (kind) => laneQueue(lanes.of(kind))), ...setup.listeners],
+        logger,
+      ),
       stop: stop.signal,
       cutOff: cutOff.signal,
       onState: (reason) => (notReady = reason),

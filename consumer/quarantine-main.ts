@@ -11,7 +11,7 @@ import { openTracing } from '../runtime/tracing.ts';
 import { createAnnouncer } from './announcer.ts';
 import { openBroker } from './broker.ts';
 import type { ConsumerSetup } from './configuration.ts';
-import { toAll } from './listener.ts';
+import { createEvents } from './events.ts';
 import { createAttemptsLog } from './log.ts';
 import { createConsumerMetrics } from './metrics.ts';
 import { createOutageHold } from './outage-hold.ts';
@@ -80,16 +80,20 @@ export async function runQuarantineProcess(setup: ConsumerSetup, env: NodeJS.Pro
       timeout: configuration.handlerTimeout,
       query: (text, values) => rowsOf(pool, text, [...values]),
       isAnswering: () => Promise.resolve(true),
-      listener: toAll([
-        log,
-        createTraces(tracing, () => QUARANTINE_QUEUE),
-        {
-          settled: (attempts) => {
-            for (const { outcome } of attempts)
-              tell({ outcome: outcomeOf(outcome), reason: outcome.state === 'dead' ? outcome.reason : undefined });
+      events: createEvents(
+        [
+          log,
+          createTraces(tracing, () => QUARANTINE_QUEUE),
+          {
+            settled: (attempts) => {
+              for (const { outcome } of attempts)
+                tell({ outcome: outcomeOf(outcome), reason: outcome.state === 'dead' ? outcome.reason : undefined });
+            },
           },
-        },
-      ]),
+          ...setup.listeners,
+        ],
+        logger,
+      ),
     });
   } catch (error) {
     logger.warn({ err: error }, 'the quarantine could not be emptied, the consumer tries again');

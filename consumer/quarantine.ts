@@ -17,7 +17,7 @@ const CRASHES_ALLOWED = 3;
 
 type QuarantineContext = FollowUpContext &
   HandlerOptions &
-  Pick<PipelineContext, 'subscription' | 'pool' | 'hold' | 'listener' | 'trust' | 'ttl'>;
+  Pick<PipelineContext, 'subscription' | 'pool' | 'hold' | 'events' | 'trust' | 'ttl'>;
 
 /**
  * Runs the messages in the quarantine one at a time, to find the one that crashes its process. The row of a message counts the crashes: the
@@ -44,7 +44,7 @@ type RunHandler = ReturnType<typeof createHandlers>;
 
 /** Resolves with false if the message has moved on and has to be judged again, or if its handler was interrupted. */
 async function processAlone(delivery: Delivery, runHandler: RunHandler, context: QuarantineContext): Promise<boolean> {
-  const { pool, hold } = context;
+  const { pool, hold, events } = context;
   const { members } = delivery;
   const messageId = members[0]?.messageId ?? '';
   const rows = await hold(() => readMessages(pool, [messageId]));
@@ -63,6 +63,8 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
   if (crashes === undefined) return false;
   let isSettled = false;
   try {
+    events.received([message]);
+    events.started(message);
     const end = crashes < CRASHES_ALLOWED ? await runHandler(message) : crashed(message, crashes, context);
     if (end === undefined) return false;
     if ('unavailable' in end) {
@@ -71,9 +73,10 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
       await context.publish(ticketsNow([{ id: messageId, cycle, attempt, lane: context.lanes.of(kind) }]));
       return true;
     }
+    events.ended(end);
     const settled = await settleAttempts([end], context);
     isSettled = settled.length > 0;
-    context.listener.settled(settled);
+    events.settled(settled);
     await followUpAttempts(settled, context);
     return isSettled;
   } finally {

@@ -35,9 +35,9 @@ export function withoutSuspects(
   trust: Trust,
 ): Pick<Subscription, 'next' | 'acknowledge' | 'fail'> {
   return {
-    async next(limit, patience) {
+    async next(...wanted) {
       for (;;) {
-        const deliveries = await subscription.next(limit, patience);
+        const deliveries = await subscription.next(...wanted);
         const suspects = deliveries.filter(isSuspect);
         if (suspects.length === 0) return deliveries;
         await publish(suspects.map((delivery) => inQuarantine(delivery, trust)));

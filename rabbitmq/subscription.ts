@@ -9,6 +9,8 @@ const BATCH_BYTES = 8 * 1024 * 1024;
 const UNACKNOWLEDGED_BYTES = 32 * 1024 * 1024;
 /** Smallest prefetch limit, regardless of how many messages each delivery names. */
 const SHORTEST_PREFETCH = 3;
+/** Milliseconds without a delivery after which slow messages may have used up the prefetch limit. */
+const STALL = 50;
 
 /**
  * Consumes a queue in small batches. Up to about `most` messages are unacknowledged at a time, fewer if their bodies are
@@ -84,21 +86,28 @@ export async function createSubscription(
   let isChanging = false;
   /** Moving average of messages per delivery. It keeps the prefetch limit stable when lists and single messages alternate. */
   let average: number | undefined;
+  const fittingPrefetch = () =>
+    Math.min(most, Math.max(SHORTEST_PREFETCH, Math.ceil(most / Math.max(1, average ?? 1))));
+  /**
+   * A quorum queue takes back deliveries that are in transit to a canceled consumer and counts them as delivered. At the prefetch limit,
+   * nothing is in transit.
+   */
+  const isAtLimit = () =>
+    [...unacknowledged].filter(({ fields }) => fields.consumerTag === consumer.tag).length >= consumer.prefetch;
   const adaptPrefetch = (weight: number): void => {
     average ??= weight;
     average += (weight - average) / 8;
-    const wanted = Math.min(most, Math.max(SHORTEST_PREFETCH, Math.ceil(most / Math.max(1, average))));
-    const { tag, prefetch } = consumer;
-    if (isChanging || isClosed || ended || (wanted < 2 * prefetch && prefetch < 2 * wanted)) return;
-    // A quorum queue takes back deliveries that are in transit to a cancelled consumer and counts them as delivered. To avoid that,
-    // wait until the consumer has reached its prefetch limit, when nothing is in transit.
-    const held = [...unacknowledged].filter(({ fields }) => fields.consumerTag === tag).length;
-    if (wanted > prefetch && held < prefetch) return;
+    const wanted = fittingPrefetch();
+    if (2 * wanted <= consumer.prefetch || (wanted >= 2 * consumer.prefetch && isAtLimit())) replaceConsumer();
+  };
+  /** Deliveries to earlier consumers stay unacknowledged, but do not count toward the limit of the new one. */
+  const replaceConsumer = (): void => {
+    if (isChanging || isClosed || ended) return;
     isChanging = true;
     channel
-      .cancel(tag)
+      .cancel(consumer.tag)
       .then(async () => {
-        consumer = await consume(wanted);
+        consumer = await consume(fittingPrefetch());
         if (isClosed) await channel.cancel(consumer.tag);
       })
       // The channel is closing. Its event listeners handle that.
@@ -138,9 +147,16 @@ export async function createSubscription(
      * Returns at least one delivery, and up to about `limit` messages. Resolves as soon as there are that many, or `patience`
      * ms after the first one. Returns fewer if their bodies are large, and an empty list once the subscription is closed.
      * Rejects with a `BrokerUnavailableError` if its channel closed.
+     *
+     * `inProgress` returns how many of the messages that were taken are not done. One slow message keeps its whole delivery unacknowledged, so a
+     * few of them can use up the prefetch limit. In that case, more deliveries are fetched.
      */
-    async next(limit: number, patience: number): Promise<ConsumeMessage[]> {
-      await until(() => waiting.length > 0);
+    async next(limit: number, patience: number, inProgress = () => most): Promise<ConsumeMessage[]> {
+      const isEmpty = () => waiting.length === 0;
+      while (isEmpty() && !isClosed && !ended) {
+        await until(() => !isEmpty(), unacknowledged.size > 0 ? STALL : undefined);
+        if (isEmpty() && 2 * inProgress() < most && isAtLimit()) replaceConsumer();
+      }
       const isFull = () => ready.messages >= limit || ready.bytes > BATCH_BYTES;
       if (!isFull()) await until(isFull, patience);
       if (isClosed) return [];

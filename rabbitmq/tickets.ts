@@ -36,8 +36,8 @@ export interface RetryTransport {
   /** Delays in milliseconds that need their own queue. */
   readonly ttlDelays: readonly number[];
   /**
-   * Returns the shortest delay of at least `milliseconds` that this transport supports, or the longest one. A ticket that comes back too
-   * early is sent once more.
+   * Returns a delay that this transport supports: `milliseconds` or slightly more, or else a shorter one. A ticket that comes back too
+   * early is sent once more for the remaining time.
    */
   delayFor(milliseconds: number): number;
   /** Returns where to publish a ticket so that it arrives in the lane after `delay`, which must come from `delayFor`. */
@@ -87,12 +87,20 @@ const pluginTransport = (delays: readonly number[]): RetryTransport => ({
   }),
 });
 
+/** Milliseconds by which a ticket may be late with transport `ttl`. */
+const TTL_PRECISION = 500;
+/** Delays with jitter, and those that handlers ask for, have no queue of their own. Their tickets pass through several of these. */
+const TTL_STEPS = [TTL_PRECISION, 2_000, 15_000, 120_000];
+
 function ttlTransport(delays: readonly number[]): RetryTransport {
-  const sorted = [...new Set(delays)].sort((a, b) => a - b);
+  const sorted = [...new Set([...delays, ...TTL_STEPS])].sort((a, b) => a - b);
   return {
     name: 'ttl',
     ttlDelays: sorted,
-    delayFor: (milliseconds) => sorted.find((delay) => delay >= milliseconds) ?? sorted.at(-1) ?? 0,
+    delayFor: (milliseconds) =>
+      sorted.find((delay) => delay >= milliseconds && delay <= milliseconds + TTL_PRECISION) ??
+      sorted.findLast((delay) => delay < milliseconds) ??
+      TTL_PRECISION,
     route: (delay, lane) => ({
       ...{ exchange: RETRIES_EXCHANGE, routingKey: laneKey(lane) },
       ...{ headers: waitHeaders(delay), mandatory: true },

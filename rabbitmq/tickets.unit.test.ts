@@ -54,6 +54,20 @@ test('messages with the same delay share tickets of up to 200, and those that ar
   ]);
 });
 
+test.each([1, 1_100, 8_300, 10_700, 30_000, 66_000, 3_600_000])(
+  'transport ttl reaches a delay of %i ms in a few steps, and is at most half a second late',
+  (delay) => {
+    const broker = { offersDelayedExchange: false, version: '4.3.6' };
+    const transport = chooseRetryTransport('ttl', [1_000, 10_000, 60_000, 600_000], broker);
+    const steps = [];
+    let left = delay;
+    for (; left > 0; left -= transport.delayFor(left)) steps.push(transport.delayFor(left));
+    expect(-left).toBeLessThanOrEqual(500);
+    expect(steps.length).toBeLessThan(10);
+    expect(transport.ttlDelays).toEqual(expect.arrayContaining(steps));
+  },
+);
+
 test('the delay for the plugin is sent as a 64-bit integer, however short it is', async () => {
   // The package does not export its encoder.
   const codec = new URL('../node_modules/amqplib/lib/codec.js', import.meta.url).href;

@@ -84,7 +84,7 @@ test('when several processes settle the same messages at once, each message move
     ),
   );
   await patient.end();
-  expect(moved.flatMap((ids) => [...ids]).sort()).toEqual(
+  expect(moved.flat().map(({ message }) => message.messageId).sort()).toEqual(
     [...fresh, ...known.map(({ messageId }) => messageId)].sort(),
   );
 });

@@ -76,12 +76,43 @@ test('thousands of handlers that hang hold up no message of another kind', async
   expect(await system.endput('select from calls')).toEqual([]);
 });
 
+test('a message that hangs in each list does not hold up later lists of the same lane', async () => {
+  const lists = 60;
+  await withChannel(system.urls.rabbitmq, async (channel) => {
+    for (let list = 0; list < lists; list += 1) {
+      // Those in the first 30 lists would not show the problem, because a new consumer takes that many at once.
+      const texts = Array.from({ length: 50 }, (_, n) => (n === 0 && list >= 45 ? 'hang' : 'quick'));
+      const body = texts.map((text, n) => ({ message_id: idOfName(`mixed ${list} ${n}`), data: { text } }));
+      channel.publish('orders', 'lane_mixed', Buffer.from(JSON.stringify(body)), { type: 'mixed' });
+    }
+    await channel.waitForConfirms();
+  });
+  await eventually(async () => expect(await countOf('mixed')).toBe(lists * 50 - 15));
+});
+
+test('a retry waits as long as its handler asked for, and a listener sees every event', async () => {
+  await publish('limited', 1);
+  const events = () =>
+    consumer
+      .logLines()
+      .flatMap((line) => (line.startsWith('{"event"') ? (JSON.parse(line) as { event: string; at: number }) : []));
+  const attempt = ['received', 'started', 'ended', 'settled'];
+  await eventually(() => expect(events().map(({ event }) => event)).toEqual([...attempt, ...attempt, 'dead']));
+  const [first, second] = events().filter(({ event }) => event === 'started');
+  expect(Number(second?.at) - Number(first?.at)).toBeGreaterThanOrEqual(2_600);
+});
+
 test('a paused lane keeps its messages, and when it goes on, its backlog holds up no message of another kind', async () => {
   const size = 20_000;
   const pause = (isPaused: boolean) => pauseLane(pool, 'note', { isPaused, actor: 'ada' });
   await pause(true);
   await eventually(() => expect(consumer.logLines().join('')).toContain('the lane was paused'));
   await publish('note', size);
+  // A consumer that starts during the pause must not run any of them either.
+  const late = await startCaller();
+  await eventually(() => expect(late.logLines().join('')).toContain('the lane was paused'));
+  await storeOrders();
+  await late.stop();
   expect(await countOf('note')).toBe(0);
   const [{ resumed } = { resumed: '' }] = await system.endput<{ resumed: string }>('select now()::text as resumed');
   await pause(false);

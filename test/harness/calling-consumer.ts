@@ -1,7 +1,9 @@
 import { Type } from 'typebox';
 import { runConsumer } from '../../consumer/process.ts';
-import { Unavailable } from '../../messages/failure.ts';
+import { RetryLater, Unavailable } from '../../messages/failure.ts';
 import { defineKind, kindsOf } from '../../messages/kind.ts';
+import type { Listener } from '../../messages/listener.ts';
+import type { Message } from '../../messages/message.ts';
 import { order } from '../../messages/order/kind.ts';
 
 const definition = {
@@ -30,4 +32,32 @@ const hang = defineKind({ ...definition, name: 'hang', handle: () => new Promise
 /** Ends at once. */
 const note = defineKind({ ...definition, name: 'note', handle: ({ text }) => ({ text }) });
 
-await runConsumer(process.env, kindsOf(order, call, hang, note));
+/** Never ends if its text says so. */
+const mixed = defineKind({
+  ...definition,
+  name: 'mixed',
+  lane: { concurrency: 20 },
+  handle: ({ text }) => (text === 'hang' ? new Promise<never>(() => undefined) : { text }),
+});
+
+/** Fails every attempt, and asks for a delay that its policy does not have. */
+const limited = defineKind({
+  ...definition,
+  name: 'limited',
+  retries: { attempts: 2, delays: ['1h'] },
+  handle: () => {
+    throw new RetryLater('2700ms');
+  },
+});
+
+const print = (event: string, { kind }: Message) =>
+  kind === limited.name && process.stdout.write(`${JSON.stringify({ event, at: Date.now() })}\n`);
+const listener: Listener = {
+  received: (messages) => messages.map((message) => print('received', message)),
+  started: (message) => print('started', message),
+  ended: ({ message }) => print('ended', message),
+  settled: (attempts) => attempts.map(({ message }) => print('settled', message)),
+  dead: ({ message }) => print('dead', message),
+};
+
+await runConsumer(process.env, kindsOf(order, call, hang, note, mixed, limited), [listener]);

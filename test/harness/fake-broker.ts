@@ -1,7 +1,7 @@
 import type { ConsumeMessage } from 'amqplib';
 import { pino } from 'pino';
 import { createBatchSize } from '../../consumer/batch-size.ts';
-import { toAll } from '../../consumer/listener.ts';
+import { createEvents } from '../../consumer/events.ts';
 import { createConsumerMetrics } from '../../consumer/metrics.ts';
 import { createDecide } from '../../consumer/outcome.ts';
 import { type PipelineContext, runPipeline } from '../../consumer/pipeline.ts';
@@ -31,7 +31,7 @@ export const MAX_ATTEMPTS = 3;
 /** The broker's only user. */
 export const TRUST = { user: 'us', sources: new Set<unknown>(['us']) };
 /** Milliseconds. Tickets come back immediately, and with a short delay they are still on time. */
-const DELAY = 100;
+const DELAY = 10;
 
 const logger = pino({ level: 'silent' });
 const metrics = createConsumerMetrics();
@@ -173,7 +173,7 @@ export function createFakeBroker(pool: Pool, { isPatient = false } = {}) {
       batchWait: 0,
       batchSize: createBatchSize(20, () => undefined),
       cutOff: cutOff.signal,
-      listener: toAll([]),
+      events: createEvents([], logger),
       onGate: () => undefined,
       onHold: () => undefined,
       onSettled: () => undefined,

@@ -113,7 +113,7 @@ export async function createDeskWithLetters(broker: RunningBroker) {
           ? stored({ ...given, order: bodyOf(messageId).order })
           : dead({ ...given, why: error, title: 'a thing' });
       });
-      expect((await settleAttempts(pool, attempts)).size).toBe(ids.length);
+      expect((await settleAttempts(pool, attempts)).length).toBe(ids.length);
     },
     /** Removes the tickets from `primary_queue` and returns their contents. */
     async takeTickets(): Promise<Named[]> {

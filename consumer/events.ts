@@ -1,0 +1,52 @@
+import type { DeadAttempt, Listener } from '../messages/listener.ts';
+import type { Attempt } from '../messages/message.ts';
+import type { Logger } from '../runtime/logger.ts';
+
+/** Minimum milliseconds between two log lines about the same listener and event. */
+const ERROR_INTERVAL = 10_000;
+
+/**
+ * Returns a function for each event, which passes it to all listeners and never throws. The attempt log and the feed get their records from
+ * `recorder.ts` instead, which is awaited, because a message must not move on before its last attempt is on record.
+ */
+export function createEvents(listeners: readonly Listener[], logger: Logger) {
+  function emitterOf<Event extends keyof Listener>(event: Event) {
+    type Subject = Parameters<Required<Listener>[Event]>[0];
+    const calls = listeners.flatMap((listener) => {
+      const listen = listener[event] as ((subject: Subject) => unknown) | undefined;
+      return listen ? guarded(listen.bind(listener), (err) => logger.error({ err, event }, 'a listener failed')) : [];
+    });
+    return (subject: Subject): void => {
+      for (const call of calls) call(subject);
+    };
+  }
+  const settled = emitterOf('settled');
+  const dead = emitterOf('dead');
+  return {
+    received: emitterOf('received'),
+    started: emitterOf('started'),
+    ended: emitterOf('ended'),
+    settled(attempts: readonly Attempt[]): void {
+      if (attempts.length > 0) settled(attempts);
+      for (const attempt of attempts) if (attempt.outcome.state === 'dead') dead(attempt as DeadAttempt);
+    },
+  };
+}
+export type Events = ReturnType<typeof createEvents>;
+
+function guarded<Subject>(listen: (subject: Subject) => unknown, report: (error: unknown) => void) {
+  let reportedAt = -Infinity;
+  const onError = (error: unknown) => {
+    if (performance.now() - reportedAt < ERROR_INTERVAL) return;
+    reportedAt = performance.now();
+    report(error);
+  };
+  return (subject: Subject): void => {
+    try {
+      const result = listen(subject);
+      if (result instanceof Promise) result.catch(onError);
+    } catch (error) {
+      onError(error);
+    }
+  };
+}
