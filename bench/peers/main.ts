@@ -1,7 +1,7 @@
 /**
  * `make bench-peers`: moves `--size` orders with other libraries and with this system, in turns. The result is the median of `--rounds`.
- * `--only` names the libraries, separated by commas. The time of each run ends when the last attempt record is committed, which is the last
- * thing that each of them does for an order.
+ * `--only` names the libraries, separated by commas, and `--with-failures` those of them that also run the much longer job with failures. The
+ * time of each run ends when the last attempt record is committed, which is the last thing that each of them does for an order.
  */
 import { parseArgs } from 'node:util';
 import { reasonOf } from '../../runtime/logger.ts';
@@ -17,15 +17,21 @@ const { values } = parseArgs({
     size: { type: 'string', default: '20000' },
     rounds: { type: 'string', default: '5' },
     only: { type: 'string' },
+    'with-failures': { type: 'string' },
   },
 });
 const orders = Number(values.size);
 const US = 'this system';
 const ALL = ['BullMQ', 'Graphile Worker', 'pg-boss', 'amqplib', 'Rascal'];
-const only = values.only?.split(',').map((name) => name.trim());
-const unknown = only?.find((name) => !ALL.includes(name));
-if (unknown !== undefined) throw new RangeError(`--only: "${unknown}" is not one of ${ALL.join(', ')}`);
-const NAMES = [US, ...ALL.filter((name) => only?.includes(name) ?? true)];
+const NAMES = chosenBy('only', ALL);
+const WITH_FAILURES = chosenBy('with-failures', NAMES.slice(1));
+
+function chosenBy(option: 'only' | 'with-failures', libraries: string[]): string[] {
+  const names = values[option]?.split(',').map((name) => name.trim()) ?? libraries;
+  const unknown = names.find((name) => !libraries.includes(name));
+  if (unknown !== undefined) throw new RangeError(`--${option}: "${unknown}" is not one of ${libraries.join(', ')}`);
+  return [US, ...libraries.filter((name) => names.includes(name))];
+}
 
 /** `rate`: orders per second if all succeed, otherwise attempts per second. `cpu`: µs for one of them, in all processes. */
 type Found = Record<'rate' | 'cpu', number>;
@@ -36,7 +42,7 @@ const before = await describeSurroundings();
 await withServices(async (services) => {
   const surroundings = { ...before, ...services.versions };
   const found: (Found & { name: string; fails: boolean })[] = [];
-  const runs = [false, true].flatMap((fails) => NAMES.map((name) => ({ name, fails })));
+  const runs = [false, true].flatMap((fails) => (fails ? WITH_FAILURES : NAMES).map((name) => ({ name, fails })));
   for (const { name, fails } of Array.from({ length: Number(values.rounds) }, () => runs).flat()) {
     const what = fails ? 'attempts/s with failures' : 'orders/s, all succeed';
     try {
@@ -48,6 +54,7 @@ await withServices(async (services) => {
     }
   }
   const median = (name: string, fails: boolean, of: keyof Found) => {
+    if (fails && !WITH_FAILURES.includes(name)) return '';
     const rounds = found.filter((one) => one.name === name && one.fails === fails);
     return medianBy(rounds, (one) => one[of])?.[of] ?? 'failed';
   };
@@ -61,7 +68,7 @@ await withServices(async (services) => {
   const of = `${inWords(orders)} orders from two source databases to a third one, every attempt recorded; ${what}; ${runsOfEach}`;
   const head = ['', 'orders/s, all succeed', 'attempts/s with failures', 'CPU µs per order', 'CPU µs per attempt'];
   const name = orders === 200_000 ? 'peers-200000' : 'peers';
-  const isLatest = orders === 200_000 || (orders === 20_000 && only === undefined);
+  const isLatest = orders === 200_000 || (orders === 20_000 && WITH_FAILURES.length > ALL.length);
   await keepResult({ name, of, surroundings, head, rows }, { name: `latest-${name}`, isLatest });
 });
 process.exit(0);
