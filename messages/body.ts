@@ -1,3 +1,4 @@
+import { isAscii } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { storableText } from './failure.ts';
 
@@ -29,7 +30,7 @@ export function parseBody(body: Buffer): unknown {
   }
   let parsed: unknown;
   try {
-    parsed = JSON.parse(utf8.decode(body));
+    parsed = JSON.parse(isAscii(body) ? body.toString('latin1') : utf8.decode(body));
   } catch (error) {
     throw new BodyError(`the body is not JSON: ${error instanceof Error ? error.message : String(error)}`);
   }

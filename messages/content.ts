@@ -33,7 +33,7 @@ function readKept({ messageId, kind, body, version }: Message, kinds: Kinds): Co
   if (kept === undefined) return { unreadable: 'its body was deleted' };
   try {
     const parsed = parseBody(kept);
-    const claimed = claimedMessageId(parsed);
+    const claimed = fieldsOf(parsed).message_id === messageId ? messageId : claimedMessageId(parsed);
     // It was unreadable when it arrived, so its ID is the hash of its bytes. Storing it under that ID could store the order twice.
     if (claimed !== undefined && claimed !== messageId) {
       return { unreadable: `its message_id is ${claimed}: edit it, or have its source publish it again` };

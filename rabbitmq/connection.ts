@@ -83,6 +83,7 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
     ...SOCKET,
     clientProperties: { connection_name: options.name },
   });
+  joinWrites(socketOf(model));
   let blocked = false;
   let lastError: Error | undefined;
   model.on('error', (error: Error) => (lastError = error));
@@ -132,7 +133,7 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
  * because the library closes a connection from which it receives nothing.
  */
 function stopReading(model: ChannelModel): () => void {
-  const { stream } = model.connection as unknown as { stream: Duplex };
+  const stream = socketOf(model);
   const listeners = stream.listeners('readable') as (() => void)[];
   for (const read of listeners) stream.off('readable', read);
   const timer = setInterval(() => {
@@ -183,9 +184,23 @@ async function watchNode(model: ChannelModel, isBlocked: () => boolean): Promise
   }
 }
 
+/** amqplib writes each message with a system call of its own. This joins the writes of one turn of the event loop. */
+function joinWrites(stream: Duplex): void {
+  const write = stream.write.bind(stream) as (...args: unknown[]) => boolean;
+  stream.write = (...args: unknown[]) => {
+    if (stream.writableCorked === 0) {
+      stream.cork();
+      process.nextTick(() => stream.uncork());
+    }
+    return write(...args);
+  };
+}
+
+const socketOf = (model: ChannelModel): Duplex => (model.connection as unknown as { stream: Duplex }).stream;
+
 /** Closes the socket without waiting for the broker. */
 function breakOff(model: ChannelModel, reason: unknown): void {
-  const { stream } = model.connection as unknown as { stream: Duplex };
+  const stream = socketOf(model);
   stream.destroy(reason instanceof Error ? reason : undefined);
 }
 

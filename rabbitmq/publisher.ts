@@ -82,6 +82,12 @@ export async function createPublisher(connection: BrokerConnection) {
   /** Messages without an ID get one, which identifies them if the broker returns them. */
   const series = randomUUID();
   let unnamed = 0;
+  /** amqplib uses the headers as a prototype, which is very slow for a new object. It encodes them at once, so one object can be reused. */
+  const headers: Partial<Publication['headers']> = {};
+  const headersOf = (publication: Publication) => {
+    for (const name of Object.keys(headers)) headers[name] = undefined;
+    return Object.assign(headers, publication.headers);
+  };
 
   return {
     /**
@@ -122,7 +128,7 @@ export async function createPublisher(connection: BrokerConnection) {
             mandatory,
             contentType: 'application/json',
             timestamp: Math.floor(Date.now() / 1000),
-            headers: publication.headers,
+            headers: headersOf(publication),
             messageId,
             type: publication.type,
             appId: publication.appId,

@@ -2,6 +2,7 @@ import Type, { type Static } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { BodyError, UUID_TEXT } from '../messages/body.ts';
 import { LONGEST_DELAY } from '../messages/failure.ts';
+import { rememberingLast } from '../runtime/remembering.ts';
 import { HEADERS } from './headers.ts';
 import type { Publication } from './publisher.ts';
 import { DELAYED_EXCHANGE, laneKey, ORDERS_EXCHANGE, RETRIES_EXCHANGE, waitHeaders } from './topology.ts';
@@ -114,8 +115,9 @@ export type Due = Named & { lane: string };
 /** Creates the tickets that bring messages back after `dueIn` milliseconds. Messages with the same lane and delay share a ticket. */
 export function ticketsFor(waiting: readonly (Due & { dueIn: number })[], transport: RetryTransport): Publication[] {
   const groups = new Map<string, { lane: string; delay: number; named: Named[] }>();
+  const delayFor = rememberingLast((dueIn: number) => (dueIn <= 0 ? 0 : transport.delayFor(dueIn)));
   for (const { id, cycle, attempt, lane, dueIn } of waiting) {
-    const delay = dueIn <= 0 ? 0 : transport.delayFor(dueIn);
+    const delay = delayFor(dueIn);
     const key = `${delay} ${lane}`;
     const group = groups.get(key) ?? { lane, delay, named: [] };
     if (group.named.push({ id, cycle, attempt }) === 1) groups.set(key, group);

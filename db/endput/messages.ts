@@ -14,8 +14,8 @@ import { keepBodies } from './bodies.ts';
 /** Columns of `messages m` and `message_bodies b`. */
 export const MESSAGE_COLUMNS = `
   m.message_id as "messageId", m.kind, m.source, m.state, m.cycle, m.attempt,
-  date_part('epoch', coalesce(m.died_at, m.changed_at)) * 1000 as "settledAt",
-  date_part('epoch', m.due_at - clock_timestamp()) * 1000 as "dueIn", m.reason,
+  floor(date_part('epoch', coalesce(m.died_at, m.changed_at)) * 1000) as "settledAt",
+  floor(date_part('epoch', m.due_at - clock_timestamp()) * 1000) as "dueIn", m.reason,
   m.error_kind as "errorKind", m.error_message as "errorMessage", b.traceparent, encode(b.body, 'escape') as "escapedBody",
   b.progress, m.version::float8 as version, encode(uuid_send(m.content), 'hex') as content, m.row_key as "rowKey"`;
 
@@ -40,7 +40,6 @@ export interface MessageColumns extends Position {
 /** Converts a row to a message. This is the only place that converts the nulls of the database. */
 export function messageOf(row: MessageColumns): KeptMessage {
   const { errorKind, errorMessage, escapedBody, version } = row;
-  const body = escapedBody === null ? undefined : unescaped(escapedBody);
   return {
     messageId: row.messageId,
     kind: row.kind,
@@ -48,7 +47,8 @@ export function messageOf(row: MessageColumns): KeptMessage {
     cycle: row.cycle,
     attempt: row.attempt,
     traceparent: row.traceparent ?? undefined,
-    body: () => body,
+    // Not cached: most messages need their bytes only once, and a buffer that outlives an attempt is expensive to collect.
+    body: () => (escapedBody === null ? undefined : unescaped(escapedBody)),
     version:
       version === null
         ? undefined
@@ -66,7 +66,7 @@ export function messageOf(row: MessageColumns): KeptMessage {
 /** Decodes the output of `encode(..., 'escape')`, which for JSON is half as long as hexadecimal. */
 function unescaped(text: string): Buffer {
   const bytes = Buffer.from(text, 'latin1');
-  let from = bytes.indexOf(BACKSLASH);
+  let from = text.indexOf('\\');
   if (from === -1) return bytes;
   // Works in place and without function calls, because every byte above 127 is escaped and a body may have millions of them.
   let to = from;
