@@ -33,8 +33,9 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
     query_timeout: options.queryTimeout ?? 30_000,
     keepAlive: true,
   });
-  // Emitted when an idle connection breaks. Without a listener, it would end the process.
-  pool.on('error', (error) => options.logger.warn({ err: error }, 'an idle database connection broke'));
+  // Emitted when an idle connection breaks. Without a listener, it would end the process. The error refers to the whole client, including
+  // its key for canceling queries, so only its message is logged.
+  pool.on('error', (error) => options.logger.warn({ reason: error.message }, 'an idle database connection broke'));
   return pool;
 }
 
