@@ -148,3 +148,13 @@ test('the attempt log can be in the same database as the destination, also after
     expect(await queryOnce(url, 'select release from ingestion.store_format')).toEqual([{ release: '1.2.0' }]);
   }
 });
+
+test('a destination on PostgreSQL 14 is refused with the version that it needs', async () => {
+  const url = new URL(await newDatabase());
+  // Hides the built-in function, so that the server reports another version.
+  await queryOnce(url.href, `create function public.current_setting(text) returns text language sql return '140023'`);
+  url.searchParams.set('options', '-c search_path=public,pg_catalog');
+  await expect(prepareEndput(url.href, new Map(), logger)).rejects.toThrow(
+    'needs PostgreSQL 15 or later, but runs on 14',
+  );
+});

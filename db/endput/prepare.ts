@@ -37,6 +37,19 @@ const TOO_OLD =
 const IS_A_SOURCE =
   'ENDPUT_DATABASE_URL is the database of a source: set it to a separate database for the destination';
 
+/** The first version of PostgreSQL with `merge` and `unique nulls not distinct`. */
+export const OLDEST_ENDPUT = 15;
+
+async function requireVersion(client: pg.Client): Promise<void> {
+  const text = `select current_setting('server_version_num')::int / 10000 as major`;
+  const [server] = await rowsOf<{ major: number }>(client, text);
+  if (server && server.major < OLDEST_ENDPUT)
+    throw new CodedError(
+      'POSTGRES_TOO_OLD',
+      `the destination database needs PostgreSQL ${OLDEST_ENDPUT} or later, but runs on ${server.major}: upgrade it, or set ENDPUT_DATABASE_URL to another server`,
+    );
+}
+
 const exists = (client: pg.Client, table: string) =>
   hasRow(client, 'select where to_regclass($1) is not null', [table]);
 
@@ -46,6 +59,7 @@ export const endputStore = (kinds: Kinds): Store => ({
 });
 
 async function findSteps(client: pg.Client, kinds: Kinds): Promise<Steps> {
+  await requireVersion(client);
   const released = await listRun(client, 'public');
   if (released.has('0003_dead_letters')) throw new CodedError('ENDPUT_OF_0_1', TOO_OLD);
   if (await exists(client, 'public.source_identity')) throw new CodedError('ENDPUT_IS_A_SOURCE', IS_A_SOURCE);
