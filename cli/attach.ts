@@ -10,11 +10,15 @@ export const attach = new Command('attach')
   .argument('<url>', 'URL of the database, such as postgres://user@host/billing')
   .argument('[tables...]', 'names of tables, such as public.invoices')
   .option('--dry-run', 'only prints the SQL, which an administrator can run')
-  .addHelpText('after', `${permissions}\nTables that are already attached stay as they are.`)
+  .addHelpText(
+    'after',
+    `${permissions}\nTables that are already attached stay as they are, except that new partitions get a trigger for TRUNCATE.`,
+  )
   .action(async (url: string, tables: string[], { dryRun = false }: { dryRun?: boolean }) => {
-    const { asScript, planAttach, planGrants, runPlan } = await import('../db/attached/attach.ts');
+    const { asScript, planAttach, planGrants, runPlan, warnOfKeys } = await import('../db/attached/attach.ts');
     await onDatabase(url, async (client) => {
       const sql = await planAttach(client, tables);
+      for (const warning of await warnOfKeys(client, tables)) process.stderr.write(`Warning: ${warning}\n`);
       if (dryRun) print(sql === '' ? '-- Nothing is missing.' : asScript(sql + (await planGrants(client, tables))));
       else {
         if (sql !== '') await runPlan(client, sql);
@@ -26,14 +30,18 @@ export const attach = new Command('attach')
 export const detach = new Command('detach')
   .description('removes the triggers of tables and their lists of changes')
   .argument('<url>', 'URL of the database')
-  .argument('<tables...>', 'names of tables, such as public.invoices')
+  .argument('[tables...]', 'names of tables, such as public.invoices')
   .option('--dry-run', 'only prints the SQL')
+  .addHelpText(
+    'after',
+    '\nAfter the last table, run it without tables to remove ingestion.send and the other shared objects.',
+  )
   .action(async (url: string, tables: string[], { dryRun = false }: { dryRun?: boolean }) => {
     const { asScript, planDetach, runPlan } = await import('../db/attached/attach.ts');
     await onDatabase(url, async (client) => {
       const sql = await planDetach(client, tables);
       if (!dryRun) await runPlan(client, sql);
-      print(dryRun ? asScript(sql) : `Detached: ${tables.join(', ')}`);
+      print(dryRun ? asScript(sql) : `Detached: ${tables.join(', ') || 'the database'}`);
     });
   });
 

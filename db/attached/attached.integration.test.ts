@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createDatabase } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { createPool, type Pool, withClient } from '../pool.ts';
-import { planAttach, planDetach, runPlan } from './attach.ts';
+import { planAttach, planDetach, runPlan, warnOfKeys } from './attach.ts';
 import { confirmChanges, countRows, hasWork, lastChange } from './changes.ts';
 import { listRows, type Page, type Publishable, readChanges, readRows } from './pages.ts';
 import { advanceWalk, continueWalk, endWalk, requestWalk } from './walks.ts';
@@ -24,6 +24,7 @@ afterEach(async () => {
 const run = (plan: (client: never) => Promise<string>) =>
   withClient(pool, async (client) => runPlan(client, await plan(client as never)));
 const attach = (...names: string[]) => run((client) => planAttach(client, names));
+const detach = (...names: string[]) => run((client) => planDetach(client, names));
 
 async function open(name: string): Promise<Publishable> {
   const shape = await describeTable(pool, name);
@@ -183,18 +184,24 @@ test('attaching changes neither rows nor columns, can be repeated, and detaching
   await pool.query('create table t (id int primary key, value int)');
   const triggers = async () =>
     (await pool.query(`select tgname from pg_trigger where tgrelid = 't'::regclass order by 1`)).rows.length;
-  await attach('t');
   await attach('t', 'public.t');
+  await attach('t');
   expect(await triggers()).toBe(5);
   const namespaceOf = async () =>
     (await pool.query<{ namespace: string }>('select namespace from ingestion.attached_tables')).rows;
   const before = await namespaceOf();
-  await run((client) => planDetach(client, ['t']));
+  await expect(detach()).rejects.toThrow('Detach these tables first: public.t');
+  await detach('t');
   expect(await triggers()).toBe(0);
+  await pool.query(`select ingestion.send('note', '{}')`);
+  await expect(detach()).rejects.toThrow('ingestion.outbox has unpublished messages');
+  await pool.query('delete from ingestion.outbox');
+  await detach();
   const left = await pool.query(
-    `select relname from pg_class where relnamespace = 'ingestion'::regnamespace and relkind = 'r' order by 1`,
+    `select relname from pg_class where relnamespace = 'ingestion'::regnamespace and relkind <> 'i'
+      union all select proname from pg_proc where pronamespace = 'ingestion'::regnamespace`,
   );
-  expect(left.rows.map(({ relname }) => relname as string)).toEqual(['attached_tables', 'outbox', 'outbox_sent']);
+  expect(left.rows.map(({ relname }) => relname as string)).toEqual(['attached_tables']);
   await attach('t');
   expect(await namespaceOf()).toEqual(before);
 });
@@ -272,6 +279,8 @@ test('a table that cannot be a source is refused with the reason', async () => {
   await expect(attach('Big')).rejects.toThrow('There is no table Big in this database. Names with capital letters');
   await expect(attach('a.b.c.d')).rejects.toThrow('is not the name of a table');
   await attach('"Big"');
+  await pool.query('create table parent (id int primary key); create table child () inherits (parent)');
+  await expect(attach('parent')).rejects.toThrow('Other tables inherit from public.parent');
   await expect(run((client) => planDetach(client, ['keyless']))).rejects.toThrow('keyless is not attached');
 });
 
@@ -289,4 +298,68 @@ test('attaching waits for a transaction that writes to the table, and lets other
     await attaching;
   });
   expect((await continueWalk(pool, await open('t')))?.rows).toBe(0);
+});
+
+/** Attaches table `t`. The returned function runs SQL, publishes the changes, and compares the destination and the books with the table. */
+async function follow() {
+  await attach('t');
+  const destination = createDestination();
+  const change = async (sql: string) => {
+    await pool.query(sql);
+    const table = await open('t');
+    await publishAll(table, (page) => destination.take(page));
+    const rows = await actual(table);
+    expect(destination.contents()).toEqual(rows);
+    expect(await countRows(pool, table)).toMatchObject({ rows: rows.size, unpublished: 0 });
+  };
+  await change('select');
+  return change;
+}
+
+test('an application can still write after it has renamed a column of the key, or the table', async () => {
+  await pool.query('create table t (id int, year int, value int, primary key (year, id))');
+  const change = await follow();
+  await change(`
+    insert into t select n, 2026, n from generate_series(1, 5) n; alter table t rename id to "No. %"; update t set value = 0`);
+  await change(
+    'insert into t values (6, 2026); update t set year = 2027 where "No. %" = 1; delete from t where "No. %" = 2',
+  );
+  await change('alter table t rename to u; truncate u; insert into u values (7, 2026); alter table u rename to t');
+});
+
+test('truncated partitions are noticed, including new ones once attach has been repeated', async () => {
+  await pool.query(`
+    create table t (id int primary key) partition by list (id);
+    create table t_1 partition of t for values in (1); create table t_2 partition of t for values in (2, 3) partition by list (id);
+    create table t_2_all partition of t_2 default; insert into t values (1), (2), (3)`);
+  const change = await follow();
+  await change('truncate t_1');
+  await change('truncate t_2');
+  await change('create table t_4 partition of t for values in (4); insert into t values (1), (4)');
+  await change('truncate t');
+  await attach('t');
+  expect(await withClient(pool, (client) => planAttach(client, ['t']))).toBe('');
+  await change('insert into t values (1), (4)');
+  await change('truncate t_4');
+  await change('alter table t detach partition t_4; insert into t_4 values (4); truncate t_4');
+  await detach('t');
+  expect((await pool.query('select tgname from pg_trigger')).rows).toEqual([]);
+});
+
+test('the progress of the first walk counts the rows of partitions once', async () => {
+  await pool.query(`
+    create table t (id int primary key) partition by list (id); create table t_1 partition of t default;
+    insert into t values (1), (2); analyze t`);
+  await attach('t');
+  expect(await countRows(pool, await open('t'))).toMatchObject({ rows: 2 });
+});
+
+test('attaching warns of keys whose values can be spelled in several ways', async () => {
+  await pool.query(
+    'create extension citext; create table t (a numeric, b numeric(9), c citext, d text, e numeric, primary key (a, b, c, d))',
+  );
+  expect(await withClient(pool, (client) => warnOfKeys(client, ['t']))).toEqual([
+    expect.stringContaining('of t.a'),
+    expect.stringContaining('of t.c'),
+  ]);
 });

@@ -98,7 +98,7 @@ export async function countRows(pool: Pool, { shape }: Publishable): Promise<Row
              case when walk is not null then extract(epoch from now() - walk_began_at)::float8 end as seconds,
              c.unpublished, c.changed,
              (select sum(greatest(reltuples, 0))::float8 from pg_class
-               where oid in (select relid from pg_partition_tree(to_regclass($1)) union select to_regclass($1))) as estimate
+               where relkind = 'r' and oid in (select relid from pg_partition_tree(to_regclass($1)) union select to_regclass($1))) as estimate
         from ingestion.attached_tables,
              (select coalesce(sum(rows), 0)::float8 as unpublished, count(*) filter (where rows = 0 and not is_new)::float8 as changed
                 from (select sum(rows) as rows, min(n) filter (where rows = 1) is not distinct from min(n) as is_new

@@ -30,6 +30,16 @@ begin
 end
 $$;
 
+-- Returns the current columns of a primary key as SQL, such as "t.year, t.id". Returns null unless it has `size` columns.
+create or replace function ingestion.key_columns(of_table oid, alias text, size int) returns text language plpgsql stable
+  set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select string_agg(format('%s.%I', alias, attname), ', ' order by place)
+            from pg_index, unnest(indkey::int2[]) with ordinality as k (attnum, place) join pg_attribute using (attnum)
+           where indrelid = of_table and attrelid = of_table and indisprimary and indnkeyatts = size and place <= size);
+end
+$$;
+
 -- Messages that applications send in their own transactions.
 create table if not exists ingestion.outbox (
   n          bigint generated always as identity primary key,

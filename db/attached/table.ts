@@ -21,6 +21,7 @@ export interface TableShape {
   key: readonly Column[];
   /** Whether the user of the connection owns it. */
   isOwn: boolean;
+  isPartitioned: boolean;
 }
 
 /** Finds a table by its name in SQL. Throws a `ConfigurationError` that says why it cannot be a source. */
@@ -50,16 +51,17 @@ export async function describeTable(client: pg.Pool | pg.ClientBase, given: stri
   });
   const key = columns.filter(({ isKey }) => isKey);
   if (key.length === 0) throw new ConfigurationError(`${table.name} has no primary key. Add one, and attach it again`);
-  return { name: table.name, columns, key, isOwn: table.isOwn };
+  return { name: table.name, columns, key, isOwn: table.isOwn, isPartitioned: table.kind === 'p' };
 }
+
+const digestOf = (table: string): string => createHash('sha256').update(table).digest('hex').slice(0, 8);
 
 /** The name of what belongs to a table in schema `ingestion`. */
 const ownName = (table: string, what: string): string => {
   const plain = table.replaceAll(/[^a-z0-9_]+/gi, '_').toLowerCase();
   // Two tables must not share it, and PostgreSQL cuts names after 63 characters.
   const isUnique = /^[a-z0-9]+\.[a-z0-9_]+$/.test(table) && plain.length <= 45;
-  const digest = createHash('sha256').update(table).digest('hex').slice(0, 8);
-  return `ingestion.${what}_${isUnique ? plain : `${plain.slice(0, 36)}_${digest}`}`;
+  return `ingestion.${what}_${isUnique ? plain : `${plain.slice(0, 36)}_${digestOf(table)}`}`;
 };
 
 export const changesOf = ({ name }: Pick<TableShape, 'name'>): string => ownName(name, 'changes');
@@ -79,16 +81,6 @@ export function attachSql(table: TableShape): string {
   const noted = (what: string) => ownName(name, `note_${what}`);
   const keys = keyNames(table);
   const of = (row: string) => key.map((column) => `${row}.${column.name}`).join(', ');
-  const columns = `${keys.join(', ')}, rows`;
-  // They run with the rights of their owner for everyone who writes to the table. So they use no operator, which could be the writer's own.
-  const note = (what: string, text: string) => `
-create function ${noted(what)}() returns trigger language plpgsql security definer as $$
-begin
-  insert into ${changes} (${columns}) ${text};
-  return null;
-end
-$$;
-revoke execute on function ${noted(what)}() from public;`;
   const trigger = (kind: string, when: string, call: string, each = 'row') =>
     `create trigger ingestion_${kind} ${when} on ${name}\n  for each ${each} execute function ${call};`;
   return `
@@ -101,10 +93,7 @@ create table ${changes} (
   primary key (${keys.join(', ')}, n)
 ) with (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000);
 comment on table ${changes} is ${pg.escapeLiteral(`Changed rows of ${name}`)};
-${note('new', `values (${of('new')}, tg_argv[0]::pg_catalog.int2)`)}
-${note('gone', `values (${of('old')}, -1)`)}
-${note('moved', `values (${of('old')}, -1), (${of('new')}, 1)`)}
-${note('truncated', `select ${of('t')}, -1 from ${name} t`)}
+${functionsSql(table)}
 ${trigger('insert', 'after insert', `${noted('new')}(1)`)}
 ${trigger('update', 'after update', `${noted('new')}(0)`)}
 ${trigger('delete', 'after delete', `${noted('gone')}()`)}
@@ -115,8 +104,90 @@ ${
   isOwn
     ? `-- They also note changes that come by logical replication.\nalter table ${name} ${TRIGGERS.map((one) => `enable always trigger ${one}`).join(', ')};\n`
     : ''
-}`;
+}${table.isPartitioned ? partitionsSql(table) : ''}`;
 }
+
+/**
+ * SQL that creates or replaces the functions of the triggers. They run with the rights of their owner for everyone who writes to the table.
+ * Those for rows avoid the cost of setting `search_path`, so they must not use an operator, which could be the writer's own.
+ */
+export function functionsSql(table: TableShape): string {
+  const { name, key } = table;
+  const noted = (what: string) => `${ownName(name, `note_${what}`)}()`;
+  const insert = `insert into ${changesOf(table)} (${keyNames(table).join(', ')}, rows)`;
+  const of = (row: string) => key.map((column) => `${row}.${column.name}`).join(', ');
+  // The key of `orders` has a column besides the primary key, so it cannot be looked up.
+  const isPrimary = key.every(({ isKey }) => isKey);
+  const currentKeyOf = (row: string) =>
+    isPrimary
+      ? `coalesce(ingestion.key_columns(tg_relid, '${row}', ${key.length}), ${pg.escapeLiteral(of(row))})`
+      : pg.escapeLiteral(of(row));
+  const define = (what: string, body: string, settings = '') => `
+create or replace function ${noted(what)} returns trigger language plpgsql security definer${settings} as $$
+begin${body}
+  return null;
+end
+$$;
+revoke execute on function ${noted(what)} from public;`;
+
+  type Entry = [row: 'old' | 'new', rows: string];
+  const insertSlowly = ([row, rows]: Entry) => `
+    execute pg_catalog.format('${insert} values (%s, $2)', ${currentKeyOf('($1)')})
+      using ${row}, ${rows};`;
+  const forRow = (what: string, ...entries: [Entry, ...Entry[]]) => {
+    // The insert stays outside this block, in which it would use up a transaction ID for each row.
+    const ifRenamed = `
+  -- Writes must not fail if a column of the key has been renamed.
+  begin
+    if ${key.map((column) => `${entries[0][0]}.${column.name} is null`).join(' or ')} then end if;
+  exception when undefined_column then${entries.map(insertSlowly).join('')}
+    return null;
+  end;`;
+    const values = entries.map(([row, rows]) => `(${of(row)}, ${rows})`).join(', ');
+    return define(what, `${isPrimary ? ifRenamed : ''}\n  ${insert} values ${values};`);
+  };
+  const truncated = `
+  -- A partition that was detached keeps this trigger, but loses the others.
+  if exists (select from pg_trigger where tgrelid = tg_relid and tgfoid = '${noted('new')}'::regprocedure) then
+    -- Skips partitions that have this trigger themselves.
+    execute format('${insert} select %s, -1 from %s t where t.tableoid <> all ($1)',
+                   ${currentKeyOf('t')}, tg_relid::regclass)
+      using array(select tgrelid from pg_trigger where tgname = '${partitionTrigger(table)}' and tgrelid <> tg_relid);
+  end if;`;
+  return [
+    forRow('new', ['new', 'tg_argv[0]::pg_catalog.int2']),
+    forRow('gone', ['old', '-1']),
+    forRow('moved', ['old', '-1'], ['new', '1']),
+    define('truncated', truncated, '\n  set search_path = pg_catalog, pg_temp'),
+  ].join('\n');
+}
+
+/** Differs between tables, because a partition can move from one to another. */
+const partitionTrigger = ({ name }: TableShape): string => `ingestion_truncate_${digestOf(name)}`;
+
+/** A query for the partitions that have no trigger for TRUNCATE yet. It skips those that the function of the trigger may not read. */
+export const unwatchedPartitions = (table: TableShape): string => `
+    select relid, pg_has_role(relowner, 'usage') as is_own
+      from pg_partition_tree(${pg.escapeLiteral(table.name)}) join pg_class c on c.oid = relid
+           join pg_proc p on p.oid = '${ownName(table.name, 'note_truncated')}()'::regprocedure
+     where isleaf and level > 0 and has_table_privilege(proowner, relid, 'select') and has_schema_privilege(proowner, relnamespace, 'usage')
+       and not exists (select from pg_trigger where tgrelid = relid and tgfoid = p.oid)`;
+
+export const partitionsSql = (table: TableShape): string => `
+-- Partitions inherit the triggers for rows, but not the one for TRUNCATE.
+do $$
+declare
+  part record;
+begin
+  for part in${unwatchedPartitions(table)}
+  loop
+    execute format('create trigger ${partitionTrigger(table)} before truncate on %s
+      execute function ${ownName(table.name, 'note_truncated')}()', part.relid);
+    if part.is_own then execute format('alter table %s enable always trigger ${partitionTrigger(table)}', part.relid); end if;
+  end loop;
+end
+$$;
+`;
 
 /** Also removes the triggers. The namespace of the message IDs stays. */
 export function detachSql({ name }: Pick<TableShape, 'name'>): string {
@@ -124,5 +195,6 @@ export function detachSql({ name }: Pick<TableShape, 'name'>): string {
   return `
 drop function if exists ${functions.join(', ')} cascade;
 drop table if exists ${changesOf({ name })};
+update ingestion.attached_tables set published = null, walk = null, walked = null where name = ${pg.escapeLiteral(name)};
 `;
 }
