@@ -1,48 +1,95 @@
 import pg from 'pg';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { rowMessageId } from '../../../apis/source-system/publication.ts';
 import { planAttach, runPlan } from '../../../db/attached/attach.ts';
 import { createDatabase, createEndput, queryOnce } from '../../harness/databases.ts';
-import { readCopied } from './copies.ts';
-import { openSnapshot } from './postgres.ts';
+import { compareCopy, type Copied } from './copies.ts';
+import type { Deviation } from './deviation.ts';
 
-const TABLE = 'create table bookings (id bigint primary key, total numeric, at timestamptz, note text)';
-const BOOKINGS = `insert into bookings select n, n + 0.5, '2026-12-01 10:00+00', 'booking ' || n from generate_series(1, 9) n`;
+const TABLE = '"Shop".bookings';
 
-test('copied rows are compared with their source, except for those that are under way', async () => {
+/** Nine bookings, and their copy in a table with another type and fewer columns. */
+async function copyBookings(lastTotal = 9.5) {
   const [source, endput] = [await createDatabase(), await createEndput()];
-  try {
-    await queryOnce(source.url, `${TABLE}; ${BOOKINGS}`);
-    const client = new pg.Client(source.url);
-    await client.connect();
-    await runPlan(client, await planAttach(client, ['bookings'])).finally(() => client.end());
-    // Another type, and a column less.
-    await queryOnce(endput.url, TABLE.replace('numeric', 'numeric(14, 2)').replace(', note text', ''));
-    await queryOnce(endput.url, BOOKINGS.replace(`, 'booking ' || n`, ''));
-    const look = async () => {
-      const copied = { table: 'public.bookings', target: 'public.bookings', url: source.url };
-      const { compare } = await readCopied(copied, endput.url);
-      const snapshot = await openSnapshot('endput', endput.url);
-      return compare(snapshot).finally(snapshot.close);
-    };
-    expect(await look()).toEqual([]);
+  onTestFinished(() => source.drop());
+  onTestFinished(() => endput.drop());
+  const rows = `select n, n + 0.5, '2026-12-01 10:00+00' from generate_series(1, 9) n`;
+  await queryOnce(
+    source.url,
+    `create schema "Shop"; create table ${TABLE} (id bigint primary key, total numeric, at timestamptz, note text);
+     insert into ${TABLE} ${rows}; update ${TABLE} set total = ${lastTotal} where id = 9`,
+  );
+  await queryOnce(
+    endput.url,
+    `create domain amount as numeric(14, 2); create table bookings (id bigint, total amount, at timestamptz); insert into bookings ${rows}`,
+  );
+  const client = new pg.Client(source.url);
+  await client.connect();
+  await runPlan(client, await planAttach(client, [TABLE])).finally(() => client.end());
+  const [attached] = await queryOnce<{ namespace: string }>(
+    source.url,
+    'select namespace from ingestion.attached_tables',
+  );
+  return {
+    inSource: (sql: string) => queryOnce(source.url, sql),
+    inEndput: (sql: string) => queryOnce(endput.url, sql),
+    addMessage: (id: string, state: 'dead' | 'deleted', namespace = attached?.namespace ?? '') =>
+      queryOnce(
+        endput.url,
+        `insert into ingestion.messages (message_id, kind, source, state, row_key, died_at, reason)
+         values ($1, 'bookings', 'billing', $2, $3, $4, $5)`,
+        [
+          rowMessageId(namespace, [id]),
+          state,
+          JSON.stringify({ id }),
+          ...(state === 'dead' ? [new Date(), 'invalid_message'] : [null, null]),
+        ],
+      ),
+    look: async (options: Partial<Copied> = {}) => {
+      const found: Deviation[] = [];
+      const copied: Copied = {
+        table: TABLE,
+        target: 'bookings',
+        url: source.url,
+        deletes: 'keep',
+        ignored: [],
+        ...options,
+      };
+      expect(await compareCopy(copied, endput.url, (deviation) => found.push(deviation))).toBe(9);
+      return found;
+    },
+  };
+}
 
-    // Booking 1 has changed, and is not published yet. The message of 5 is dead.
-    await queryOnce(source.url, `update bookings set total = 7 where id = 1`);
-    await queryOnce(
-      endput.url,
-      `update bookings set total = 0 where id in (2, 5); delete from bookings where id = 3; insert into bookings values (10, 1, now());
-       insert into ingestion.messages (message_id, kind, source, state, died_at, reason, row_key)
-       values ('00000000-0000-8000-8000-000000000005', 'bookings', 'billing', 'dead', now(), 'invalid_message', '{"id":"5"}');
-       insert into ingestion.message_bodies (message_id, body)
-       values ('00000000-0000-8000-8000-000000000005', '{"origin":{"system":"billing","table":"public.bookings"}}')`,
-    );
-    expect(await look()).toMatchObject([
-      { kind: 'no_source', about: 'public.bookings ["10"]' },
-      { kind: 'wrong_content', about: 'public.bookings ["2"]', detail: 'total is "0.00", its row says "2.50"' },
-      { kind: 'lost', about: 'public.bookings ["3"]' },
-    ]);
-  } finally {
-    await source.drop();
-    await endput.drop();
-  }
+test('copied rows are compared with their source, except for unpublished ones', async () => {
+  const { inSource, inEndput, look } = await copyBookings();
+  expect(await look()).toEqual([]);
+  await inSource(`update ${TABLE} set total = 7 where id = 1`);
+  await inEndput(
+    'update bookings set total = 0 where id = 2; delete from bookings where id = 3; insert into bookings values (4), (10)',
+  );
+  expect(await look()).toMatchObject([
+    { kind: 'wrong_content', about: `${TABLE} ["2"]`, detail: 'total is "0.00", its row says "2.50"' },
+    { kind: 'lost', about: `${TABLE} ["3"]` },
+    { kind: 'doubled', about: `${TABLE} ["4"]` },
+    { kind: 'no_source', about: `${TABLE} ["10"]` },
+  ]);
+  expect(await look({ ignored: ['total'] })).toHaveLength(3);
+});
+
+test('a value that does not fit into the destination has to be a dead letter', async () => {
+  const { addMessage, look } = await copyBookings(1e15);
+  expect(await look()).toMatchObject([{ kind: 'wrong_content', about: `${TABLE} ["9"]` }]);
+  await addMessage('9', 'dead');
+  expect(await look()).toEqual([]);
+});
+
+test('a surplus row is accepted only if it was deleted from this table, and deleted rows are kept', async () => {
+  const { inEndput, addMessage, look } = await copyBookings();
+  await inEndput('insert into bookings values (10)');
+  await addMessage('10', 'deleted', 'another table');
+  expect(await look()).toMatchObject([{ kind: 'no_source' }]);
+  await addMessage('10', 'deleted');
+  expect(await look()).toEqual([]);
+  expect(await look({ deletes: 'follow' })).toMatchObject([{ kind: 'no_source' }]);
 });

@@ -1,6 +1,8 @@
+import pg from 'pg';
 import { condensed } from './content.ts';
 import { type Deviation, ofMessage } from './deviation.ts';
-import { byMessage } from './merge.ts';
+import { byMessage, type Filed } from './merge.ts';
+import { rowMessageIdOf } from './message-id.ts';
 import { CannotLookError, openSnapshot, type Snapshot } from './postgres.ts';
 import { createSorter, type Sorter } from './sorter.ts';
 
@@ -10,11 +12,16 @@ export interface Copied {
   url: string;
   /** Its name in the destination. */
   target: string;
+  deletes: 'keep' | 'follow';
+  /** Columns that both tables have, but that are not copied. */
+  ignored: readonly string[];
 }
 
-/** What the stores have under one primary key. */
-type Part =
-  { values: (string | null)[] } | { is: 'unpublished' } | { is: 'waiting' | 'dead' | 'discarded' | 'deleted' };
+type Values = (string | null)[];
+interface Row {
+  key: string[];
+  values: Values;
+}
 
 interface Column {
   name: string;
@@ -24,147 +31,144 @@ interface Column {
 const FETCH = 1_000;
 
 /**
- * Compares the rows of copied tables. Read the sources first, and pass a snapshot of the destination that was opened later. Rows that are not
- * published yet, or whose messages are waiting, dead or discarded, may differ, and rows that were deleted at their source may remain.
+ * Compares a table with its copy, and resolves with the number of rows in the source. Rows that are not published yet, or whose messages are
+ * waiting, dead or discarded, may differ.
  */
-export async function readCopied(copied: Copied, endputUrl: string) {
-  const { table, target } = copied;
-  const theirs = await columnsOf(endputUrl, target);
-  const rows = createSorter<Part>();
-  const source = await openSnapshot(`the database of ${table}`, copied.url);
-  let shape: Awaited<ReturnType<typeof readRows>>;
+export async function compareCopy(
+  copied: Copied,
+  endputUrl: string,
+  find: (deviation: Deviation) => void,
+): Promise<number> {
+  const [rows, copies, unpublished] = [createSorter<Row>(), createSorter<Row>(), createSorter<true>()];
+  const source = await openSnapshot(`the database of ${copied.table}`, copied.url);
+  let endput: Snapshot | undefined;
   try {
-    shape = await readRows(source, table, theirs, rows);
-  } catch (error) {
-    rows.remove();
-    throw error;
+    endput = await openSnapshot('endput', endputUrl);
+    const columns = await readTables(copied, { source, endput }, { rows, copies, unpublished });
+    const stores = {
+      rows: rows.batches(),
+      copies: copies.batches(),
+      unpublished: unpublished.batches(),
+      states: readStates(endput),
+    };
+    let count = 0;
+    for await (const { found } of byMessage(stores)) {
+      count += found.rows.length;
+      const deviation = found.unpublished.length === 0 && judgeRow(copied, columns, found);
+      if (deviation) find(deviation);
+    }
+    return count;
   } finally {
-    await source.close();
+    for (const sorter of [rows, copies, unpublished]) sorter.remove();
+    await Promise.all([source.close(), endput?.close()]);
   }
-  const { key, columns } = shape;
-  return {
-    compare: async (endput: Snapshot): Promise<Deviation[]> => {
-      const copies = createSorter<Part>();
-      const messages = createSorter<Part>();
-      try {
-        await inUtc(endput);
-        for await (const some of endput.batches<{ key: string[]; values: Values }>(
-          selectRows(target, key, columns),
-          FETCH,
-        ))
-          for (const { key, values } of some) copies.add(JSON.stringify(key), { values: short(values) });
-        await readMessages(endput, table, key, messages);
-        return await differences(table, columns, { rows, copies, messages });
-      } finally {
-        for (const sorter of [rows, copies, messages]) sorter.remove();
-      }
-    },
-  };
 }
 
-type Values = (string | null)[];
-const short = (values: Values): Values => values.map((value) => value && condensed(value));
-
-const inUtc = (snapshot: Snapshot) =>
-  snapshot.query(`select set_config('timezone', 'UTC', false), set_config('datestyle', 'ISO', false)`);
-
-async function columnsOf(endputUrl: string, target: string): Promise<Column[]> {
-  const endput = await openSnapshot('endput', endputUrl);
-  try {
-    return await describe(endput, target);
-  } finally {
-    await endput.close();
+function judgeRow(
+  { table, deletes }: Copied,
+  columns: readonly Column[],
+  { rows: [row], copies, states: [state = 'stored'] }: { rows: Row[]; copies: Row[]; states: string[] },
+): Deviation | undefined {
+  const [copy] = copies;
+  const about = `${table} ${JSON.stringify((row ?? copy)?.key)}`;
+  if (copies.length > 1) return ofMessage('doubled', about, `the destination has ${copies.length} rows with this key`);
+  if (state !== 'stored' && state !== 'deleted') return undefined;
+  if (!copy) return row && ofMessage('lost', about, 'the row is not in the destination');
+  if (!row) {
+    const isKept = state === 'deleted' && deletes === 'keep';
+    return isKept ? undefined : ofMessage('no_source', about, 'the row is in the destination, but not in its source');
   }
+  const at = columns.findIndex((_, n) => row.values[n] !== copy.values[n]);
+  if (at === -1) return undefined;
+  const [is, should] = [JSON.stringify(copy.values[at]), JSON.stringify(row.values[at])];
+  return ofMessage('wrong_content', about, `${columns[at]?.name ?? ''} is ${is}, its row says ${should}`);
+}
+
+/** Both servers have to write the same texts, and a policy must not hide rows silently. */
+const SETTINGS = `
+  select set_config('timezone', 'UTC', true), set_config('datestyle', 'ISO', true), set_config('intervalstyle', 'postgres', true),
+         set_config('bytea_output', 'hex', true), set_config('extra_float_digits', '1', true), set_config('row_security', 'off', true)`;
+
+/** Adds the rows of both tables under their message IDs. Resolves with the columns that are compared. */
+async function readTables(
+  { table, target, ignored }: Copied,
+  { source, endput }: Record<'source' | 'endput', Snapshot>,
+  into: { rows: Sorter<Row>; copies: Sorter<Row>; unpublished: Sorter<true> },
+): Promise<Column[]> {
+  await Promise.all([source.query(SETTINGS), endput.query(SETTINGS)]);
+  const { namespace, changes, key } = await readAttachment(source, table);
+  const types = new Map((await describe(source, table)).map(({ name, type }) => [name, type]));
+  const columns = (await describe(endput, target)).filter(({ name }) => types.has(name) && !ignored.includes(name));
+  const add = (sorter: Sorter<Row>, rows: readonly Row[]) => {
+    for (const { key, values } of rows)
+      sorter.add(rowMessageIdOf(namespace, key), { key, values: values.map((value) => value && condensed(value)) });
+  };
+
+  const sourceColumns = columns.map(({ name }) => ({ name, type: types.get(name) ?? '' }));
+  for await (const rows of source.batches<Row>(selectRows(table, key, sourceColumns), FETCH)) {
+    for (const [n, { name, type }] of columns.entries()) {
+      if (types.get(name) === type) continue;
+      const values = await convert(
+        endput,
+        type,
+        rows.map((row) => row.values[n] ?? null),
+      );
+      for (const [at, row] of rows.entries()) row.values[n] = values[at] ?? null;
+    }
+    add(into.rows, rows);
+  }
+  const listed = key.map((_, n) => `k${n + 1}::text`).join(', ');
+  for await (const rows of source.batches<Pick<Row, 'key'>>(
+    `select distinct array[${listed}] as key from ${changes}`,
+    FETCH,
+  ))
+    for (const row of rows) into.unpublished.add(rowMessageIdOf(namespace, row.key), true);
+  for await (const rows of endput.batches<Row>(selectRows(target, key, columns), FETCH)) add(into.copies, rows);
+  return columns;
+}
+
+async function readAttachment(source: Snapshot, table: string) {
+  const [found] = await source.query<{ namespace: string; changes: string; key: string[] }>(`
+    select a.namespace, list.oid::regclass::text as changes,
+           array(select quote_ident(attname)
+                   from pg_constraint, unnest(conkey) with ordinality as k (attnum, place) join pg_attribute using (attnum)
+                  where conrelid = t.oid and attrelid = t.oid and contype = 'p' order by place) as key
+      from pg_class t join ingestion.attached_tables a on a.name = format('%s.%I', t.relnamespace::regnamespace, t.relname)
+           join pg_class list on list.relnamespace = 'ingestion'::regnamespace
+                             and obj_description(list.oid, 'pg_class') = 'Changed rows of ' || a.name
+     where t.oid = ${pg.escapeLiteral(table)}::regclass`);
+  if (!found) throw new CannotLookError(`${table} is not attached`);
+  return found;
 }
 
 const describe = (snapshot: Snapshot, table: string): Promise<Column[]> =>
-  snapshot.query<Column & { name: string }>(`
-    select quote_ident(attname) as name, format_type(atttypid, atttypmod) as type from pg_attribute
-     where attrelid = ${literal(table)}::regclass and attnum > 0 and not attisdropped order by attnum`);
+  snapshot.query<Column>(`
+    select attname::text as name, format_type(atttypid, atttypmod) as type from pg_attribute
+     where attrelid = ${pg.escapeLiteral(table)}::regclass and attnum > 0 and not attisdropped order by attnum`);
 
-const literal = (text: string) => `'${text.replaceAll("'", "''")}'`;
+const textOf = (value: string, type: string): string => `${value}${type === 'money' ? '::numeric' : ''}::text`;
 
 const selectRows = (table: string, key: readonly string[], columns: readonly Column[]): string =>
   `select array[${key.map((name) => `${name}::text`).join(', ')}] as key,
-          array[${columns.map(({ name }) => `${name}::text`).join(', ')}] as values from ${table}`;
+          array[${columns.map(({ name, type }) => textOf(pg.escapeIdentifier(name), type)).join(', ')}]::text[] as values from ${table}`;
 
-/** Adds the rows of a source, with the columns that the destination has too. Resolves with these columns, and those of the primary key. */
-async function readRows(
-  source: Snapshot,
-  table: string,
-  theirs: readonly Column[],
-  into: Sorter<Part>,
-): Promise<{ key: string[]; columns: Column[] }> {
-  await inUtc(source);
-  const own = new Map((await describe(source, table)).map(({ name, type }) => [name, type]));
-  const columns = theirs.filter(({ name }) => own.has(name));
-  const key = await source.query<{ name: string }>(`
-    select quote_ident(attname) as name
-      from pg_index, unnest(indkey::int2[]) with ordinality as k (attnum, place) join pg_attribute a using (attnum)
-     where indrelid = ${literal(table)}::regclass and indisprimary and attrelid = indrelid and place <= indnkeyatts order by place`);
-  const names = key.map(({ name }) => name);
-  // The destination may store a value in another type, which writes it differently.
-  const values = columns.map(({ name, type }) => ({
-    type,
-    name: own.get(name) === type ? name : `${name}${own.get(name) === 'money' ? '::numeric' : ''}::text::${type}`,
-  }));
-  for await (const some of source.batches<{ key: string[]; values: Values }>(selectRows(table, names, values), FETCH))
-    for (const { key, values } of some) into.add(JSON.stringify(key), { values: short(values) });
-
-  const [changes] = await source.query<{ name: string }>(`
-    select oid::regclass::text as name from pg_class
-     where relnamespace = to_regnamespace('ingestion') and relkind = 'r'
-       and obj_description(oid, 'pg_class') = 'Changed rows of ' || (
-         select format('%I.%I', relnamespace::regnamespace, relname) from pg_class where oid = ${literal(table)}::regclass)`);
-  if (!changes) throw new CannotLookError(`${table} is not attached`);
-  const list = names.map((_, n) => `k${n + 1}::text`).join(', ');
-  for await (const some of source.batches<{ key: string[] }>(
-    `select distinct array[${list}] as key from ${changes.name}`,
-    FETCH,
-  ))
-    for (const { key } of some) into.add(JSON.stringify(key), { is: 'unpublished' });
-  return { key: names, columns };
+/** Returns values as a type of the destination writes them. Those that it rejects, as in a dead letter, stay as they are. */
+async function convert(endput: Snapshot, type: string, values: Values): Promise<Values> {
+  const text = `select ${textOf(`value::${type}`, type)} as value from json_array_elements_text(${pg.escapeLiteral(JSON.stringify(values))})`;
+  await endput.query('savepoint converting');
+  const converted = await endput.query<{ value: string | null }>(text).catch(() => undefined);
+  await endput.query('rollback to converting; release converting');
+  if (converted) return converted.map(({ value }) => value);
+  if (values.length === 1) return values;
+  const half = Math.ceil(values.length / 2);
+  return [
+    ...(await convert(endput, type, values.slice(0, half))),
+    ...(await convert(endput, type, values.slice(half))),
+  ];
 }
 
-async function readMessages(
-  endput: Snapshot,
-  table: string,
-  key: readonly string[],
-  into: Sorter<Part>,
-): Promise<void> {
-  const plain = key.map((name) => (name.startsWith('"') ? name.slice(1, -1).replaceAll('""', '"') : name));
-  // A message that is done may have no body any more, which names its table.
-  const text = `
-    select m.state as is, m.row_key::json as key from ingestion.messages m left join ingestion.message_bodies b using (message_id)
-     where m.row_key is not null and m.state <> 'stored'
-       and coalesce(convert_from(b.body, 'utf8')::json #>> '{origin,table}' = ${literal(table)}, m.state = 'deleted')`;
-  type Row = { is: 'waiting' | 'dead' | 'discarded' | 'deleted'; key: Record<string, string> };
-  for await (const some of endput.batches<Row>(text, FETCH))
-    for (const { is, key } of some) into.add(JSON.stringify(plain.map((name) => key[name])), { is });
-}
-
-async function differences(
-  table: string,
-  columns: readonly Column[],
-  parts: Record<'rows' | 'copies' | 'messages', Sorter<Part>>,
-): Promise<Deviation[]> {
-  const found: Deviation[] = [];
-  const stores = { rows: parts.rows.batches(), copies: parts.copies.batches(), messages: parts.messages.batches() };
-  for await (const { messageId: key, found: here } of byMessage(stores)) {
-    const about = `${table} ${key}`;
-    const states = [...here.rows, ...here.messages].flatMap((part) => ('is' in part ? part.is : []));
-    const [row] = here.rows.flatMap((part) => ('values' in part ? [part.values] : []));
-    const [copy] = here.copies.flatMap((part) => ('values' in part ? [part.values] : []));
-    if (states.some((state) => state !== 'deleted')) continue;
-    if (!row && copy && !states.includes('deleted'))
-      found.push(ofMessage('no_source', about, 'the row is in the destination, but not in its source'));
-    if (row && !copy) found.push(ofMessage('lost', about, 'the row is not in the destination'));
-    const different = row && copy ? columns.findIndex((_, n) => row[n] !== copy[n]) : -1;
-    if (different !== -1) {
-      const [name, is, should] = [columns[different]?.name, copy?.[different], row?.[different]];
-      const detail = `${name} is ${JSON.stringify(is)}, its row says ${JSON.stringify(should)}`;
-      found.push(ofMessage('wrong_content', about, detail));
-    }
-  }
-  return found;
+/** Reads the states of all messages that are not stored, sorted by ID. */
+async function* readStates(endput: Snapshot): AsyncGenerator<Filed<string>[]> {
+  const text = `select message_id::text as "messageId", state as value from ingestion.messages where state <> 'stored' order by message_id`;
+  yield* endput.batches<Filed<string>>(text, FETCH);
 }

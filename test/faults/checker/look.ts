@@ -1,5 +1,5 @@
 import { browseDeadLetters, whyNotBrowse } from './browse-dead-letters.ts';
-import { readCopied } from './copies.ts';
+import { compareCopy } from './copies.ts';
 import { ofNumbers, type Deviation } from './deviation.ts';
 import type { Letter, SourceRow } from './evidence.ts';
 import { judge } from './judge.ts';
@@ -20,6 +20,8 @@ const MOST_IN_MESSAGE = 50;
 
 export interface LookResult extends Tally {
   queues: QueueDepths;
+  /** The number of source rows of each table that was compared with its copy. */
+  copiedRows: Record<string, number>;
   /** The reason why the messages of `dlq_queue` were only counted. */
   deadLettersCountedBecause: string | undefined;
 }
@@ -36,8 +38,6 @@ export async function lookOnce(options: CheckOptions): Promise<LookResult> {
     const rows = createSorter<SourceRow>();
     closers.push(() => rows.remove());
     for (const source of sources) await readSource(source, options.ownHandler ? undefined : options, rows);
-    const copied = [];
-    for (const one of options.copied) copied.push(await readCopied(one, options.endput));
     const queues = await readQueues(options.broker);
     const endput = await openSnapshot('endput', options.endput);
     closers.push(() => endput.close());
@@ -48,10 +48,12 @@ export async function lookOnce(options: CheckOptions): Promise<LookResult> {
     closers.push(() => log.close());
 
     const books = createTally(sources.map(({ system }) => system));
+    // Without sources of orders, table `orders` may be missing or belong to the user.
+    const hasOrders = sources.length > 0;
     const stores = {
       rows: rows.batches(),
-      messages: readMessages(endput),
-      orders: readOrders(endput),
+      messages: readMessages(endput, hasOrders),
+      orders: readOrders(endput, hasOrders),
       others: readOtherRows(endput),
       redrives: readRedrives(endput),
       letters: letters.batches(),
@@ -67,11 +69,12 @@ export async function lookOnce(options: CheckOptions): Promise<LookResult> {
       const recordsUnderWay = !settled && mostIn(queues.attempt_log) > 0;
       books.add(evidence, judge(evidence, { settled, maxAttempts, logExpiredBefore, recordsUnderWay, lettersSeen }));
     }
-    (await findWrongTotals(endput)).forEach(books.find);
-    for (const { compare } of copied) (await compare(endput)).forEach(books.find);
+    (await findWrongTotals(endput, hasOrders)).forEach(books.find);
+    const copiedRows: Record<string, number> = {};
+    for (const one of options.copied) copiedRows[one.table] = await compareCopy(one, options.endput, books.find);
     judgeQueues(options, queues, books.tally).forEach(books.find);
     if (options.deadLetters !== 'none' && !lettersSeen) countDeadLetters(queues, books.tally).forEach(books.find);
-    return { ...books.tally, queues, deadLettersCountedBecause: because };
+    return { ...books.tally, queues, copiedRows, deadLettersCountedBecause: because };
   } finally {
     for (const close of closers.reverse()) await close();
   }

@@ -52,7 +52,9 @@ Addresses come from these options, then from the variables, then from the system
 README's addresses with SERVERS_PASSWORD.
   --source NAME=URL      a source system and its database, once for each (default: system_1 and system_2)
   --copied TABLE=URL     with --settled: a table that copyOf copies, and its database. If the copy has another name:
-                         TABLE:COPY=URL
+                         TABLE:COPY=URL. Orders are then checked only with --source
+  --deletes keep|follow  whether rows that were deleted from these tables may remain in their copies (default: keep)
+  --ignore-column NAME   a column that these tables and their copies have, but that is not copied, once for each
   --endput URL           ENDPUT_DATABASE_URL
   --attempt-log URL      ATTEMPT_LOG_URL; --attempt-log-ttl TIME is ATTEMPT_LOG_TTL (600s)
   --rabbitmq URL         RABBITMQ_URL; for a cluster, several URLs separated by commas
@@ -72,6 +74,8 @@ const OPTIONS = {
   json: { type: 'boolean', default: false },
   source: { type: 'string', multiple: true },
   copied: { type: 'string', multiple: true },
+  deletes: { type: 'string', default: 'keep' },
+  'ignore-column': { type: 'string', multiple: true },
   endput: { type: 'string' },
   'attempt-log': { type: 'string' },
   'attempt-log-ttl': { type: 'string' },
@@ -87,12 +91,15 @@ export function readOptions(args: readonly string[], env: NodeJS.ProcessEnv): Ch
   if (values.copied && !values.settled) throw new UsageError('--copied needs --settled');
   const servers = localServers(env);
   const rabbitmq = values.rabbitmq ?? env.RABBITMQ_URL ?? servers.rabbitmq;
+  const demonstration = [
+    { system: 'system_1', url: servers.db1 },
+    { system: 'system_2', url: servers.db2 },
+  ];
+  const deletes = oneOf('--deletes', values.deletes, ['keep', 'follow']);
+  const ignored = values['ignore-column'] ?? [];
   return {
-    sources: values.source?.map(readSourceOption) ?? [
-      { system: 'system_1', url: servers.db1 },
-      { system: 'system_2', url: servers.db2 },
-    ],
-    copied: values.copied?.map(readCopiedOption) ?? [],
+    sources: values.source?.map(readSourceOption) ?? (values.copied ? [] : demonstration),
+    copied: values.copied?.map((text) => ({ ...readCopiedOption(text), deletes, ignored })) ?? [],
     endput: values.endput ?? env.ENDPUT_DATABASE_URL ?? servers.endput,
     attemptLog: values['attempt-log'] ?? env.ATTEMPT_LOG_URL ?? servers.attemptLog,
     broker: {
@@ -155,10 +162,10 @@ function readSourceOption(text: string): Source {
   return { system: text.slice(0, at), url: text.slice(at + 1) };
 }
 
-function readCopiedOption(text: string): Copied {
+function readCopiedOption(text: string): Pick<Copied, 'table' | 'target' | 'url'> {
   const [, table, target = table, url] = /^([^:=]+)(?::([^:=]+))?=(postgres(?:ql)?:.+)$/.exec(text) ?? [];
   if (table === undefined || target === undefined || url === undefined)
-    throw new UsageError(`--copied must be TABLE=URL, not "${text}"`);
+    throw new UsageError(`--copied must be TABLE=URL, such as public.invoices=postgres://host/billing`);
   return { table, target, url };
 }
 

@@ -56,6 +56,7 @@ describe('the addresses of the stores', () => {
 test('copied tables are named with their database, and with their name in the destination if it differs', () => {
   const copied = ['--copied', 'public.invoices=postgres://x/a?b=c', '--copied', 'public.t:archive."T"=postgres://y'];
   expect(readOptions(['--settled', ...copied], nowhere())).toMatchObject({
+    sources: [],
     copied: [
       { table: 'public.invoices', target: 'public.invoices', url: 'postgres://x/a?b=c' },
       { table: 'public.t', target: 'archive."T"', url: 'postgres://y' },

@@ -9,10 +9,7 @@ export class CannotLookError extends Error {
   override readonly name = 'CannotLookError';
 }
 
-/**
- * Opens a snapshot of a database. The transaction is read-only, so it gets no transaction ID, and it neither delays the publication of
- * rows nor blocks other sessions. Rejects with a `CannotLookError`.
- */
+/** Opens a read-only snapshot of a database. Rejects with a `CannotLookError`. */
 export async function openSnapshot(what: string, url: string) {
   const client = new pg.Client({
     connectionString: url,

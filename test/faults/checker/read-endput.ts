@@ -17,7 +17,7 @@ const OTHER_TABLES = new Map([
 ]);
 
 /** Reads all messages, sorted by ID. */
-export async function* readMessages(endput: Snapshot): AsyncGenerator<Filed<Message>[]> {
+export async function* readMessages(endput: Snapshot, hasOrders: boolean): AsyncGenerator<Filed<Message>[]> {
   const text = `
     select m.message_id::text as id, m.kind, m.source, m.state, m.cycle, m.attempt, m.reason, m.deaths,
            m.error_kind is not null as "hasFailed", m.version is not null as "isVersioned",
@@ -30,7 +30,7 @@ export async function* readMessages(endput: Snapshot): AsyncGenerator<Filed<Mess
       messageId: id,
       value: {
         ...message,
-        isTableRead: message.kind === 'order' || OTHER_TABLES.has(message.kind),
+        isTableRead: (hasOrders && message.kind === 'order') || OTHER_TABLES.has(message.kind),
         body: body ? readBody(body) : undefined,
         bodyHash: body ? sha256(body) : undefined,
       },
@@ -39,7 +39,8 @@ export async function* readMessages(endput: Snapshot): AsyncGenerator<Filed<Mess
 }
 
 /** Reads all stored orders, sorted by message ID. */
-export async function* readOrders(endput: Snapshot): AsyncGenerator<Filed<OrderContent>[]> {
+export async function* readOrders(endput: Snapshot, hasOrders: boolean): AsyncGenerator<Filed<OrderContent>[]> {
+  if (!hasOrders) return;
   const text = `
     select message_id::text as "messageId", system, source_id::text as id, product, price::text as price,
            (extract(epoch from created_at) * 1000000)::bigint::text as micros, security_check as "securityCheck"
@@ -81,14 +82,15 @@ export async function* readRedrives(endput: Snapshot): AsyncGenerator<Filed<Redr
 }
 
 /** Finds totals that differ from the rows that they count. */
-export async function findWrongTotals(endput: Snapshot): Promise<Deviation[]> {
+export async function findWrongTotals(endput: Snapshot, hasOrders: boolean): Promise<Deviation[]> {
+  const orders = `union all select system, 'stored', 0, 0, 0, sum(price) from public.orders group by system`;
   const totals = await endput.query<Record<'source' | 'state' | 'counted' | 'there' | 'amount' | 'worth', string>>(`
     select source, state, sum(counted) as counted, sum(there) as there, sum(amount) as amount, sum(worth) as worth
       from (select source, state, messages as counted, 0 as there, amount, 0 as worth from ingestion.totals
             union all select source, state, messages, 0, amount, 0 from ingestion.totals_changes
             union all select source, state, 0, count(*), 0, 0 from ingestion.messages group by source, state
-            union all select system, 'stored', 0, 0, 0, sum(price) from public.orders group by system) t
-     group by source, state having sum(counted) <> sum(there) or sum(amount) <> sum(worth)`);
+            ${hasOrders ? orders : ''}) t
+     group by source, state having sum(counted) <> sum(there) or (${hasOrders} and sum(amount) <> sum(worth))`);
   return totals.map(({ source, state, counted, there, amount, worth }) =>
     ofNumbers(
       'wrong_total',

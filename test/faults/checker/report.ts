@@ -38,6 +38,7 @@ function booksOf({ sources }: CheckResult): string[] {
     system,
     ...COLUMNS.map((column) => String(books[column])),
   ]);
+  if (all.length === 0) return [];
   const table = [['source', ...COLUMNS.map((column) => column.replace('_', ' '))], ...all];
   const widths = (table[0] ?? []).map((_, column) => Math.max(...table.map((row) => (row[column] ?? '').length)));
   return table.map((row) =>
@@ -46,7 +47,8 @@ function booksOf({ sources }: CheckResult): string[] {
 }
 
 function factsOf(result: CheckResult): string[] {
-  const { reasons, attempts, foreign } = result;
+  const { reasons, attempts, foreign, copiedRows } = result;
+  const hasCopies = Object.keys(copiedRows).length > 0;
   const counts = (of: Record<string, number>) =>
     Object.entries(of)
       .map(([name, count]) => `${name}: ${count}`)
@@ -56,13 +58,17 @@ function factsOf(result: CheckResult): string[] {
       name,
       `${ready} ready, ${unacknowledged} unacknowledged`,
     ]),
+    ['rows of copied tables', hasCopies ? counts(copiedRows) : undefined],
     ['dead letters', counts(reasons)],
     ['messages by recorded attempts', counts(attempts)],
     ['expired attempt records', some(result.expired)],
     ['attempt records still to come', some(result.notYetRecorded)],
     ['obsolete copies in dlq_queue', some(result.copies)],
     ['suspects of the crash guard', some(result.suspects)],
-    ['messages without a source', Object.keys(foreign).length > 0 ? counts(foreign) : undefined],
+    [
+      hasCopies ? 'copies and other messages' : 'messages without a source',
+      Object.keys(foreign).length > 0 ? counts(foreign) : undefined,
+    ],
     ['dlq_queue was only counted:', result.deadLettersCountedBecause],
   ];
   return facts.flatMap(([name, value]) => (value === undefined ? [] : [`${name.padEnd(30)}  ${value}`]));
