@@ -20,10 +20,7 @@ export type TestBroker =
 export interface TestServices {
   /** The data folder of this run's servers. Processes started by tests carry its name, so that they can be found and stopped. */
   folder: string;
-  /**
-   * One PostgreSQL cluster for each test file that runs in parallel. An open transaction delays the publication of rows in all
-   * databases of its cluster.
-   */
+  /** One PostgreSQL cluster for each test file that runs in parallel. */
   postgresUrls: string[];
   /** One server with a database for each test file that runs in parallel. */
   redisUrl: string;

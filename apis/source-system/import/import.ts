@@ -40,7 +40,7 @@ export interface StartedImport {
 const SILENCE = 5;
 const RECENT = 20;
 
-/** The imports of one process. Short commits keep memory constant, and no long transaction holds rows back. */
+/** The imports of one process. Short commits keep memory constant, and let a run publish rows while the import goes on. */
 export function createImports(options: {
   pool: Pool;
   metrics: SourceMetrics;
