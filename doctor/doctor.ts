@@ -6,7 +6,7 @@ import { lanesOf } from '../messages/lanes.ts';
 import { delaysOf, policiesOf } from '../messages/retries.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import { LOG_STORE } from '../db/attempt-log/postgres.ts';
-import { endputStore } from '../db/endput/prepare.ts';
+import { endputStore, OLDEST_ENDPUT } from '../db/endput/prepare.ts';
 import { SOURCE_STORE } from '../db/source/store.ts';
 import { addressOf } from '../local/services/node-program.ts';
 import { inTime } from '../runtime/abort.ts';
@@ -28,8 +28,8 @@ const PATIENCE = 30_000;
 /** The most connections that each process opens to its databases, see docs/operations.md. */
 const OPENED = { consumer: 5, storefront: 23, attemptLog: 5, source: 10 };
 
-/** The first versions of PostgreSQL with `unique nulls not distinct`, and with `xid8`. */
-const OLDEST = { destination: 15, others: 13 };
+/** PostgreSQL 13 is the first version with `gen_random_uuid`. */
+const OLDEST = { destination: OLDEST_ENDPUT, others: 13 };
 
 interface Check {
   subject: string;
@@ -87,6 +87,7 @@ function checksOf(env: NodeJS.ProcessEnv, { kinds, sources }: Config, given: Nod
     run: (report) =>
       checkRabbitmq(report, env, {
         ...{ ...consumer, lanes: lanesOf(kinds), usesKafka: KAFKA_URL !== '' },
+        isSource: !hasStores && KAFKA_URL === '' && (hasSource || hasAttached),
         delays: delaysOf(kinds, policiesOf(kinds, consumer.policy)),
       }),
   };
@@ -169,7 +170,8 @@ function checksOf(env: NodeJS.ProcessEnv, { kinds, sources }: Config, given: Nod
   const isGiven = (...checks: Check[]) => checks.some(({ needs = [] }) => needs.some((name) => given[name]));
   const hasStores = isGiven(destination, attemptLog);
   const hasSource = isGiven(sourceDatabase, redis);
-  const hasNone = !hasStores && !hasSource && KAFKA_URL === '';
+  const hasAttached = attached.length > 0 && isGiven(rabbitmq);
+  const hasNone = !hasStores && !hasSource && !hasAttached && KAFKA_URL === '';
   return [
     rabbitmq,
     ...(hasStores || hasNone

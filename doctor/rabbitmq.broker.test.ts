@@ -6,7 +6,7 @@ import { consumerTopology } from '../rabbitmq/topology.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { callManagement } from '../test/harness/management.ts';
 import { recordingLogger } from '../test/harness/recording-logger.ts';
-import { createVhost, eachBroker, publishByHand, withChannel } from '../test/harness/vhosts.ts';
+import { createSourceUser, createVhost, eachBroker, publishByHand, withChannel } from '../test/harness/vhosts.ts';
 import { complaints, messagesOf } from './complaints.fixture.ts';
 
 const USER = 'doctor-test';
@@ -68,6 +68,16 @@ for (const { title, broker } of eachBroker()) {
       await manage(`/users/${USER}`, 'PUT', { password: 'a-password', tags: 'monitoring' });
       expect(await explain(asUser)).toBe('');
       await manage(`/users/${USER}`, 'DELETE');
+    });
+
+    test.each(['new', 'used'])('in a %s virtual host, a source only needs the permission to publish', async (state) => {
+      if (!broker) throw new Error('skipped above');
+      if (state === 'used') await declare();
+      // A source has no settings for the destination.
+      const source = { ENDPUT_DATABASE_URL: '', ATTEMPT_LOG_URL: '' };
+      expect(await explain({ ...source, RABBITMQ_URL: await createSourceUser(broker, vhost.url) })).toBe('');
+      const forbidden = await createSourceUser(broker, vhost.url, '^$');
+      expect(await explain({ ...source, RABBITMQ_URL: forbidden })).toContain('lacks permissions');
     });
 
     test('a wrong password, a missing virtual host and a missing management API each have a separate remedy', async () => {

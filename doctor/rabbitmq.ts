@@ -10,10 +10,17 @@ import {
   requireNodes,
 } from '../rabbitmq/declare.ts';
 import { ManagementError } from '../rabbitmq/management.ts';
-import { findMissingPermissions } from '../rabbitmq/permissions.ts';
+import { findMissingPermissions, mayPublish } from '../rabbitmq/permissions.ts';
 import { createPublisher, PROBE } from '../rabbitmq/publisher.ts';
 import { chooseRetryTransport, RetryTransportUnavailableError } from '../rabbitmq/tickets.ts';
-import { consumerTopology, kafkaRelayTopology, laneQueue, PRIMARY_QUEUE, type Topology } from '../rabbitmq/topology.ts';
+import {
+  consumerTopology,
+  kafkaRelayTopology,
+  laneQueue,
+  PRIMARY_QUEUE,
+  sourceTopology,
+  type Topology,
+} from '../rabbitmq/topology.ts';
 import { splitUrls } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/logger.ts';
 import { allowVirtualHost, explainConnectionError, type Target, targetOf } from './connection-errors.ts';
@@ -29,6 +36,8 @@ type Settings = Pick<ConsumerConfiguration, 'rabbitmq' | 'retryTransport' | 'han
   delays: readonly number[];
   lanes: Lanes;
   usesKafka: boolean;
+  /** True for the settings of a source, whose user only has to publish. */
+  isSource: boolean;
 };
 
 export async function checkRabbitmq(report: Report, env: NodeJS.ProcessEnv, settings: Settings): Promise<void> {
@@ -48,6 +57,13 @@ export async function checkRabbitmq(report: Report, env: NodeJS.ProcessEnv, sett
     const [first] = open;
     if (first === undefined) return;
     const { connection, target } = first;
+    if (settings.isSource && (await onlyPublishes(connection))) {
+      report.ok(
+        'permissions',
+        `the user may publish; SOURCE_USERS of the consumers has to contain ${target.user || 'guest'}`,
+      );
+      return;
+    }
     const topology = await checkTransport(report, connection, settings);
     const hasManagement = await checkManagement(report, env, settings);
     if (await checkPermissions(report, connection, topology, target)) {
@@ -60,6 +76,9 @@ export async function checkRabbitmq(report: Report, env: NodeJS.ProcessEnv, sett
     await Promise.all(open.map(({ connection }) => connection.close()));
   }
 }
+
+const onlyPublishes = async (connection: BrokerConnection): Promise<boolean> =>
+  (await findMissingPermissions(connection, sourceTopology(connection.major))).length > 0 && mayPublish(connection);
 
 function checkVersion(report: Report, { version }: BrokerConnection, { address, user }: Target): void {
   report.ok('connection', `${address} accepts user ${user || 'guest'}`);

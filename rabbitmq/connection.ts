@@ -100,14 +100,13 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
     // Closes the socket if the broker did not respond.
     breakOff(model, new Error('closed'));
   };
-  try {
-    await checkNode(model, FIRST_LIMIT);
-  } catch (error) {
+  const answer = await checkNode(model, FIRST_LIMIT).catch((error: unknown) => {
     void close();
     throw lastError ?? error;
-  }
+  });
   let pausedUntil = 0;
-  void watchNode(model, () => blocked || performance.now() < pausedUntil);
+  // A refusal says nothing about the cluster, and the broker logs each one as an error.
+  if (answer !== 'forbidden') void watchNode(model, () => blocked || performance.now() < pausedUntil);
   const { version = '0' } = model.connection.serverProperties as unknown as { version?: string };
   return {
     model,
@@ -157,15 +156,18 @@ const INTERVAL = 5_000;
 const FIRST_LIMIT = 5_000;
 const LIMIT = 10_000;
 
+type Answer = 'answered' | 'forbidden';
+
 /**
  * Checks that a node belongs to the majority of its cluster. A node that is partitioned from the others still answers
  * heartbeats and read requests, but it delivers and confirms nothing, so its clients would wait until the partition ends.
  * Resolves with any answer. Rejects if there is none within `limit` ms or the connection closes.
  */
-async function checkNode(model: ChannelModel, limit: number): Promise<void> {
-  const answer = askForMajority(model).then(() => true);
+async function checkNode(model: ChannelModel, limit: number): Promise<Answer> {
+  const asking = askForMajority(model);
   // Waits in two halves: after a suspended process resumes, the first timeout is already over, although the answer may have arrived.
-  if ((await inTime(answer, limit / 2)) ?? (await inTime(answer, limit / 2))) return;
+  const answer = (await inTime(asking, limit / 2)) ?? (await inTime(asking, limit / 2));
+  if (answer) return answer;
   throw new Error(
     `the node did not respond for ${limit / 1_000} s: has it lost contact with the majority of its cluster?`,
   );
@@ -205,13 +207,15 @@ function breakOff(model: ChannelModel, reason: unknown): void {
 }
 
 /** Declares the existing binding of `primary_queue` again, which needs a majority of the cluster. */
-async function askForMajority(model: ChannelModel): Promise<void> {
+async function askForMajority(model: ChannelModel): Promise<Answer> {
   try {
     await onChannel({ model }, (channel) => channel.bindQueue(PRIMARY_QUEUE, ORDERS_EXCHANGE, ORDER_ROUTING_KEY));
   } catch (error) {
     // An error reply is an answer too, such as 404 before the queue has been declared.
     if (replyCodeOf(error) === undefined) throw error;
+    if (replyCodeOf(error) === 403) return 'forbidden';
   }
+  return 'answered';
 }
 
 /**

@@ -15,6 +15,20 @@ export async function declareTopology(
   logger: Logger,
   replication?: Replication,
 ): Promise<void> {
+  try {
+    await declareAll(connection, topology, logger, replication);
+  } catch (error) {
+    if (!topology.isOptional || replyCodeOf(error) !== 403) throw error;
+    logger.debug({ err: error }, 'this user may not declare exchanges and queues, and relies on the consumers');
+  }
+}
+
+async function declareAll(
+  connection: BrokerConnection,
+  topology: Topology,
+  logger: Logger,
+  replication?: Replication,
+): Promise<void> {
   for (const part of partsOf(topology)) {
     const { isMissing, difference } = await compare(connection, part);
     if (isMissing) {

@@ -41,6 +41,16 @@ export async function findMissingPermissions(
   return (await Promise.all(missing)).flat();
 }
 
+/** Whether the user may publish to `orders`, which may be missing. No queue receives the message. Does not resolve during an alarm. */
+export async function mayPublish(connection: BrokerConnection): Promise<boolean> {
+  const publishing = onChannel(connection, (channel) => {
+    channel.publish(ORDERS_EXCHANGE, NOWHERE, Buffer.alloc(0));
+    // Needs no permission, and fails if the broker has closed the channel.
+    return channel.prefetch(1);
+  });
+  return (await publishing.then(() => undefined, codeOf)) !== 403;
+}
+
 function codeOf(error: unknown): number {
   const code = replyCodeOf(error);
   if (code === undefined) throw error;

@@ -6,6 +6,8 @@ import { PRIMARY_LANE } from '../messages/lanes.ts';
  * conflict.
  */
 export interface Topology {
+  /** If true, a user who may not declare it relies on the consumers to do so. */
+  isOptional?: boolean;
   exchanges: Exchange[];
   queues: Queue[];
   bindings: Binding[];

@@ -1,5 +1,5 @@
 import { confirmChanges, countRows, lastChange } from '../../db/attached/changes.ts';
-import { confirmOutbox, readOutbox } from '../../db/attached/outbox.ts';
+import { confirmOutbox, lastSent, readOutbox } from '../../db/attached/outbox.ts';
 import { type Page, type PublishableRow, readChanges, readRows } from '../../db/attached/pages.ts';
 import { advanceWalk, continueWalk, endWalk } from '../../db/attached/walks.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -186,7 +186,7 @@ export async function publishRun(options: PublishRunOptions): Promise<'finished'
     }
   }
 
-  /** Publishes all rows if that has been requested. In the meantime, changes go on being published. */
+  /** Publishes all rows if that has been requested. In the meantime, changes and the outbox go on being published. */
   async function walk(table: PublishedTable): Promise<void> {
     const found = await keepTrying(() => continueWalk(pool, table));
     if (!found) return;
@@ -208,16 +208,18 @@ export async function publishRun(options: PublishRunOptions): Promise<'finished'
         await publishPage(table, page, true, () => advanceWalk(pool, table, found, page.rows));
         after = [...(page.rows.at(-1)?.key ?? [])];
       }
-      for (const one of tables) await publishChanges(one);
+      await publishNew();
       await logProgress().catch(() => undefined);
       if (!page.isFull) break;
     }
     await keepTrying(() => endWalk(pool, table, found));
   }
 
+  /** Publishes what has been sent until now, so that a busy application cannot keep the tables waiting. */
   async function publishOutbox(): Promise<void> {
-    for (;;) {
-      const sent = await keepTrying(() => readOutbox(pool, pageSize));
+    const last = await keepTrying(() => lastSent(pool));
+    while (last !== undefined) {
+      const sent = await keepTrying(() => readOutbox(pool, { limit: pageSize, last }));
       const kinds = new Map<string, Written[]>();
       for (const { messageId, kind, data } of sent) {
         const head = JSON.stringify({ message_id: messageId, origin: { system } }).slice(0, -1);
@@ -233,10 +235,14 @@ export async function publishRun(options: PublishRunOptions): Promise<'finished'
     }
   }
 
-  try {
-    await keepTrying(() => options.writeCursor(undefined));
+  async function publishNew(): Promise<void> {
     if (options.hasOutbox) await publishOutbox();
     for (const table of tables) await publishChanges(table);
+  }
+
+  try {
+    await keepTrying(() => options.writeCursor(undefined));
+    await publishNew();
     for (const table of tables) await walk(table);
     return 'finished';
   } catch (error) {
@@ -263,7 +269,7 @@ export function openSession(
   return openPublisher({
     ...rabbitmq,
     name: `${system}: run`,
-    topologyOf: (brokerMajor) => sourceTopology(brokerMajor, [...new Set(used)]),
+    topologyOf: (brokerMajor) => ({ ...sourceTopology(brokerMajor, [...new Set(used)]), isOptional: true }),
     logger,
     onBlocked(reason) {
       waits('alarm', reason);

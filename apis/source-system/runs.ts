@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { Registry } from 'prom-client';
 import Type, { type Static } from 'typebox';
 import { hasWork } from '../../db/attached/changes.ts';
-import { readOutbox } from '../../db/attached/outbox.ts';
+import { lastSent } from '../../db/attached/outbox.ts';
 import type { Pool } from '../../db/pool.ts';
 import { refuseStandby, type SourceIdentity } from '../../db/source/identity.ts';
 import type { PublisherSession } from '../../rabbitmq/publisher.ts';
@@ -304,7 +304,7 @@ export function createRuns(
         const tables = await options.openTables();
         const found = await Promise.all([
           ...tables.map((table) => hasWork(pool, table)),
-          ...(options.hasOutbox ? [readOutbox(pool, 1).then(({ length }) => length > 0)] : []),
+          ...(options.hasOutbox ? [lastSent(pool).then((last) => last !== undefined)] : []),
         ]);
         const own = found.includes(true) ? await start().catch(unlessInProgress) : undefined;
         await own?.done;

@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url';
 import type pg from 'pg';
 import { hasPublished, latestVersion } from '../../db/attached/changes.ts';
 import type { Publishable, PublishableRow } from '../../db/attached/pages.ts';
+import { referencedFirst } from '../../db/attached/references.ts';
 import { requestWalk } from '../../db/attached/walks.ts';
 import { attachmentOf } from '../../db/attached/attach.ts';
 import { describeTable, type TableShape } from '../../db/attached/table.ts';
@@ -88,13 +89,13 @@ export const attachedStore = (given: GivenTables): Store => ({
   },
 });
 
-/** Opens the attached tables of the config. Rejects with a `ConfigurationError` if one of them cannot be published. */
+/** Opens the attached tables of the config, in publishing order. Rejects with a `ConfigurationError` if one of them cannot be published. */
 export async function openTables(
   pool: Pool | pg.ClientBase,
   { system, tables, lanes }: GivenTables,
 ): Promise<PublishedTable[]> {
   await refuseStandby(pool);
-  return Promise.all(
+  const opened = await Promise.all(
     tables.map(async ({ table, kind, deletes, columns }) => {
       const shape = await describeTable(pool, table);
       if ((await attachmentOf(pool, shape)) !== 'whole')
@@ -110,6 +111,7 @@ export async function openTables(
       return { shape, values, write, type: kind.name, lane: lanes.of(kind.name) };
     }),
   );
+  return referencedFirst(pool, opened);
 }
 
 type Column = TableShape['columns'][number];

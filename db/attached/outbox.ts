@@ -10,12 +10,18 @@ export interface Sent {
   data: string;
 }
 
-export const readOutbox = (pool: Pool, limit: number): Promise<Sent[]> =>
+/** Resolves with the number of the newest message, or undefined if the outbox is empty. */
+export async function lastSent(pool: Pool): Promise<string | undefined> {
+  const [row] = await askSource<{ last: string | null }>(pool, 'select max(n)::text as last from ingestion.outbox');
+  return row?.last ?? undefined;
+}
+
+export const readOutbox = (pool: Pool, { limit, last }: { limit: number; last: string }): Promise<Sent[]> =>
   withSettings(pool, (client) =>
     rowsOf(
       client,
-      `select n::text, message_id as "messageId", kind, data::text from ingestion.outbox order by ingestion.outbox.n limit $1`,
-      [limit],
+      `select n::text, message_id as "messageId", kind, data::text from ingestion.outbox where n <= $2 order by ingestion.outbox.n limit $1`,
+      [limit, last],
     ),
   );
 

@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { connect, type ConfirmChannel } from 'amqplib';
 import { closeQuietly } from '../../rabbitmq/connection.ts';
-import { inject } from 'vitest';
+import { inject, onTestFinished } from 'vitest';
 import type { RetryTransportName } from '../../rabbitmq/tickets.ts';
 import { splitUrls } from '../../runtime/configuration.ts';
 import type { TestBroker } from './context.ts';
 import { callManagement } from './management.ts';
-import { allowVhost } from './secret.ts';
+import { allowVhost, PASSWORD } from './secret.ts';
 
 export type RunningBroker = Extract<TestBroker, { available: true }>;
 
@@ -46,6 +46,23 @@ export async function createVhost(broker: { url: string; managementUrl: string }
   const url = new URL(broker.url);
   url.pathname = `/${name}`;
   return { name, url: url.toString(), delete: () => callManagement(broker.managementUrl, `/vhosts/${name}`, 'DELETE') };
+}
+
+/** Creates a user who may only publish to `orders` of a virtual host, until the test ends. Resolves with the URL for that user. */
+export async function createSourceUser(
+  { managementUrl }: { managementUrl: string },
+  vhostUrl: string,
+  write = '^orders$',
+): Promise<string> {
+  const url = new URL(vhostUrl);
+  url.username = `source-${randomUUID()}`;
+  await callManagement(managementUrl, `/users/${url.username}`, 'PUT', { password: PASSWORD, tags: '' });
+  onTestFinished(async () => {
+    await callManagement(managementUrl, `/users/${url.username}`, 'DELETE');
+  });
+  const permissions = { configure: '^$', write, read: '^$' };
+  await callManagement(managementUrl, `/permissions${url.pathname}/${url.username}`, 'PUT', permissions);
+  return url.toString();
 }
 
 /** Runs `use` with a confirm channel on a new connection to the first available of several URLs. */

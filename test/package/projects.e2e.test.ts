@@ -11,7 +11,7 @@ import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { publishByExample } from '../harness/publish-example.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
-import { installedBroker } from '../harness/vhosts.ts';
+import { createSourceUser, installedBroker } from '../harness/vhosts.ts';
 import { installPackage } from './installed.ts';
 
 let installed: Awaited<ReturnType<typeof installPackage>>;
@@ -127,8 +127,9 @@ test('examples/own-tables: tables of another application are attached, copied an
   const project = await installed.copyExample('own-tables');
   await installed.run(project, 'attach', database.url, 'public.invoices', 'overdue');
   const env = { BILLING_DATABASE_URL: database.url };
-  const source = await installed.start(project, 'source', urls, { ...env, SYSTEM: 'billing' });
-  await installed.start(project, 'consumer', urls, env);
+  const rabbitmq = await createSourceUser(installedBroker(), urls.rabbitmq);
+  const source = await installed.start(project, 'source', { ...urls, rabbitmq }, { ...env, SYSTEM: 'billing' });
+  await installed.start(project, 'consumer', urls, { ...env, SOURCE_USERS: new URL(rabbitmq).username });
   const storefront = await installed.start(project, 'storefront', urls, {
     ...env,
     SOURCE_API_URLS: `billing=${source.url}`,

@@ -1,0 +1,33 @@
+import type pg from 'pg';
+import { askSource } from '../source/identity.ts';
+import type { Publishable } from './pages.ts';
+
+/**
+ * Sorts tables so that each comes after those that its foreign keys refer to, as far as cycles allow. A destination with the same foreign keys
+ * would otherwise reject every row of a table that comes too early.
+ */
+export async function referencedFirst<Table extends Publishable>(
+  client: pg.Pool | pg.ClientBase,
+  tables: readonly Table[],
+): Promise<Table[]> {
+  const references = await askSource<{ child: string; parent: string }>(client, {
+    // A foreign key may be defined on single partitions.
+    text: `
+      with given as materialized (select name, to_regclass(name) as id from unnest($1::text[]) name)
+      select distinct child.name as child, parent.name as parent
+        from pg_constraint join given parent on parent.id = confrelid
+             join given child on child.id = coalesce(pg_partition_root(conrelid), conrelid)`,
+    values: [tables.map(({ shape }) => shape.name)],
+  });
+  const sorted: Table[] = [];
+  const visited = new Set<Table>();
+  const visit = (table: Table): void => {
+    if (visited.has(table)) return;
+    visited.add(table);
+    const parents = references.filter(({ child }) => child === table.shape.name).map(({ parent }) => parent);
+    tables.filter(({ shape }) => parents.includes(shape.name)).forEach(visit);
+    sorted.push(table);
+  };
+  tables.forEach(visit);
+  return sorted;
+}
