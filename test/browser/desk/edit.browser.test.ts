@@ -46,7 +46,7 @@ describeDesk((desk) => {
     await send.click();
     await edit.getByText('someone else changed this dead letter').waitFor();
     await edit.getByRole('button', { name: 'Check its current state and keep my text' }).click();
-    await edit.getByText('It is a dead letter again, after redrive 3.').waitFor();
+    await edit.getByText('It is a dead letter again, after rerun 3.').waitFor();
     expect(await edit.getByLabel('Price').inputValue()).toBe('19.90');
     await send.click();
     await edit.waitFor({ state: 'hidden' });

@@ -31,7 +31,7 @@ describeDesk((desk) => {
       .getByText(/^Waiting for the payment provider since Jan 1, 2026, .* No attempts are used up\.$/)
       .waitFor();
     await lane('purchase').getByText('in the queue: 12,000, at consumers: 0').waitFor();
-    await lane('retired').getByText('no kind of message uses it any more').waitFor();
+    await lane('retired').getByText('no kind of message uses it').waitFor();
     expect(await lane('primary').locator('.pill').count()).toBe(0);
     const pause = page.getByRole('button', { name: 'Pause purchase' });
     expect(await pause.getAttribute('aria-disabled')).toBe('true');

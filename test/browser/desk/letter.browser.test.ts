@@ -18,7 +18,7 @@ describeDesk((desk) => {
     await fillLogin(page, 'ana', 'right');
     await letter.getByRole('button', { name: 'Redrive', exact: true }).click();
     await page.getByRole('button', { name: 'Redrive 1' }).click();
-    await letter.getByText('Changes by operators').waitFor();
+    await letter.getByText('History of changes').waitFor();
     await letter.getByText('Message stored').waitFor();
     expect(desk.state.tornReads).toBe(0);
     expect(errors()).toEqual([]);
@@ -38,7 +38,7 @@ describeDesk((desk) => {
     const alive: MadeUpLetter = { ...dead, ...ALIVE, state: 'waiting', cycle: 1, attempt: 0, history };
     desk.state.letters = [alive];
     await letter.getByText('Being processed again').waitFor();
-    await letter.getByText('redrive 1, not attempted yet').waitFor();
+    await letter.getByText('rerun 1, not attempted yet').waitFor();
     // Outdated details disappear, and there are no actions.
     expect(await letter.locator('.order-reason, .letter-why, .letter-actions').count()).toBe(0);
     desk.state.letters = [{ ...alive, state: 'stored', attempt: 1, product: null, died_at: null, body: null }];

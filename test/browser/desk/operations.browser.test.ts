@@ -50,7 +50,7 @@ describeDesk((desk) => {
     await list.getByText('1 message.').waitFor();
     await expectAccessible(page);
     await list.locator('tbody').getByRole('button').click();
-    await page.getByRole('dialog', { name: 'Dead letter' }).getByText('Changes by operators').waitFor();
+    await page.getByRole('dialog', { name: 'Dead letter' }).getByText('History of changes').waitFor();
     expect(allErrors()).toEqual([]);
   });
 

@@ -203,7 +203,7 @@ export const deskTexts = {
   'letter.position.sent': ['not attempted yet', 'ainda sem tentativa'],
   'letter.error': ['Error', 'Erro'],
   'letter.no-attempt': ['No attempts on record.', 'Nenhuma tentativa registrada.'],
-  'letter.history': ['Changes by operators', 'Mudanças feitas por operadores'],
+  'letter.history': ['History of changes', 'Histórico de mudanças'],
   'letter.body': ['Body', 'Corpo'],
   'letter.body.json': ['JSON', 'JSON'],
   'letter.body.text': ['text, not JSON', 'texto, não JSON'],
@@ -311,8 +311,8 @@ export const deskTexts = {
   'edit.conflict.again': ['Check its current state and keep my text', 'Ver o estado atual e manter meu texto'],
   'edit.conflict.by': ['Last change: {what}, by {actor}.', 'Última mudança: {what}, por {actor}.'],
   'edit.conflict.taken': [
-    'It is a dead letter again, after redrive {cycle}. You can send your text if it is still correct.',
-    'É uma mensagem morta de novo, depois do reenvio {cycle}. Você pode enviar seu texto se ele ainda estiver correto.',
+    'It is a dead letter again, after rerun {cycle}. You can send your text if it is still correct.',
+    'É uma mensagem morta de novo, depois da repetição {cycle}. Você pode enviar seu texto se ele ainda estiver correto.',
   ],
   'edit.conflict.gone': [
     'It is no longer a dead letter ({state}), so it cannot be edited.',
@@ -386,7 +386,7 @@ export const deskTexts = {
     'in the queue: {ready}, at consumers: {unacknowledged}',
     'na fila: {ready}, com consumidores: {unacknowledged}',
   ],
-  'lane.no-kind': ['no kind of message uses it any more', 'nenhum tipo de mensagem a usa mais'],
+  'lane.no-kind': ['no kind of message uses it', 'nenhum tipo de mensagem a usa'],
   'lane.failed': ['The lane was not changed: {why}', 'A fila não foi alterada: {why}'],
   'queue.title': ['Dead-letter queue', 'Fila de mensagens mortas'],
   'queue.lead': [

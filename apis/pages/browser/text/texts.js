@@ -154,7 +154,7 @@ export const texts = {
   'orders.attempt': ['attempt {attempt} of {of}', 'tentativa {attempt} de {of}'],
   'orders.attempt.short': ['{attempt}/{of}', '{attempt}/{of}'],
   'orders.steps': ['{n} {step|steps}', '{n} {etapa|etapas}'],
-  'orders.cycle': ['redrive {cycle}', 'reenvio {cycle}'],
+  'orders.cycle': ['rerun {cycle}', 'repetição {cycle}'],
   'orders.unread': ['Unreadable message', 'Mensagem ilegível'],
   searching: ['Searching…', 'Buscando…'],
   'search.failed': ['Search failed: {why}', 'A busca falhou: {why}'],
