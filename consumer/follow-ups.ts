@@ -29,12 +29,12 @@ export async function followUpAttempts(attempts: readonly Attempt[], context: Fo
     }
     return recordOf(after[index] as KeptMessage, context.maxAttemptsOf(message.kind), content, durationMs);
   });
-  await followUp(records, after, context);
+  await followUp(records, after, context, Math.max(...attempts.map(({ endedAt }) => endedAt.getTime())));
 }
 
 /** Publishes again what follows from the last attempts of messages. The process that ran them may have crashed before. */
 export const followUpMessages = (messages: readonly KeptMessage[], context: FollowUpContext): Promise<void> =>
-  followUp(recordsOf(messages, context), messages, context);
+  followUp(recordsOf(messages, context), messages, context, Date.now());
 
 /** The records of the last attempts. A message that was redriven and has not been attempted since has none. */
 export const recordsOf = (
@@ -47,23 +47,25 @@ export const recordsOf = (
 
 /**
  * Records go first: as soon as a ticket is published, another consumer may run the next attempt, and its result overwrites this one in the
- * message's row.
+ * message's row. `knownAt` is when the due times were computed: if the clock is set back afterwards, tickets must not wait longer.
  */
 async function followUp(
   records: readonly AttemptRecord[],
   messages: readonly KeptMessage[],
   { record, publish, ...context }: FollowUpContext,
+  knownAt: number,
 ): Promise<void> {
   await record(records);
-  await publish([...ticketsOf(messages, context), ...messages.filter(({ state }) => state === 'dead').map(deadLetter)]);
+  const tickets = ticketsOf(messages, context, Math.max(knownAt, Date.now()));
+  await publish([...tickets, ...messages.filter(({ state }) => state === 'dead').map(deadLetter)]);
 }
 
 /** Tickets that bring waiting messages back when they are due. */
 export function ticketsOf(
   messages: readonly KeptMessage[],
   { lanes, transport }: Pick<FollowUpContext, 'lanes' | 'transport'>,
+  now = Date.now(),
 ): Publication[] {
-  const now = Date.now();
   const waiting = messages.filter((message) => message.state === 'waiting');
   return ticketsFor(
     waiting.map(({ messageId: id, cycle, attempt, kind, dueAt }) => ({
