@@ -20,7 +20,7 @@ export async function takeOver(
 ): Promise<Named[]> {
   const { pool, hold, ttl } = context;
   const changed = news.filter(({ row, arrived }) => !isSameVersion(row, arrived));
-  const same = news.filter((one) => !changed.includes(one));
+  const same = news.filter(({ row, arrived }) => isSameVersion(row, arrived));
   // Their rows are about to forget the last attempt, and its consumer may have crashed before it was on record.
   const recent = Date.now() - Math.min(ttl, ON_ITS_WAY);
   const records = recordsOf(

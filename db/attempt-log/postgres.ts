@@ -124,14 +124,16 @@ const ATTEMPTS = bulkOf<Row>({
 const refusalOfRecords = (error: unknown) => (error instanceof RangeError ? error.message : refusalOf(error));
 
 async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
+  // A record without a duration is usually written for the second time, so COPY would fail.
+  if (rows.some(({ record }) => record.duration_ms === undefined)) return insertMissing(pool, rows);
   const isDone = await withClient(pool, async (client, isBroken) => {
     try {
       await ATTEMPTS.copy(client, 'ingestion_log.attempts', rows);
       return true;
     } catch (error) {
+      if (isDatabaseError(error, 'unique_violation')) return false;
       // After a timeout, the connection is still busy.
       isBroken();
-      if (isDatabaseError(error, 'unique_violation')) return false;
       throw error;
     }
   });
