@@ -76,7 +76,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   const interrupted: Message[] = [];
   let finished: Attempt[] = [];
   let groups = 0;
-  let commits = 0;
+  const commits = new Set<Promise<unknown>>();
   let isDue = false;
 
   async function judgeAndStart(messages: readonly Named[]): Promise<void> {
@@ -151,7 +151,9 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   /** One group at a time while the load ramps up, and when the broker cannot take what follows. */
   const isCareful = () => isBlocked() || batchSize.isRising();
   const mayBegin = () =>
-    isCareful() ? groups === 0 : groups < GROUPS_AT_ONCE && (commits === 0 || finished.length >= batchSize.limit());
+    isCareful()
+      ? groups === 0
+      : groups < GROUPS_AT_ONCE && (commits.size === 0 || finished.length >= batchSize.limit());
 
   function settleFinished(): void {
     while (finished.length > 0 && !activities.hasFailed() && mayBegin()) {
@@ -169,8 +171,9 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   async function settleGroup(attempts: readonly Attempt[]): Promise<void> {
     const endTimer = metrics.batchDuration.startTimer();
-    commits += 1;
-    const settled = await settleAttempts(attempts, context).finally(() => (commits -= 1));
+    const commit = settleAttempts(attempts, context, commits.size > 0 ? Promise.allSettled(commits) : undefined);
+    commits.add(commit);
+    const settled = await commit.finally(() => commits.delete(commit));
     settleFinished();
     events.settled(settled);
     await followUpAttempts(settled, context);

@@ -1,11 +1,13 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import config from '../ingestion.config.ts';
+import { order } from '../messages/order/kind.ts';
 import type { Order } from '../messages/order/message.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { openEndput } from '../test/harness/databases.ts';
 import { deliveryOf, orderMessage } from '../test/harness/deliveries.ts';
 import { createFakeBroker } from '../test/harness/fake-broker.ts';
+import { stored } from '../test/harness/settlements.ts';
 import { readDelivery } from './deliveries.ts';
 import { createHandlers } from './handlers.ts';
 import { createDecide } from './outcome.ts';
@@ -125,4 +127,19 @@ test('a message that crashes every consumer is dead-lettered, and the rest of it
     { state: 'stored', deaths: 0 },
   ]);
   expect(broker.records.size).toBe(3);
+});
+
+test('a row that refers to one of an earlier group waits for its commit and uses up no attempt', async () => {
+  await pool.query(
+    'create table parents (id int primary key); create table children (message_id uuid, parent int references parents)',
+  );
+  const kind = { ...order, table: 'children', columns: ['parent'] };
+  const child = { ...stored(), outcome: { state: 'stored' as const, kind, row: { parent: 1 } } };
+  let onRejected = (): void => undefined;
+  const earlier = new Promise<void>((resolve) => (onRejected = resolve)).then(() =>
+    pool.query('insert into parents values (1)'),
+  );
+  const hold = <T>(operation: () => Promise<T>) => operation().finally(onRejected);
+  const decide = createDecide(kinds, () => retryPolicyOf(5, '10s'));
+  expect(await settleAttempts([child], { pool, hold, decide }, earlier)).toEqual([child]);
 });

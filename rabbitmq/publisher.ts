@@ -142,7 +142,7 @@ export async function createPublisher(connection: BrokerConnection) {
               );
             } else if (mandatory && wasReturned(exchange, routingKey, messageId)) {
               failure ??= new UnroutableError(
-                `no queue is bound to exchange ${exchange} with routing key "${routingKey}": restart the process to declare it again`,
+                `no queue is bound to exchange ${exchange} with routing key "${routingKey}": start or restart a consumer, which declares it`,
               );
             }
             missing -= 1;

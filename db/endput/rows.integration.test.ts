@@ -47,6 +47,17 @@ test('a deletion removes the row that its message has stored, even if the kind f
   expect((await pool.query('select from keyed')).rowCount).toBe(0);
 });
 
+test('tables are written in the order in which their source published them', async () => {
+  await pool.query('create table parents (id int primary key); create table children (id int references parents)');
+  const rowOf = (table: string, number: number) => {
+    const attempt = stored(copyOf({ columns: [] })(table), { id: '1' }, {});
+    Object.assign(attempt.message.version ?? {}, { number });
+    return attempt;
+  };
+  await store(rowOf('children', 2), rowOf('parents', 1));
+  expect((await pool.query('select id from children')).rows).toEqual([{ id: 1 }]);
+});
+
 /** Stores the same row several times. Resolves with what the table contains, or with the code of the error. */
 async function storeRepeatedly(count: number, value: unknown) {
   const kind = { name: 'many', table: 'many', columns: ['value'] } as unknown as AnyKind;

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import pg from 'pg';
 import type { AnyKind, Row } from '../../messages/kind.ts';
-import type { Attempt } from '../../messages/message.ts';
+import type { Attempt, Message } from '../../messages/message.ts';
 import { isDatabaseError, RowLeftOutError } from '../errors.ts';
 import type { PoolClient } from '../pool.ts';
 import { copyRows, type NewRow } from './copy-rows.ts';
@@ -18,6 +18,8 @@ interface Write {
   /** The columns that identify a row. */
   key: readonly string[];
   rows: NewRow[];
+  /** The version of one of the rows. */
+  version: number;
 }
 const BY_MESSAGE_ID = ['message_id'];
 
@@ -27,12 +29,12 @@ const BY_MESSAGE_ID = ['message_id'];
  */
 export async function storeRows(client: PoolClient, attempts: readonly Attempt[]): Promise<void> {
   const writes: Write[] = [];
-  const add = (kind: AnyKind, how: Write['how'], key: Write['key'], row: Row, messageId?: string) => {
+  const add = (message: Message, kind: AnyKind, how: Write['how'], key: Write['key'], row: Row, messageId?: string) => {
     const write = writes.find(
       (one) => one.kind === kind && one.how === how && (one.key === key || one.key.join() === key.join()),
     );
     if (write) write.rows.push({ messageId, row });
-    else writes.push({ kind, how, key, rows: [{ messageId, row }] });
+    else writes.push({ kind, how, key, rows: [{ messageId, row }], version: message.version?.number ?? 0 });
   };
   for (const { message, outcome } of attempts) {
     const { messageId, version, cycle } = message;
@@ -42,14 +44,15 @@ export async function storeRows(client: PoolClient, attempts: readonly Attempt[]
       // Each new version begins a cycle, and an earlier one may have stored a row.
       const isFirst = !version || cycle === 0;
       const how = key || !(isFirst || kind.hasNoMessageId) ? 'replace' : 'insert';
-      add(kind, how, key ?? BY_MESSAGE_ID, outcome.row, kind.hasNoMessageId ? undefined : messageId);
+      add(message, kind, how, key ?? BY_MESSAGE_ID, outcome.row, kind.hasNoMessageId ? undefined : messageId);
     } else if (outcome.state === 'deleted' && outcome.deletion.isFollowed) {
       const { kind, deletion } = outcome;
       const row = kind.isCopy ? deletion.key : { message_id: messageId };
-      add(kind, 'delete', Object.keys(row), row);
+      add(message, kind, 'delete', Object.keys(row), row);
     }
   }
-  for (const write of writes) await writeRows(client, write);
+  // A source publishes each table after those that its foreign keys refer to.
+  for (const write of writes.sort((a, b) => a.version - b.version)) await writeRows(client, write);
 }
 
 async function writeRows(client: PoolClient, { kind, how, key, rows }: Write): Promise<void> {
