@@ -44,20 +44,17 @@ export function toPublications(messages: readonly Written[], envelope: Envelope,
       ...{ messageId, body: Buffer.from(text) },
       headers: { ...headers, [HEADERS.traceparent]: traceparentOf(messageId) },
     }));
-  const lists: { texts: string[]; bytes: number }[] = [];
-  for (const { text } of messages) {
-    const bytes = Buffer.byteLength(text) + ','.length;
-    const last = lists.at(-1);
-    if (last && last.texts.length < MOST_IN_LIST && last.bytes + bytes < MAX_BODY_BYTES) {
-      last.texts.push(text);
-      last.bytes += bytes;
-    } else lists.push({ texts: [text], bytes });
-  }
-  return lists.map(({ texts }) => ({
-    ...common,
-    body: Buffer.from(`[${texts.join(',')}]`),
-    headers: { ...headers, [HEADERS.members]: texts.length },
-  }));
+  const listsOf = (some: readonly Written[]): Publication[] => {
+    const body = Buffer.from(`[${some.map(({ text }) => text).join(',')}]`);
+    if (body.length <= MAX_BODY_BYTES || some.length === 1)
+      return [{ ...common, body, headers: { ...headers, [HEADERS.members]: some.length } }];
+    const middle = some.length >> 1;
+    return [...listsOf(some.slice(0, middle)), ...listsOf(some.slice(middle))];
+  };
+  const lists: Publication[] = [];
+  for (let from = 0; from < messages.length; from += MOST_IN_LIST)
+    lists.push(...listsOf(messages.slice(from, from + MOST_IN_LIST)));
+  return lists;
 }
 
 export interface OrderStamp {
@@ -71,10 +68,12 @@ export const messageIdOf = (
   { system, identity }: Pick<OrderStamp, 'system' | 'identity'>,
 ): string => orderMessageId(identity.namespace, { id, system, table: identity.table_resource, createdAt: created_at });
 
-/** The same order always produces the same text. `json` is the order as the database wrote it, which saves time. */
-export function writeOrder(order: SourceOrder, stamp: OrderStamp, json = JSON.stringify(order)): Written {
+/** The same order always produces the same text. Only the product can contain characters that JSON has to escape. */
+export function writeOrder(order: SourceOrder, stamp: OrderStamp): Written {
+  const { id, product, price, created_at, security_check } = order;
+  const json = `{"id":${id},"product":${JSON.stringify(product)},"price":"${price}","created_at":"${created_at}","security_check":${String(security_check)}}`;
   const messageId = messageIdOf(order, stamp);
-  const times = processingTimes({ messageId, securityCheck: order.security_check }, stamp.simulation);
+  const times = processingTimes({ messageId, securityCheck: security_check }, stamp.simulation);
   const text = `{"schema_version":1,"message_id":"${messageId}","processing":{"processing_times":${times}},"origin":${originOf(stamp)},"order":${json}}`;
   return { messageId, text };
 }
@@ -104,7 +103,7 @@ export interface RowStamp {
 }
 
 /** Writes the message of a row in an attached table. */
-export function writeRow({ key, json, tooLarge }: PublishableRow, stamp: RowStamp, messageId: string): Written {
+export function writeRow({ key, text: json, tooLarge }: PublishableRow, stamp: RowStamp, messageId: string): Written {
   const origin = { system: stamp.system, table: stamp.table };
   const head = { message_id: messageId, origin, key: Object.fromEntries(stamp.key.map((name, n) => [name, key[n]])) };
   const text = JSON.stringify(head).slice(0, -1);

@@ -133,12 +133,12 @@ describe('the message of a row in an attached table', () => {
   const rowStamp = { system: 'billing', table: 'public.invoices', key: ['id', 'line'], deletes: 'follow' as const };
   const write = (more: object) => {
     const key = ['5', '1'];
-    const given = { key, json: undefined, tooLarge: undefined, ...more };
+    const given = { key, text: undefined, tooLarge: undefined, ...more };
     return JSON.parse(writeRow(given, rowStamp, rowMessageId(stamp.identity.namespace, key)).text) as object;
   };
   it('has its values, or says that it was deleted or is too large', () => {
     const head = { origin: { system: 'billing', table: 'public.invoices' }, key: { id: '5', line: '1' } };
-    expect(write({ json: '{"total":"1.50"}' })).toMatchObject({ ...head, data: { total: '1.50' } });
+    expect(write({ text: '{"total":"1.50"}' })).toMatchObject({ ...head, data: { total: '1.50' } });
     expect(write({})).toMatchObject({ ...head, deleted: 'follow' });
     expect(write({ tooLarge: 300_000 })).toMatchObject({ refused: expect.stringContaining('300000 bytes') as string });
   });

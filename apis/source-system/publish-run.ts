@@ -150,8 +150,8 @@ export async function publishRun(options: PublishRunOptions): Promise<'finished'
 
   /** Returns how many rows fit into the next page. */
   const limitAfter = (rows: readonly PublishableRow[]): number => {
-    const bytesOf = ({ json, tooLarge }: PublishableRow) =>
-      tooLarge === undefined ? (json?.length ?? 0) : MAX_BODY_BYTES;
+    const bytesOf = ({ text, tooLarge }: PublishableRow) =>
+      tooLarge === undefined ? (text?.length ?? 0) : MAX_BODY_BYTES;
     const bytes = rows.reduce((sum, row) => sum + bytesOf(row), 0) / Math.max(1, rows.length);
     return Math.max(1, Math.min(pageSize, Math.floor(PAGE_BYTES / Math.max(1, bytes))));
   };

@@ -38,6 +38,20 @@ describe('a run of a source', () => {
     expect(byId(await source.published())).toEqual(byId(first));
   });
 
+  it('publishes exact values, including spaces and fractions of a second', async () => {
+    const source = await startSourceUnderTest();
+    await source.sql(`insert into orders (product, price, security_check, created_at) values
+      (' t 1 ', 1.50, false, '2026-01-16 17:51:41.88+02'), ('', 'NaN', true, '0001-01-01 00:00+00'),
+      ('f', -3, true, '9999-12-31 23:59:59.000001+00')`);
+    await source.run();
+    const orders = (await source.published()).map(({ order }) => order).sort((a, b) => a.id - b.id);
+    expect(orders).toEqual([
+      { id: 1, product: ' t 1 ', price: '1.50', security_check: false, created_at: '2026-01-16T15:51:41.880000Z' },
+      { id: 2, product: '', price: 'NaN', security_check: true, created_at: '0001-01-01T00:00:00.000000Z' },
+      { id: 3, product: 'f', price: '-3', security_check: true, created_at: '9999-12-31T23:59:59.000001Z' },
+    ]);
+  });
+
   it('publishes dirty rows unchanged, and the table rejects any row that it could not publish', async () => {
     const source = await startSourceUnderTest();
     await source.sql(`insert into orders (id, product, price, created_at) values

@@ -9,7 +9,7 @@ import { describeTable, type TableShape } from '../../db/attached/table.ts';
 import type { Store } from '../../db/migrate.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import { readSourceIdentity, refuseStandby } from '../../db/source/identity.ts';
-import { describeOrders, publishableOrders, type SourceOrder } from '../../db/source/orders.ts';
+import { describeOrders, orderOf, publishableOrders } from '../../db/source/orders.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { ORDER_TYPE } from '../../messages/order/message.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
@@ -46,14 +46,13 @@ export async function openOrders({
     ...publishableOrders(shape),
     ...{ type: ORDER_TYPE, lane },
     write: (row) => {
-      if (row.json !== undefined) return writeOrder(JSON.parse(row.json) as SourceOrder, stamp, row.json);
-      const [id = '', createdAt = ''] = row.key;
-      const messageId = messageIdOf({ id: Number(id), created_at: isoTime(createdAt) }, stamp);
+      const order = orderOf(row);
+      if (row.text !== undefined) return writeOrder(order, stamp);
       const rowStamp: RowStamp = {
         ...{ system: stamp.system, table: shape.name },
         ...{ key: shape.key.map(({ plainName }) => plainName), deletes: 'keep' },
       };
-      return writeRow(row, rowStamp, messageId);
+      return writeRow(row, rowStamp, messageIdOf(order, stamp));
     },
   };
   return [orders];
@@ -64,12 +63,6 @@ export async function checkCursor(pool: Pool, lease: RunLease, tables: readonly 
   const { document } = await lease.read();
   if (document && (document.last_version ?? 0) <= (await latestVersion(pool))) return;
   for (const table of tables) if (await hasPublished(pool, table)) await requestWalk(pool, table);
-}
-
-/** Converts `2026-01-16 17:51:41.88+00` to the format in messages, which always has microseconds. */
-function isoTime(text: string): string {
-  const [, date = '', time = '', fraction = ''] = /^(\S+) ([\d:]+)(?:\.(\d+))?\+00$/.exec(text) ?? [];
-  return `${date}T${time}.${fraction.padEnd(6, '0')}Z`;
 }
 
 interface GivenTables {

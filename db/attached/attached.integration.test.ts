@@ -37,7 +37,7 @@ function createDestination() {
   const rows = new Map<string, { version: number; json: string | undefined }>();
   return {
     take({ version, rows: page }: Page): void {
-      for (const { key, json } of page) {
+      for (const { key, text: json } of page) {
         const id = JSON.stringify(key);
         if ((rows.get(id)?.version ?? 0) < version) rows.set(id, { version, json });
       }
@@ -248,7 +248,7 @@ test('keys and values are written in the same way, whatever the settings of the 
   try {
     const { rows } = await readRows(other, table, { after: undefined, limit: 10 });
     const key = ['2026-07-01 12:00:00.5+00'];
-    expect(rows).toMatchObject([{ key, json: JSON.stringify({ at: key[0], until: '2026-07-02' }) }]);
+    expect(rows).toMatchObject([{ key, text: JSON.stringify({ at: key[0], until: '2026-07-02' }) }]);
     expect(await listRows(other, table, { after: undefined, limit: 10 })).toMatchObject([{ key }]);
     expect((await readRows(other, table, { after: key, limit: 10 })).rows).toEqual([]);
   } finally {

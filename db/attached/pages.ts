@@ -5,17 +5,17 @@ import { changesOf, keyNames, type TableShape } from './table.ts';
 /** An attached table, and what is published of its rows. */
 export interface Publishable {
   shape: TableShape;
-  /** SQL expressions on table `t`, by the names that they get. */
-  values: Readonly<Record<string, string>>;
+  /** SQL expressions on table `t` for the fields of a JSON object, or a single expression for the whole text of a row. */
+  values: Readonly<Record<string, string>> | string;
 }
 
 /** A row as it was when a page was read. */
 export interface PublishableRow {
   /** The values of the primary key as text. */
   key: readonly string[];
-  /** Its values as JSON text. Undefined if the row was deleted, or if it is too large. */
-  json: string | undefined;
-  /** The size of the JSON text if that is more than `MAX_ROW_BYTES`. */
+  /** Its `values`. Undefined if the row was deleted, or if it is too large. */
+  text: string | undefined;
+  /** The size of the text if that is more than `MAX_ROW_BYTES`. */
   tooLarge: number | undefined;
 }
 
@@ -55,14 +55,15 @@ const keyOf = ({ key }: TableShape) => key.map(({ name }) => `t.${name}::text`).
 const keyTypes = ({ key }: TableShape, first: number) =>
   key.map(({ type }, n) => `$${first + n}::text::${type}`).join(', ');
 
-/** Selects `json` and `large`. Without `offset 0`, PostgreSQL may scan the whole table for each page. */
+/** Selects `r.text`. Without `offset 0`, PostgreSQL may scan the whole table for each page. */
 const rowText = ({ values }: Publishable, from: string): string => {
+  if (typeof values === 'string') return `lateral (select ${values} as text ${from} offset 0) r`;
   const named = Object.entries(values).map(([name, value]) => `${value} as "${name.replaceAll('"', '""')}"`);
-  return `lateral (select row_to_json(v.*)::text as json from (select ${named.join(', ')} ${from} offset 0) v offset 0) r`;
+  return `lateral (select row_to_json(v.*)::text as text from (select ${named.join(', ')} ${from} offset 0) v offset 0) r`;
 };
-const JSON_COLUMNS = `case when octet_length(r.json) <= ${MAX_ROW_BYTES} then r.json end, nullif(greatest(octet_length(r.json), ${MAX_ROW_BYTES}), ${MAX_ROW_BYTES})`;
+const TEXT_COLUMNS = `case when octet_length(r.text) <= ${MAX_ROW_BYTES} then r.text end, nullif(greatest(octet_length(r.text), ${MAX_ROW_BYTES}), ${MAX_ROW_BYTES})`;
 
-/** The columns of a page: JSON text, its size if that is too large, numbers and places of the entries, and the key. */
+/** The columns of a page: the text, its size if that is too large, numbers and places of the entries, and the key. */
 type RowColumns = [string | null, number | null, string | null, string | null, ...string[]];
 
 /** Reads rows that have changed, in the order of their keys, up to the entry `last` of the list. */
@@ -78,8 +79,8 @@ export function readChanges(
   const isLater = after ? `and (${order}) > (${keyTypes(shape, 3)})` : '';
   return readPage(pool, limit, {
     text: `
-      select ${JSON_COLUMNS}, c.numbers, c.places, ${keys.map((key) => `c.${key}::text`).join(', ')}
-        from (select ${order}, string_agg(n::text, ',') as numbers, string_agg('"' || place || '"', ',') as places
+      select ${TEXT_COLUMNS}, c.numbers, c.places, ${keys.map((key) => `c.${key}::text`).join(', ')}
+        from (select ${order}, string_agg(n::text, ',') as numbers, string_agg(place, '","') as places
                 from (select ${order}, n, ctid::text as place from ${changesOf(shape)} where n <= $2 ${isLater}
                        order by ${order}, n limit ${MAX_ENTRIES}) e
                group by ${order} order by ${order} limit $1) c
@@ -95,7 +96,7 @@ export function readRows(pool: Pool, table: Publishable, { after, limit }: Read)
   const order = orderOf(shape);
   return readPage(pool, limit, {
     text: `
-      select ${JSON_COLUMNS}, null, null, ${keyOf(shape)}
+      select ${TEXT_COLUMNS}, null, null, ${keyOf(shape)}
         from (select * from ${shape.name} t ${after ? `where (${order}) > (${keyTypes(shape, 2)})` : ''}
                order by ${order} limit $1) t, ${rowText(table, '')}
        order by ${order}`,
@@ -143,14 +144,14 @@ const readPage = (pool: Pool, limit: number, query: { text: string; values: unkn
     const { rows } = await client.query<RowColumns>({ ...query, rowMode: 'array' });
     const listed = rows.filter((row) => row[2] !== null);
     const numbers = listed.map((row) => row[2]).join(',');
-    const places = listed.map((row) => row[3]).join(',');
+    const places = listed.map((row) => `"${row[3] ?? ''}"`).join(',');
     return {
       version,
       // A page ends early at `MAX_ENTRIES`, and then has fewer rows.
       isFull: rows.length === limit || (numbers.match(/,/g)?.length ?? 0) + 1 >= MAX_ENTRIES,
       rows: rows.map((row) => ({
         key: row.slice(4) as string[],
-        json: row[0] ?? undefined,
+        text: row[0] ?? undefined,
         tooLarge: row[1] ?? undefined,
       })),
       entries: { numbers: `{${numbers}}`, places: `{${places}}`, server },

@@ -35,7 +35,7 @@ test('what an administrator runs is all that the user of a source needs', async 
   const last = (await lastChange(pool, table)) ?? '';
   const changed = await readChanges(pool, table, { after: undefined, limit: 10, last });
   await confirmChanges(pool, table, changed.entries);
-  expect([...all.rows, ...changed.rows].map(({ json }) => json)).toEqual(['{"value":1}', '{"value":2}']);
+  expect([...all.rows, ...changed.rows].map(({ text }) => text)).toEqual(['{"value":1}', '{"value":2}']);
 
   // With a trigger of their own, users could add wrong entries to the list of changes.
   await asAdministrator('grant create on schema public to clerk');

@@ -1,5 +1,6 @@
 import type pg from 'pg';
-import type { Publishable } from '../attached/pages.ts';
+import { rememberingLast } from '../../runtime/remembering.ts';
+import type { Publishable, PublishableRow } from '../attached/pages.ts';
 import { changesOf, describeTable, type TableShape } from '../attached/table.ts';
 import type { Pool, PoolClient } from '../pool.ts';
 import { askSource } from './identity.ts';
@@ -26,7 +27,7 @@ export interface SourceOrder {
 /** Rows can be published as soon as they are committed. */
 export const ROWS_PER_COMMIT = 5_000;
 
-/** The columns of an order in a message. A check constraint keeps ids small enough for a float. */
+/** The columns of a `SourceOrder`. A check constraint keeps ids small enough for a float. */
 const VALUES = {
   id: 't.id::float8',
   product: 't.product',
@@ -41,7 +42,28 @@ export async function describeOrders(client: pg.Pool | pg.ClientBase): Promise<T
   return { ...table, key: table.columns.filter(({ plainName }) => ['id', 'created_at'].includes(plainName)) };
 }
 
-export const publishableOrders = (shape: TableShape): Publishable => ({ shape, values: { ...VALUES, id: 't.id' } });
+/** The key has the other two columns. Writing and parsing JSON instead would add a third to the cost of publishing an order. */
+export const publishableOrders = (shape: TableShape): Publishable => ({
+  shape,
+  values: `concat(t.security_check, t.price, ' ', t.product)`,
+});
+
+/** Converts a row of `publishableOrders`. For a deleted one, only `id` and `created_at` are meaningful. */
+export function orderOf({ key, text = '' }: PublishableRow): SourceOrder {
+  const space = text.indexOf(' ');
+  return {
+    id: Number(key[0]),
+    product: text.slice(space + 1),
+    price: text.slice(1, space),
+    created_at: isoTime(key[1] ?? ''),
+    security_check: text.startsWith('t'),
+  };
+}
+
+/** Converts `2026-01-16 17:51:41.88+00` to the format in messages, which always has microseconds. */
+const isoTime = rememberingLast(
+  (text: string) => `${text.slice(0, 10)}T${text.slice(11, 19)}.${text.slice(20, -3).padEnd(6, '0')}Z`,
+);
 
 /** Inserts all rows in one statement. */
 export async function insertOrders(database: Pool | PoolClient, rows: readonly NewOrder[]): Promise<void> {

@@ -1,5 +1,6 @@
 import Type, { type Static } from 'typebox';
 import { Compile } from 'typebox/compile';
+import { rememberingLast } from '../../runtime/remembering.ts';
 import { BodyError, checkBody, fieldsOf, MAX_SYSTEM_LENGTH, timeOrderedId, UUID_TEXT } from '../body.ts';
 
 /** In characters. */
@@ -55,4 +56,5 @@ export const quoted = (text: string): string => JSON.stringify(text.slice(0, 50)
 export const orderMessageId = (
   namespace: string,
   { system, table, id, createdAt }: { system: string; table: string; id: string | number; createdAt: string },
-): string => timeOrderedId(Date.parse(createdAt), `${namespace}:${system}:${table}:${id}:${createdAt}`);
+): string => timeOrderedId(timeOf(createdAt), `${namespace}:${system}:${table}:${id}:${createdAt}`);
+const timeOf = rememberingLast(Date.parse);

@@ -86,7 +86,7 @@ export function registerRows(app: HttpServer, { pool, database, openTables }: So
 }
 
 const messageIdOf = (table: PublishedTable, key: readonly string[]): string =>
-  table.write({ key, json: undefined, tooLarge: undefined }).messageId;
+  table.write({ key, text: undefined, tooLarge: undefined }).messageId;
 
 const keyOf = ({ shape }: PublishedTable, key: readonly string[]): Static<typeof Key> =>
   Object.fromEntries(shape.key.map(({ plainName }, n) => [plainName, key[n] ?? '']));
