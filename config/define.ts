@@ -65,7 +65,7 @@ export interface ConfigDefinition {
   kinds?: readonly AnyKind[];
   /** Source APIs by name. Without `url` and `tables`, they publish messages of kind `order`. */
   sources?: Readonly<Record<string, Source>>;
-  /** They observe each consumer, for example to report dead letters. */
+  /** Listeners observe each consumer, for example to report dead letters. */
   listeners?: readonly Listener[];
   /** Defaults for settings. Environment variables take precedence, and secrets belong there. */
   settings?: Settings;
@@ -182,6 +182,12 @@ function faultsOfListeners(listeners: unknown): string[] {
   const example = '{ dead: (attempt) => ... }';
   if (!Array.isArray(listeners)) return [`listeners must be a list, such as [${example}]`];
   return listeners.flatMap((listener: unknown, n) => {
+    // A listener may have other properties, so only names that resemble an event are reported.
+    for (const name of Object.keys(fieldsOf(listener))) {
+      const event = closestMatch(name, EVENTS, { maxDistance: 1 });
+      if (event !== undefined && fieldsOf(listener)[event] === undefined && event !== name)
+        return `listeners[${n}]: ${name} is not an event. Did you mean ${event}?`;
+    }
     const given = EVENTS.flatMap((event) => fieldsOf(listener)[event] ?? []);
     if (given.length > 0 && given.every((one) => typeof one === 'function')) return [];
     return `listeners[${n}] must be an object with functions for some of the events ${EVENTS.join(', ')}, such as ${example}`;

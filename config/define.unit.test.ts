@@ -58,6 +58,7 @@ test.each<[string, object, string]>([
   ['an invalid retry', { kinds: [{ ...order, retries: { attempts: 0 } }] }, 'kind "order": retries.attempts must be'],
   ['an unknown setting', { kinds: [order], settings: { COLOR_OF_THE_SKY: 1 } }, 'lists all settings in .env.example'],
   ['a password in a URL', { kinds: [order], settings: { RABBITMQ_URL: 'amqp://a:b@c' } }, 'RABBITMQ_URL is a secret'],
+  ['a misspelled event', { kinds: [order], listeners: [{ dead: () => 0, setled: () => 0 }] }, 'Did you mean settled?'],
   ['an invalid value', { kinds: [order], settings: { MAX_ATTEMPTS: 0 } }, 'settings: MAX_ATTEMPTS is "0" but must be'],
 ])('%s is refused with advice', (_, definition, advice) => {
   expect(faultsOf(definition)).toEqual([expect.stringContaining(advice)]);

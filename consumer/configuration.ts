@@ -82,6 +82,10 @@ export function prefetchOf({ concurrency, rate }: Lane, batchSize: number): numb
   return Math.max(1, Math.min(batchSize * BATCHES_AHEAD, 2 * concurrency, atRate));
 }
 
+/** The prefetch limit cannot cap the handlers by itself, because a delivery may name more messages than those before it. */
+export const concurrencyOf = ({ concurrency }: Lane, batchSize: number): number =>
+  concurrency === Infinity ? batchSize * BATCHES_AHEAD : concurrency;
+
 /** Returns how long a delivery can be unacknowledged, in milliseconds. */
 export const longestInHand = ({
   handlerTimeout,

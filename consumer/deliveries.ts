@@ -80,7 +80,7 @@ function readMembers(
   return [unreadable(kind, parsed, body, 'the message_id in the body differs from the message_id property')];
 }
 
-/** What the headers say about a version. */
+/** The version fields from the headers. */
 type ReadVersion = Pick<Version, 'number'> & { isWalk: boolean };
 
 function readMember(

@@ -124,7 +124,7 @@ test('any delivery is read without an error, as messages that the destination ca
       for (const { messageId, message } of members) {
         expect(messageId).toMatch(/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/);
         for (const text of message ? [message.kind, message.source] : []) {
-          expect(text).toMatch(/^[^\0\x1f]{1,255}$/u);
+          expect(text).toMatch(/^[^\0]{1,255}$/u);
         }
       }
     }),

@@ -50,7 +50,7 @@ export function createHandlers(options: HandlerOptions) {
       return succeeded(run, await Promise.race([working, deadline.aborted]));
     } catch (error) {
       if (error instanceof EndputOutageError) throw error;
-      const isStuck = deadline.signal.aborted && !cutOff.aborted && run.asking > 0;
+      const isStuck = deadline.signal.aborted && !cutOff.aborted && run.pendingQueries > 0;
       if (isStuck && !(await options.isAnswering()))
         throw new EndputOutageError(`the destination database did not answer a handler within ${timeout} ms`);
       return failed(run, error);
@@ -66,10 +66,10 @@ export function createHandlers(options: HandlerOptions) {
     if ('deletion' in content) return attemptOf(message, { state: 'deleted', ...content });
     const { kind } = content;
     const deadline = joinDeadline();
-    const run: Run = { message, kind, deadline, startedAt: performance.now(), asking: 0 };
+    const run: Run = { message, kind, deadline, startedAt: performance.now(), pendingQueries: 0 };
     const query: AttemptContext['query'] = (text, values) => {
-      run.asking += 1;
-      return options.query<never>(text, values).finally(() => (run.asking -= 1));
+      run.pendingQueries += 1;
+      return options.query<never>(text, values).finally(() => (run.pendingQueries -= 1));
     };
     const { messageId, progress, version } = message;
     const attempt = nextAttempt(message, progress);
@@ -95,8 +95,7 @@ interface Run {
   kind: AnyKind;
   deadline: ReturnType<ReturnType<typeof createDeadlines>>;
   startedAt: number;
-  /** Its queries that have not been answered yet. */
-  asking: number;
+  pendingQueries: number;
 }
 
 export const attemptOf = (message: Message, outcome: Outcome, durationMs?: number): Attempt => ({

@@ -2,7 +2,7 @@ import type { Attempt, Message } from './message.ts';
 
 /**
  * Observes a consumer. The consumer does not wait for listeners, and only logs their errors. They must not change their arguments. Events
- * are not durable: after a crash, some are missing and others come twice.
+ * are not durable: after a crash, some may be lost or duplicated.
  */
 export interface Listener {
   /** These messages have arrived, and their next attempt runs as soon as their lane allows it. */

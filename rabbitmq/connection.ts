@@ -186,7 +186,7 @@ async function watchNode(model: ChannelModel, isBlocked: () => boolean): Promise
   }
 }
 
-/** amqplib writes each message with a system call of its own. This joins the writes of one turn of the event loop. */
+/** amqplib writes each message with a separate system call. This joins the writes of one turn of the event loop. */
 function joinWrites(stream: Duplex): void {
   const write = stream.write.bind(stream) as (...args: unknown[]) => boolean;
   stream.write = (...args: unknown[]) => {

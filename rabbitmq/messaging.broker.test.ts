@@ -82,6 +82,17 @@ for (const { title, broker } of eachBroker()) {
       expect(await messagesIn(vhost.url, PRIMARY_QUEUE)).toBe(0);
     });
 
+    test('more deliveries are fetched while few of their messages are in progress, and none is delivered twice', async () => {
+      // Each delivery names 50 messages, of which one stays in progress.
+      const subscription = await openFilledSubscription(90, { weigh: () => 50 });
+      const taken: ConsumeMessage[] = [];
+      while (taken.length < 90) taken.push(...(await subscription.next(100, 0, () => taken.length)));
+      expect(new Set(taken.map(({ properties }) => String(properties.messageId))).size).toBe(90);
+      subscription.acknowledge(taken);
+      await subscription.close();
+      expect(await messagesIn(vhost.url, PRIMARY_QUEUE)).toBe(0);
+    });
+
     test('a queue that exists with other arguments is used as it is, with a warning that says how to replace it', async () => {
       await withChannel(vhost.url, (channel) => channel.assertQueue(PRIMARY_QUEUE, { durable: true }));
       await declare();

@@ -94,6 +94,11 @@ export async function createSubscription(
    */
   const isAtLimit = () =>
     [...unacknowledged].filter(({ fields }) => fields.consumerTag === consumer.tag).length >= consumer.prefetch;
+  /** True if most of the prefetch limit is unused, or used by messages that are done. A consumer that is merely busy must not fetch more. */
+  const hasRoom = (inProgress: number): boolean => {
+    const delivered = [...unacknowledged].reduce((sum, delivery) => sum + weightOf(delivery), 0);
+    return inProgress < most && 2 * inProgress < Math.max(most, delivered);
+  };
   const adaptPrefetch = (weight: number): void => {
     average ??= weight;
     average += (weight - average) / 8;
@@ -155,7 +160,7 @@ export async function createSubscription(
       const isEmpty = () => waiting.length === 0;
       while (isEmpty() && !isClosed && !ended) {
         await until(() => !isEmpty(), unacknowledged.size > 0 ? STALL : undefined);
-        if (isEmpty() && 2 * inProgress() < most && isAtLimit()) replaceConsumer();
+        if (isEmpty() && hasRoom(inProgress()) && isAtLimit()) replaceConsumer();
       }
       const isFull = () => ready.messages >= limit || ready.bytes > BATCH_BYTES;
       if (!isFull()) await until(isFull, patience);

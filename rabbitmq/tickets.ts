@@ -88,7 +88,7 @@ const pluginTransport = (delays: readonly number[]): RetryTransport => ({
   }),
 });
 
-/** Milliseconds by which a ticket may be late with transport `ttl`. */
+/** Milliseconds by which a ticket may be late with transport `ttl`. For long delays, it is a tenth of the delay. */
 const TTL_PRECISION = 500;
 /** Delays with jitter, and those that handlers ask for, have no queue of their own. Their tickets pass through several of these. */
 const TTL_STEPS = [TTL_PRECISION, 2_000, 15_000, 120_000];
@@ -99,7 +99,9 @@ function ttlTransport(delays: readonly number[]): RetryTransport {
     name: 'ttl',
     ttlDelays: sorted,
     delayFor: (milliseconds) =>
-      sorted.find((delay) => delay >= milliseconds && delay <= milliseconds + TTL_PRECISION) ??
+      sorted.find(
+        (delay) => delay >= milliseconds && delay <= milliseconds + Math.max(TTL_PRECISION, milliseconds / 10),
+      ) ??
       sorted.findLast((delay) => delay < milliseconds) ??
       TTL_PRECISION,
     route: (delay, lane) => ({

@@ -55,14 +55,14 @@ test('messages with the same delay share tickets of up to 200, and those that ar
 });
 
 test.each([1, 1_100, 8_300, 10_700, 30_000, 66_000, 3_600_000])(
-  'transport ttl reaches a delay of %i ms in a few steps, and is at most half a second late',
+  'transport ttl reaches a delay of %i ms in a few steps, and is at most half a second or a tenth late',
   (delay) => {
     const broker = { offersDelayedExchange: false, version: '4.3.6' };
     const transport = chooseRetryTransport('ttl', [1_000, 10_000, 60_000, 600_000], broker);
     const steps = [];
     let left = delay;
     for (; left > 0; left -= transport.delayFor(left)) steps.push(transport.delayFor(left));
-    expect(-left).toBeLessThanOrEqual(500);
+    expect(-left).toBeLessThanOrEqual(Math.max(500, delay / 10));
     expect(steps.length).toBeLessThan(10);
     expect(transport.ttlDelays).toEqual(expect.arrayContaining(steps));
   },

@@ -2,7 +2,7 @@ import type { Attempt, Message } from '../../messages/message.ts';
 import { bulkOf } from '../bulk.ts';
 import type { Pool, PoolClient } from '../pool.ts';
 
-/** Table `message_bodies` has what the next attempt of a message needs, because tickets contain only IDs. */
+/** Table `message_bodies` stores the data for the next attempt of a message, because tickets contain only IDs. */
 
 type WithBody = Pick<Message, 'messageId' | 'traceparent' | 'body'>;
 

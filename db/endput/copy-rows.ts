@@ -12,7 +12,7 @@ export interface NewRow {
 }
 
 /**
- * Inserts rows into a table of the user with COPY, and resolves with their number. Resolves with undefined and writes nothing if COPY would not
+ * Inserts rows into a user's table with COPY, and resolves with their number. Resolves with undefined and writes nothing if COPY would not
  * be faster than an insert from JSON, or if its result could differ.
  */
 export async function copyRows(

@@ -114,7 +114,7 @@ export async function readMessages(
 export const byMessageId = (a: { messageId: string }, b: { messageId: string }): number =>
   a.messageId < b.messageId ? -1 : 1;
 
-/** The columns that a message has from its arrival. Every statement that inserts messages writes all of them. */
+/** The columns that are set when a message arrives. Every statement that inserts messages writes all of them. */
 export const ARRIVED: Columns<Arrived> = {
   message_id: ['uuid', ({ messageId }) => messageId],
   kind: ['text', ({ kind }) => kind],
@@ -154,7 +154,7 @@ export async function insertWaiting(client: PoolClient, messages: readonly Waiti
   return [...ids];
 }
 
-/** The same in a transaction of its own. */
+/** Runs `insertWaiting` in its own transaction. */
 export const insertAllWaiting = (pool: Pool, messages: readonly Arrived[]): Promise<string[]> =>
   inTransaction(pool, (client) => insertWaiting(client, messages));
 

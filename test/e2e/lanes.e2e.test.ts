@@ -80,7 +80,7 @@ test('a message that hangs in each list does not hold up later lists of the same
   const lists = 60;
   await withChannel(system.urls.rabbitmq, async (channel) => {
     for (let list = 0; list < lists; list += 1) {
-      // Those in the first 30 lists would not show the problem, because a new consumer takes that many at once.
+      // Hanging messages in the first 30 lists would not show the problem, because a new consumer takes that many at once.
       const texts = Array.from({ length: 50 }, (_, n) => (n === 0 && list >= 45 ? 'hang' : 'quick'));
       const body = texts.map((text, n) => ({ message_id: idOfName(`mixed ${list} ${n}`), data: { text } }));
       channel.publish('orders', 'lane_mixed', Buffer.from(JSON.stringify(body)), { type: 'mixed' });
