@@ -197,10 +197,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   try {
     for (;;) {
-      // While more than a group waits to be settled, deliveries stay unread. Parsed, they would take several times the memory.
-      await activities.until(() =>
-        isCareful() ? groups === 0 && finished.length === 0 : finished.length <= batchSize.limit(),
-      );
+      await activities.until(() => !isCareful() || (groups === 0 && finished.length === 0));
       const raw = await subscription.next(batchSize.limit(), given.batchWait, inHand.size);
       if (raw.length === 0) break;
       await judgeAndStart(inHand.take(raw.map((delivery) => readDelivery(delivery, kinds, given.trust.sources))));
