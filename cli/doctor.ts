@@ -19,7 +19,14 @@ export const doctor = new Command('doctor')
   });
 
 /** Without a valid config, the settings and servers are checked all the same. */
-const NO_CONFIG: Config = { kinds: new Map(), sources: {}, listeners: [], settings: {}, programs: {}, compose: undefined };
+const NO_CONFIG: Config = {
+  kinds: new Map(),
+  sources: {},
+  listeners: [],
+  settings: {},
+  programs: {},
+  compose: undefined,
+};
 
 async function examineProject(): Promise<Finding[]> {
   const { runDoctor } = await import('../doctor/doctor.ts');

@@ -84,9 +84,12 @@ test('when several processes settle the same messages at once, each message move
     ),
   );
   await patient.end();
-  expect(moved.flat().map(({ message }) => message.messageId).sort()).toEqual(
-    [...fresh, ...known.map(({ messageId }) => messageId)].sort(),
-  );
+  expect(
+    moved
+      .flat()
+      .map(({ message }) => message.messageId)
+      .sort(),
+  ).toEqual([...fresh, ...known.map(({ messageId }) => messageId)].sort());
 });
 
 test('the row counts the crashes of consumers, and every settlement resets the counter', async () => {
