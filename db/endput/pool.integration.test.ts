@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
+import { kindsOf } from '../../messages/kind.ts';
+import { copyOf } from '../../messages/source-table.ts';
 import { createDatabase, createEndput, queryOnce } from '../../test/harness/databases.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';
 import { readDeadLetters, readLetterGroups } from './dead-letters.ts';
@@ -29,6 +31,14 @@ test('the database of a source, or one from before release 0.1.0, is refused as 
     await expect(prepareEndput(url, new Map(), logger)).rejects.toMatchObject({ code });
     expect(await queryOnce(url, `select from pg_namespace where nspname = 'ingestion'`)).toEqual([]);
   }
+});
+
+test('kinds that share a table create it once', async () => {
+  const url = await newEndput();
+  const schema = new URL('../../test/harness/calling-consumer.sql', import.meta.url);
+  const kinds = ['a', 'b'].map((name) => copyOf({ name, columns: ['text'], schema })('calls'));
+  await prepareEndput(url, kindsOf(...kinds), logger);
+  expect(await queryOnce(url, 'select from calls')).toEqual([]);
 });
 
 test('the connections and locks of a machine that fails are released within half a minute', async () => {

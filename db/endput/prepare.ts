@@ -94,7 +94,10 @@ async function findStepsOfKind(client: pg.Client, kind: AnyKind, run: ReadonlySe
       steps.push([
         {
           name: `table ${table} of message kind ${name}`,
-          run: () => runFile(client, schema, searchPath).then(after),
+          run: async () => {
+            // Several kinds can share a file.
+            if (!(await exists(client, table))) await runFile(client, schema, searchPath).then(after);
+          },
           grant,
         },
       ]);
