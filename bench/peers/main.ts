@@ -65,7 +65,7 @@ await withServices(async (services) => {
   const what =
     'with failures, 3 of 10 orders never succeed and the others succeed at attempt 1 to 5, with 1 s between attempts';
   const runsOfEach = values.rounds === '1' ? 'one run each' : `median of ${values.rounds} runs`;
-  const of = `${inWords(orders)} orders from two source databases to a third one, every attempt recorded; ${what}; ${runsOfEach}`;
+  const of = `${inWords(orders)} orders from two source databases to a third one, every attempt recorded; ${what} (this system: transport ${services.transports.at(-1) ?? 'ttl'}); ${runsOfEach}`;
   const head = ['', 'orders/s, all succeed', 'attempts/s with failures', 'CPU µs per order', 'CPU µs per attempt'];
   const name = orders === 200_000 ? 'peers-200000' : 'peers';
   const isLatest = orders === 200_000 || (orders === 20_000 && WITH_FAILURES.length > ALL.length);
