@@ -8,7 +8,7 @@ import { follow } from '../runtime/abort.ts';
 import { EndputOutageError } from './outage-hold.ts';
 import type { Decide } from './outcome.ts';
 
-/** What came of running a handler: an attempt, a service that is unavailable, or nothing, because the process has to stop. */
+/** The result of a handler: an attempt, the name of an unavailable service, or undefined if the handler was interrupted. */
 export type End = Attempt | { unavailable: string } | undefined;
 
 export interface HandlerOptions {

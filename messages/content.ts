@@ -25,7 +25,7 @@ export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersi
   }
 }
 
-/** What the body of a message says. Reads it once, and never throws. */
+/** Parses the body of a message once, and returns its content. Never throws. */
 export const contentOf = (message: Message, kinds: Kinds): Content => (message.content ??= readKept(message, kinds));
 
 function readKept({ messageId, kind, body, version }: Message, kinds: Kinds): Content {

@@ -4,7 +4,7 @@ import type { Position, Progress } from './steps.ts';
 
 export type DeadLetterReason = 'attempts_exhausted' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed';
 
-/** What a body says. A deletion is the last version of a row that was deleted at its source. */
+/** A parsed body. A deletion is the last version of a row that was deleted at its source. */
 export type Content =
   { kind: AnyKind; message: unknown } | { kind: AnyKind; deletion: Deletion } | { unreadable: string };
 
@@ -17,7 +17,7 @@ export interface Deletion {
 
 /** The version of a source row that a message brings. */
 export interface Version {
-  /** Of two versions, the one with the higher number was read later. */
+  /** A version with a higher number was read later. */
   number: number;
   /** A hash of the content, as 32 hexadecimal digits. Undefined if the row was deleted. */
   digest: string | undefined;
@@ -44,7 +44,7 @@ export interface Arrived {
 }
 
 interface Known extends Arrived, Position {
-  /** What the body says, once `contentOf` has read it. */
+  /** The parsed body. Only set once `contentOf` has read it. */
   content: Content | undefined;
   /** Results of completed steps. Undefined before the first step is done, and for kinds without steps. */
   progress: Progress | undefined;
@@ -67,7 +67,7 @@ export type Message = Known &
 export type KeptMessage = Exclude<Message, { state: 'new' }>;
 export type MessageState = KeptMessage['state'];
 
-/** What an attempt made of its message. */
+/** The state in which an attempt leaves its message. */
 export type Outcome =
   | { state: 'stored'; kind: AnyKind; row: Row; error?: undefined }
   /** The deletion of the source row took effect. */

@@ -81,7 +81,7 @@ function infoOf(outcome: AttemptOutcome, attempt: number, maxAttempts: number, s
 }
 
 /**
- * What a message's kind keeps of it in the attempt log, and the step that its last attempt ran. Undefined if the message is unreadable.
+ * Returns the part of a message that the attempt log keeps, and the step that its last attempt ran. Undefined if the message is unreadable.
  * Never throws, because the attempt is already settled.
  */
 export function recordedOf(message: KeptMessage, kinds: Kinds): RecordedContent | undefined {

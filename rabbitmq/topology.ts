@@ -137,7 +137,7 @@ export function consumerTopology(
   const { exchanges, queues, bindings } = deskTopology(brokerMajor, lanes);
   const delays = [...new Set(retry.ttlDelays)];
   const quarantine = quorumQueue(QUARANTINE_QUEUE, brokerMajor, {
-    // Its messages may crash the process that runs them, so they run one at a time, whatever the number of consumers.
+    // Its messages may crash the process that runs them, so they run one at a time, even with several consumers.
     'x-single-active-consumer': true,
   });
   return {

@@ -27,7 +27,7 @@ export interface Entries {
   server: string;
 }
 
-/** Rows that were read together. Of two pages with the same row, the one with the higher version has its later state. */
+/** Rows that were read together. If two pages contain the same row, the one with the higher version has its later state. */
 export interface Page {
   version: number;
   rows: PublishableRow[];

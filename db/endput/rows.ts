@@ -62,7 +62,7 @@ async function writeRows(client: PoolClient, { kind, how, key, rows }: Write): P
     // PostgreSQL cuts the name of a statement after 63 bytes, so it cannot consist of the names of a table and its key.
     const query = { name: hash('md5', text), text, values: [`[${rows.map(jsonOf).join(',')}]`] };
     const { rowCount } = await client.query(query).catch((error: unknown) => {
-      // Only the source knows the key of a copy, so nobody has checked whether the table has its columns.
+      // Only the source knows the key of a copy, so the consumer could not check its columns at startup.
       throw kind.isCopy && isDatabaseError(error, 'undefined_column') ? new RowLeftOutError(error.message) : error;
     });
     count = rowCount ?? 0;
