@@ -33,6 +33,20 @@ test('copies keep the values of generated keys, of JSON, and of a column called 
   ]);
 });
 
+test('rows are stored and deleted in a table whose domains forbid nulls, also after its columns have changed', async () => {
+  await pool.query(`
+    create domain required as text not null;
+    create table people (id int primary key, old int, email required, team required default 'none')`);
+  const kind = copyOf({ columns: ['email'] })('people');
+  for (const change of ['drop column old', `add column city required default 'unknown'`, 'drop column city']) {
+    await store(stored(kind, { id: '1' }, { email: 'ana' }), stored(kind, { id: '2' }, { email: 'ben' }));
+    await store(deleted(kind, { id: '2' }));
+    expect((await pool.query('select * from people')).rows).toMatchObject([{ id: 1, email: 'ana', team: 'none' }]);
+    await pool.query(`alter table people ${change}`);
+  }
+  await expect(store(stored(kind, { id: '3' }, { email: null }))).rejects.toThrow('does not allow null values');
+});
+
 test('a copy is refused if its table lacks a column of the key', async () => {
   await pool.query('create table keyless (name text)');
   const kind = copyOf({ columns: ['name'] })('keyless');

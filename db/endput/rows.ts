@@ -100,7 +100,9 @@ export function insertRows({ columns, hasNoMessageId, ...kind }: Omit<TableOfKin
   return `insert into ${tableOf(kind)} (${names})${overriding} select ${names} from ${rowsFrom(kind)}`;
 }
 
-const rowsFrom = (kind: Pick<AnyKind, 'table'>) => `json_populate_recordset(null::${tableOf(kind)}, $1)`;
+/** Starts from a row of nulls. With a null instead, PostgreSQL checks the domains of missing columns, too, and they may forbid nulls. */
+const rowsFrom = (kind: Pick<AnyKind, 'table'>) =>
+  `json_populate_recordset(row((null::${tableOf(kind)}).*)::${tableOf(kind)}, $1)`;
 
 /** Kinds of users name their columns as in SQL. */
 const quoted = ({ isCopy }: Pick<AnyKind, 'isCopy'>, name: string): string =>
