@@ -236,11 +236,13 @@ test('columns may have any name, and those that an index merely includes are no 
 
 test('keys and values are written in the same way, whatever the settings of the server are', async () => {
   await pool.query(`
-    create table bookings (at timestamptz primary key, until date);
-    insert into bookings values ('2026-07-01 12:00:00.5+00', '2026-07-02');
+    create table bookings (at timestamptz primary key, until date, share float8, code bytea);
+    insert into bookings values ('2026-07-01 12:00:00.5+00', '2026-07-02', 0.30000000000000004, 'a');
     do $$ begin
       execute format('alter database %I set timezone to ''America/New_York''', current_database());
       execute format('alter database %I set datestyle to ''SQL, DMY''', current_database());
+      execute format('alter database %I set extra_float_digits to 0', current_database());
+      execute format('alter database %I set bytea_output to escape', current_database());
     end $$`);
   await attach('bookings');
   const table = await open('bookings');
@@ -248,7 +250,8 @@ test('keys and values are written in the same way, whatever the settings of the 
   try {
     const { rows } = await readRows(other, table, { after: undefined, limit: 10 });
     const key = ['2026-07-01 12:00:00.5+00'];
-    expect(rows).toMatchObject([{ key, text: JSON.stringify({ at: key[0], until: '2026-07-02' }) }]);
+    const values = { at: key[0], until: '2026-07-02', share: '0.30000000000000004', code: '\\x61' };
+    expect(rows).toMatchObject([{ key, text: JSON.stringify(values) }]);
     expect(await listRows(other, table, { after: undefined, limit: 10 })).toMatchObject([{ key }]);
     expect((await readRows(other, table, { after: key, limit: 10 })).rows).toEqual([]);
   } finally {

@@ -118,6 +118,7 @@ export const WITHOUT_SYNC = { synchronous_commit: 'off' };
  */
 const PAGE_SETTINGS = setLocally({
   ...{ timezone: 'UTC', datestyle: 'ISO', intervalstyle: 'postgres' },
+  ...{ extra_float_digits: '1', bytea_output: 'hex' },
   ...{ enable_seqscan: 'off', enable_bitmapscan: 'off' },
   ...WITHOUT_SYNC,
 });
