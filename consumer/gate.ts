@@ -39,8 +39,7 @@ export function createGate<Item>(options: {
 
   const mayStart = (): boolean => {
     if (isPaused || isClosed || waiting.length === 0) return false;
-    if (held) return held.isDue;
-    if (running >= allowed) return false;
+    if (held ? !held.isDue : running >= allowed) return false;
     const milliseconds = waitForRate?.() ?? 0;
     if (milliseconds > 0) {
       clearTimeout(rateTimer);

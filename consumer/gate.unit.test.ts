@@ -79,6 +79,16 @@ test('a service that is unavailable is probed by one message at growing interval
   }
 });
 
+test('probes count toward the rate', () => {
+  const { gate, started } = openGate({ rate: { starts: 1, milliseconds: 60_000 } });
+  gate.add([1]);
+  gate.unavailable(1, 'the provider');
+  vi.advanceTimersByTime(59_999);
+  expect(started).toEqual([1]);
+  vi.advanceTimersByTime(1);
+  expect(started).toEqual([1, 1]);
+});
+
 test('messages that started before a hold neither end it nor prolong it', () => {
   const { gate, started, holds } = openGate();
   gate.add(upTo(4));
