@@ -21,10 +21,13 @@ export interface Hold {
 export function createGate<Item>(options: {
   lane: Pick<Lane, 'concurrency' | 'rate'>;
   start: (item: Item) => void;
+  /** Names the code that an item runs, such as a step of a kind. Only code that has found a service unavailable shows that it is back. */
+  handlerOf?: (item: Item) => string;
   /** Called when a hold begins, and with undefined when it ends. */
   onHold: (hold: Hold | undefined) => void;
 }) {
   const { concurrency, rate } = options.lane;
+  const { handlerOf = () => '' } = options;
   const waitForRate = rate && createRate(rate);
   let waiting: Item[] = [];
   let running = 0;
@@ -36,6 +39,9 @@ export function createGate<Item>(options: {
   let rateTimer: NodeJS.Timeout | undefined;
   let held:
     { failures: number; isDue: boolean; probe: Item | undefined; timer: NodeJS.Timeout | undefined } | undefined;
+  /** The handlers that have found a service unavailable during this hold. */
+  const refused = new Set<string>();
+  const needsService = (item: Item) => refused.has(handlerOf(item));
 
   const mayStart = (): boolean => {
     if (isPaused || isClosed || waiting.length === 0) return false;
@@ -80,8 +86,12 @@ export function createGate<Item>(options: {
     /** The service that its handler needs has answered, or it needs none. */
     ended(item: Item): void {
       running -= 1;
-      if (held?.probe === item) {
+      if (held?.probe === item && !needsService(item) && waiting.some(needsService)) {
+        // It has not called the service, so the next message probes it.
+        [held.probe, held.isDue] = [undefined, true];
+      } else if (held?.probe === item) {
         held = undefined;
+        refused.clear();
         allowed = Math.min(concurrency, running + 1);
         options.onHold(undefined);
       } else if (!held && allowed < concurrency) allowed = allowed + 1 < RECOVERED ? allowed + 1 : concurrency;
@@ -91,6 +101,7 @@ export function createGate<Item>(options: {
     unavailable(item: Item, service: string): void {
       running -= 1;
       waiting.push(item);
+      refused.add(handlerOf(item));
       if (!held) {
         held = { failures: 0, isDue: false, probe: item, timer: undefined };
         options.onHold({ service, since: new Date() });

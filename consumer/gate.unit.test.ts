@@ -5,12 +5,13 @@ import { createGate, type Hold } from './gate.ts';
 beforeEach(() => void vi.useFakeTimers({ now: 0 }));
 afterEach(() => void vi.useRealTimers());
 
-function openGate(lane: Partial<Lane> = {}) {
+function openGate(lane: Partial<Lane> = {}, handlerOf: (item: number) => string = () => '') {
   const started: number[] = [];
   const holds: (Hold | undefined)[] = [];
   const gate = createGate<number>({
     lane: { concurrency: Infinity, rate: undefined, ...lane },
     start: (item) => void started.push(item),
+    handlerOf,
     onHold: (hold) => void holds.push(hold),
   });
   return { gate, started, holds };
@@ -87,6 +88,32 @@ test('probes count toward the rate', () => {
   expect(started).toEqual([1]);
   vi.advanceTimersByTime(1);
   expect(started).toEqual([1, 1]);
+});
+
+const payOrCheck = (item: number) => (item < 100 ? 'pay' : 'check');
+
+test('a message at a step that does not need the service does not end the hold', () => {
+  const { gate, started, holds } = openGate({ concurrency: 1 }, payOrCheck);
+  gate.add([1, 101, 102]);
+  gate.unavailable(1, 'the provider');
+  vi.advanceTimersByTime(1_000);
+  gate.ended(101);
+  gate.ended(102);
+  expect(started).toEqual([1, 101, 102, 1]);
+  expect(holds).toHaveLength(1);
+  gate.ended(1);
+  expect(holds).toEqual([{ service: 'the provider', since: new Date(0) }, undefined]);
+});
+
+test('any message ends a hold once none is left that needs the service', () => {
+  const { gate, holds } = openGate({}, payOrCheck);
+  gate.add([1]);
+  gate.unavailable(1, 'the provider');
+  gate.takeBack(new Set([1]));
+  gate.add([101]);
+  vi.advanceTimersByTime(1_000);
+  gate.ended(101);
+  expect(holds).toHaveLength(2);
 });
 
 test('messages that started before a hold neither end it nor prolong it', () => {

@@ -2,6 +2,7 @@ import { insertAllWaiting, readMessages } from '../db/endput/messages.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
+import { nextStep } from '../messages/steps.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
 import { ticketsNow } from '../rabbitmq/tickets.ts';
 import { follow } from '../runtime/abort.ts';
@@ -71,7 +72,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   });
   const inHand = createInHand((deliveries) => subscription.acknowledge(deliveries));
   const runHandler = createHandlers(context);
-  const gate = createGate<Message>({ lane, start, onHold: given.onHold });
+  const gate = createGate<Message>({ lane, start, handlerOf, onHold: given.onHold });
   given.onGate(gate);
   const interrupted: Message[] = [];
   let finished: Attempt[] = [];
@@ -118,6 +119,10 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     const due = sent.map(({ messageId: id, cycle, attempt, kind }) => ({ id, cycle, attempt, lane: lanes.of(kind) }));
     await context.publish(ticketsNow(due));
     done(sent.map(idOf));
+  }
+
+  function handlerOf({ kind, progress }: Message): string {
+    return `${kind} ${nextStep(kinds.get(kind)?.steps ?? [], progress?.results ?? {}) ?? ''}`;
   }
 
   function start(message: Message): void {
