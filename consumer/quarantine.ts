@@ -1,5 +1,6 @@
 import { expectCrash, takeCrashBack } from '../db/endput/crashes.ts';
-import { readMessages } from '../db/endput/messages.ts';
+import { readLanes } from '../db/endput/lanes.ts';
+import { insertAllWaiting, readMessages } from '../db/endput/messages.ts';
 import type { Attempt, Message } from '../messages/message.ts';
 import { ticketsNow } from '../rabbitmq/tickets.ts';
 import { retry } from '../runtime/keep-running.ts';
@@ -59,6 +60,15 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
     await followUpMessages(finish, context);
     return true;
   }
+  const lane = context.lanes.of(message.kind);
+  const returnToLane = () =>
+    context.publish(ticketsNow([{ id: messageId, cycle: message.cycle, attempt: message.attempt, lane }]));
+  // A paused lane keeps its messages unacknowledged, so two crashes of their consumer bring them here.
+  if ((await hold(() => readLanes(pool))).some(({ name, pausedAt }) => name === lane && pausedAt !== null)) {
+    if (message.state === 'new' && (await hold(() => insertAllWaiting(pool, [message]))).length === 0) return false;
+    await returnToLane();
+    return true;
+  }
   const crashes = await hold(() => expectCrash(pool, message));
   if (crashes === undefined) return false;
   let isSettled = false;
@@ -69,8 +79,7 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
     if (end === undefined) return false;
     if ('unavailable' in end) {
       // The handler did not crash, so the message can wait for the service in its lane.
-      const { cycle, attempt, kind } = message;
-      await context.publish(ticketsNow([{ id: messageId, cycle, attempt, lane: context.lanes.of(kind) }]));
+      await returnToLane();
       return true;
     }
     events.ended(end);

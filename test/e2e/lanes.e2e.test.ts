@@ -127,6 +127,27 @@ test('a paused lane keeps its messages, and when it goes on, its backlog holds u
   expect(order).toEqual({ overtook: true });
 });
 
+test('a message of a paused lane does not run in the quarantine', async () => {
+  const messageId = idOfName('suspect');
+  const row = () => system.endput('select state from ingestion.messages where message_id = $1', [messageId]);
+  await pauseLane(pool, 'note', { isPaused: true, actor: 'ada' });
+  await eventually(() => expect(consumer.logLines().findLast((line) => line.includes('desk'))).toContain('paused'));
+  await withChannel(system.urls.rabbitmq, async (channel) => {
+    const body = Buffer.from(JSON.stringify({ message_id: messageId, data: { text: 'suspect' } }));
+    channel.publish('orders', 'lane_note', body, { type: 'note', headers: { suspect: 1 } });
+    await eventually(async () => expect(await row()).toHaveLength(1));
+    // The quarantine works in order, so it is done with the first message once this one is stored.
+    const order = orderMessage();
+    channel.sendToQueue('primary_queue', Buffer.from(JSON.stringify(order)), { headers: { suspect: 1 } });
+    await eventually(async () =>
+      expect(await system.endput('select from orders where message_id = $1', [order.message_id])).toHaveLength(1),
+    );
+  });
+  expect(await row()).toEqual([{ state: 'waiting' }]);
+  await pauseLane(pool, 'note', { isPaused: false, actor: 'ada' });
+  await eventually(async () => expect(await row()).toEqual([{ state: 'stored' }]));
+});
+
 test('while a service is unavailable, its messages wait without an attempt, and then run within the limits of their lane', async () => {
   service.status = 503;
   await publish('call', 1_000);
