@@ -53,6 +53,13 @@ test('any values arrive unchanged, as parameters and with COPY', () =>
 test('rows of several megabytes arrive unchanged', () =>
   expectUnchanged([1, 2, 3].map((small) => ({ small, name: '語'.repeat(small * 300_000) }))));
 
+test('a connection can be used again after a COPY that the server refused before reading its data', () =>
+  withClient(pool, async (client) => {
+    const things = [{ name: 'a'.repeat(1_000_000) }];
+    await expect(THINGS.copy(client, 'missing', things)).rejects.toThrow('"missing" does not exist');
+    expect(await THINGS.copy(client, 'things', things)).toBe(1);
+  }));
+
 test.each([
   { id: '0190a5b4-6a0e-4c3e-9d1f-2b7c3f1e4a5' },
   { id: '0190a5b4-6a0e-4c3e-9d1f-2b7c3f1e4a555' },

@@ -42,13 +42,16 @@ export const copyIn = (client: pg.ClientBase, text: string, data: Buffer): Promi
     const copy = {
       // The driver replaces this function, to start and stop its timeout.
       callback: (error?: Error) => (error ? reject(error) : resolve(count)),
-      submit: (connection: pg.Connection) => connection.query(text),
-      handleCopyInResponse: (connection: CopyConnection) => {
-        connection.stream.cork();
-        connection.sendCopyFromChunk(data);
-        connection.endCopyFrom();
-        connection.stream.uncork();
+      // The data follows the statement immediately, which saves a round trip. If the statement fails, the server ignores the data.
+      submit: (connection: pg.Connection) => {
+        const copying = connection as CopyConnection;
+        copying.stream.cork();
+        copying.query(text);
+        copying.sendCopyFromChunk(data);
+        copying.endCopyFrom();
+        copying.stream.uncork();
       },
+      handleCopyInResponse: () => undefined,
       handleCommandComplete: (result: { text: string }) => void (count = Number(result.text.split(' ')[1])),
       handleReadyForQuery: () => copy.callback(),
       handleError: (error: Error) => copy.callback(error),
