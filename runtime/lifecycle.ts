@@ -132,3 +132,9 @@ export async function startHealthServer(options: {
  * saves 15 MB more and costs a fifth of the CPU. V8 reads the flag at each collection, so it can be set at run time.
  */
 export const keepHeapSmall = (): void => setFlagsFromString('--heap-growing-percent=200');
+
+/**
+ * Makes V8 inline only small functions, of up to 80 bytes of bytecode instead of 460. Optimized code is then ready sooner, which saves a
+ * consumer a tenth of its CPU during the first 20,000 orders. Later on, it makes no measurable difference.
+ */
+export const optimizeQuickly = (): void => setFlagsFromString('--max-inlined-bytecode-size=80');
