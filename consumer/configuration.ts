@@ -15,9 +15,9 @@ import {
   processSettings,
   rabbitmqSettings,
 } from '../runtime/settings.ts';
+import type { Trust } from './deliveries.ts';
 import { createDecide } from './outcome.ts';
 import { PATIENCE } from './pipeline.ts';
-import type { Trust } from './suspects.ts';
 
 /**
  * Reads the consumer's settings and converts durations to milliseconds. Throws a `ConfigurationError` that lists every fault.

@@ -9,6 +9,14 @@ import { type Position } from '../messages/steps.ts';
 import { HEADERS, readCount, readTraceparent } from '../rabbitmq/headers.ts';
 import { readTicket, TICKET_TYPE } from '../rabbitmq/tickets.ts';
 
+/** Which RabbitMQ users publish what the consumer relies on. The broker guarantees the user ID of a message. */
+export interface Trust {
+  /** The consumer's own user. */
+  user: string;
+  /** Users whose messages may bring new versions of source rows. The consumer's own user is one of them. */
+  sources: ReadonlySet<unknown>;
+}
+
 /** A message that a delivery names, and the position after which the delivery continues it. */
 export interface Member extends Position {
   messageId: string;

@@ -9,7 +9,7 @@ import { follow } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { createActivities } from './activities.ts';
 import type { BatchSize } from './batch-size.ts';
-import { readDelivery } from './deliveries.ts';
+import { readDelivery, type Trust } from './deliveries.ts';
 import type { Events } from './events.ts';
 import { type FollowUpContext, followUpAttempts, followUpMessages, ticketsOf } from './follow-ups.ts';
 import { createGate, type Gate, type Hold } from './gate.ts';
@@ -20,7 +20,6 @@ import type { ConsumerMetrics } from './metrics.ts';
 import { takeOver } from './news.ts';
 import type { OutageHold } from './outage-hold.ts';
 import { settleAttempts } from './settle.ts';
-import type { Trust } from './suspects.ts';
 
 export interface PipelineContext extends FollowUpContext, HandlerOptions {
   lane: Lane;

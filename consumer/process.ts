@@ -34,7 +34,8 @@ export async function runConsumer(
   optimizeQuickly();
   try {
     const setup = setUpConsumer(env, kinds, listeners);
-    if (process.env[QUARANTINE_VARIABLE]) await runQuarantineProcess(setup, env);
+    const quarantinedLane = process.env[QUARANTINE_VARIABLE];
+    if (quarantinedLane) await runQuarantineProcess(quarantinedLane, setup, env);
     else await run(setup, env);
   } catch (error) {
     if (!(error instanceof ConfigurationError)) throw error;

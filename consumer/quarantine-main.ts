@@ -4,7 +4,7 @@ import { outcomeOf } from '../messages/record.ts';
 import { logPublications, written } from '../rabbitmq/attempt-records.ts';
 import { openConnection } from '../rabbitmq/connection.ts';
 import { createSubscription } from '../rabbitmq/subscription.ts';
-import { QUARANTINE_QUEUE } from '../rabbitmq/topology.ts';
+import { quarantineQueue } from '../rabbitmq/topology.ts';
 import { createClosers } from '../runtime/lifecycle.ts';
 import { createLogger } from '../runtime/logger.ts';
 import { openTracing } from '../runtime/tracing.ts';
@@ -22,10 +22,11 @@ import { createTraces } from './traces.ts';
 /** Milliseconds without a message after which the process ends. */
 const IDLE = 10_000;
 
-/** Empties the quarantine in a process of its own, which a consumer has started, and then exits. */
-export async function runQuarantineProcess(setup: ConsumerSetup, env: NodeJS.ProcessEnv): Promise<void> {
+/** Empties the quarantine of a lane in a separate process, which a consumer has started, and then exits. */
+export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, env: NodeJS.ProcessEnv): Promise<void> {
   const { configuration } = setup;
-  const logger = createLogger('quarantine', configuration);
+  const queue = quarantineQueue(lane);
+  const logger = createLogger('quarantine', configuration).child({ lane });
   const closers = createClosers(logger);
   const stop = new AbortController();
   const end = () => stop.abort();
@@ -43,7 +44,7 @@ export async function runQuarantineProcess(setup: ConsumerSetup, env: NodeJS.Pro
     const { heartbeat } = configuration.rabbitmq;
     const consuming = await openConnection(broker.url, { heartbeat, name: 'quarantine' });
     closers.push('consuming connection', () => consuming.close());
-    const subscription = await createSubscription(consuming, QUARANTINE_QUEUE, 1, { stop: stop.signal });
+    const subscription = await createSubscription(consuming, queue, 1, { stop: stop.signal });
     closers.push('subscription', () => subscription.close());
 
     const ttl = configuration.attemptLogTtl;
@@ -55,6 +56,7 @@ export async function runQuarantineProcess(setup: ConsumerSetup, env: NodeJS.Pro
     closers.push('idle timer', () => clearTimeout(idle));
     await emptyQuarantine({
       ...{ ...setup, pool, publish, transport: broker.transport, cutOff: stop.signal, ttl },
+      lane: { name: lane },
       subscription: {
         ...subscription,
         async next(limit, patience) {
@@ -83,7 +85,7 @@ export async function runQuarantineProcess(setup: ConsumerSetup, env: NodeJS.Pro
       events: createEvents(
         [
           log,
-          createTraces(tracing, () => QUARANTINE_QUEUE),
+          createTraces(tracing, () => queue),
           {
             settled: (attempts) => {
               for (const { outcome } of attempts)

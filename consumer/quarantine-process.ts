@@ -4,12 +4,12 @@ import type { AttemptOutcome } from '../messages/attempt-record.ts';
 import type { DeadLetterReason } from '../messages/message.ts';
 import type { BrokerConnection } from '../rabbitmq/connection.ts';
 import { readQueueDepth } from '../rabbitmq/management.ts';
-import { QUARANTINE_QUEUE } from '../rabbitmq/topology.ts';
+import { quarantineQueue } from '../rabbitmq/topology.ts';
 import { inTime } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 
-/** Tells a program that it was started to empty the quarantine. */
+/** Tells a program that it was started to empty a quarantine. The value is the name of the lane. */
 export const QUARANTINE_VARIABLE = 'ORDER_INGESTION_QUARANTINE';
 
 /** What the process reports: the outcome of an attempt, or an empty object as a sign of life. */
@@ -25,15 +25,17 @@ const PATIENCE = 60_000;
 const STOP_PATIENCE = 1_500;
 
 /**
- * Starts a process that empties the quarantine whenever there are messages in it. It runs the same program as this process, which calls
- * `runConsumer` again. If a message crashes it, this process goes on.
+ * Starts a process that empties the quarantine of a lane whenever there are messages in it. It runs the same program as this process, which
+ * calls `runConsumer` again. If a message crashes it, this process goes on.
  */
 export function watchQuarantine({
+  lane,
   publishing,
   metrics,
   logger,
   interval,
 }: {
+  lane: string;
   publishing: BrokerConnection;
   metrics: ConsumerMetrics;
   logger: Logger;
@@ -45,8 +47,8 @@ export function watchQuarantine({
   const start = () => {
     const [, program, ...args] = process.argv;
     if (child || isClosed || program === undefined) return;
-    logger.info('starting a process for the messages in the quarantine');
-    const started = fork(program, args, { env: { ...process.env, [QUARANTINE_VARIABLE]: 'on' } });
+    logger.info({ lane }, 'starting a process for the messages in the quarantine');
+    const started = fork(program, args, { env: { ...process.env, [QUARANTINE_VARIABLE]: lane } });
     child = started;
     let hung: NodeJS.Timeout | undefined;
     const expectSign = () => {
@@ -64,12 +66,12 @@ export function watchQuarantine({
       clearTimeout(hung);
       child = undefined;
       if (code === 0 || isClosed) return;
-      logger.warn({ code, signal }, 'a message in the quarantine crashed its process');
+      logger.warn({ lane, code, signal }, 'a message in the quarantine crashed its process');
       start();
     });
   };
   const look = async () => {
-    if (!child && (await readQueueDepth(publishing, QUARANTINE_QUEUE))) start();
+    if (!child && (await readQueueDepth(publishing, quarantineQueue(lane)))) start();
   };
   const timer = setInterval(() => void look(), interval);
   void look();
@@ -77,7 +79,7 @@ export function watchQuarantine({
   return {
     onMoved: (deliveries: number): void => {
       metrics.quarantined.inc(deliveries);
-      logger.warn({ deliveries }, 'moved deliveries whose consumers had crashed to the quarantine');
+      logger.warn({ lane, deliveries }, 'moved deliveries whose consumers had crashed to the quarantine');
       start();
     },
     /** Never rejects. */

@@ -1,6 +1,7 @@
 import { expectCrash, takeCrashBack } from '../db/endput/crashes.ts';
 import { readLanes } from '../db/endput/lanes.ts';
 import { insertAllWaiting, readMessages } from '../db/endput/messages.ts';
+import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
 import { ticketsNow } from '../rabbitmq/tickets.ts';
 import { retry } from '../runtime/keep-running.ts';
@@ -18,10 +19,10 @@ const CRASHES_ALLOWED = 3;
 
 type QuarantineContext = FollowUpContext &
   HandlerOptions &
-  Pick<PipelineContext, 'subscription' | 'pool' | 'hold' | 'events' | 'trust' | 'ttl'>;
+  Pick<PipelineContext, 'subscription' | 'pool' | 'hold' | 'events' | 'trust' | 'ttl'> & { lane: Pick<Lane, 'name'> };
 
 /**
- * Runs the messages in the quarantine one at a time, to find the one that crashes its process. The row of a message counts the crashes: the
+ * Runs the messages in the quarantine of a lane one at a time, to find the one that crashes its process. The row of a message counts the crashes: the
  * counter goes up before the handler starts and is reset once the attempt is settled. Resolves when the subscription is closed.
  */
 export async function emptyQuarantine(context: QuarantineContext): Promise<void> {
@@ -31,7 +32,8 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
     const [raw] = await subscription.next(1, 0);
     if (raw === undefined) return;
     const delivery = readDelivery(originalOf(raw, trust), kinds, trust.sources);
-    if (delivery.members.length > 1) await publish(delivery.members.map((member) => aloneInQuarantine(member, trust)));
+    if (delivery.members.length > 1)
+      await publish(delivery.members.map((member) => aloneInQuarantine(member, context)));
     else {
       let isDone = false;
       while (!isDone && !cutOff.aborted) isDone = await processAlone(delivery, runHandler, context);

@@ -1,17 +1,16 @@
 import type { ConsumeMessage } from 'amqplib';
+import type { Lane } from '../messages/lanes.ts';
 import { HEADERS, readCount } from '../rabbitmq/headers.ts';
 import type { Publication } from '../rabbitmq/publisher.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
 import { TICKET_TYPE } from '../rabbitmq/tickets.ts';
-import { QUARANTINE_QUEUE } from '../rabbitmq/topology.ts';
-import type { Member } from './deliveries.ts';
+import { quarantineQueue } from '../rabbitmq/topology.ts';
+import type { Member, Trust } from './deliveries.ts';
 
-/** Which RabbitMQ users publish what the consumer relies on. The broker guarantees the user ID of a message. */
-export interface Trust {
-  /** The consumer's own user. */
-  user: string;
-  /** Users whose messages may bring new versions of source rows. The consumer's own user is one of them. */
-  sources: ReadonlySet<unknown>;
+/** The lane whose quarantine takes the suspects, and the users whom the consumer trusts. */
+interface Quarantine {
+  lane: Pick<Lane, 'name'>;
+  trust: Trust;
 }
 
 /** After this many earlier deliveries, a delivery is suspected of crashing its consumer. */
@@ -25,14 +24,14 @@ const isSuspect = ({ properties: { headers } }: ConsumeMessage): boolean =>
   readCount(headers, HEADERS.suspect) > 0 || readCount(headers, HEADERS.deliveries) >= SUSPICIOUS_DELIVERIES;
 
 /**
- * Returns a subscription without suspect deliveries. They go to the quarantine unread, because even reading one may have crashed the
+ * Returns a subscription without suspect deliveries. They go to the quarantine of their lane unread, because even reading one may have crashed the
  * consumer. `onMoved` is called with their number.
  */
 export function withoutSuspects(
   subscription: Pick<Subscription, 'next' | 'acknowledge' | 'fail'>,
   publish: (publications: Publication[]) => Promise<void>,
   onMoved: (deliveries: number) => void,
-  trust: Trust,
+  quarantine: Quarantine,
 ): Pick<Subscription, 'next' | 'acknowledge' | 'fail'> {
   return {
     async next(...wanted) {
@@ -40,7 +39,7 @@ export function withoutSuspects(
         const deliveries = await subscription.next(...wanted);
         const suspects = deliveries.filter(isSuspect);
         if (suspects.length === 0) return deliveries;
-        await publish(suspects.map((delivery) => inQuarantine(delivery, trust)));
+        await publish(suspects.map((delivery) => inQuarantine(delivery, quarantine)));
         subscription.acknowledge(suspects);
         onMoved(suspects.length);
         const others = deliveries.filter((delivery) => !suspects.includes(delivery));
@@ -60,29 +59,33 @@ interface Original {
   headers?: { traceparent?: unknown; version?: unknown; walk?: unknown };
 }
 
-const quarantined = (original: Original, body: Buffer, { user }: Trust): Publication => ({
+const quarantined = (original: Original, body: Buffer, { lane, trust }: Quarantine): Publication => ({
   exchange: '',
-  routingKey: QUARANTINE_QUEUE,
+  routingKey: quarantineQueue(lane.name),
   mandatory: true,
-  userId: user,
+  userId: trust.user,
   headers: { [HEADERS.original]: JSON.stringify(original) },
   body,
 });
 
-function inQuarantine({ properties, content }: ConsumeMessage, trust: Trust): Publication {
+function inQuarantine({ properties, content }: ConsumeMessage, quarantine: Quarantine): Publication {
   const { type, messageId, userId, headers } = properties as Original;
   const { traceparent, version, walk } = headers ?? {};
-  return quarantined({ type, messageId, userId, headers: { traceparent, version, walk } }, content, trust);
+  return quarantined({ type, messageId, userId, headers: { traceparent, version, walk } }, content, quarantine);
 }
 
 /** A delivery in the quarantine for a single message, to find out which of several crashes consumers. */
-export function aloneInQuarantine({ messageId, cycle, attempt, message }: Member, trust: Trust): Publication {
+export function aloneInQuarantine({ messageId, cycle, attempt, message }: Member, quarantine: Quarantine): Publication {
   if (!message)
-    return quarantined({ type: TICKET_TYPE }, Buffer.from(JSON.stringify([{ id: messageId, cycle, attempt }])), trust);
+    return quarantined(
+      { type: TICKET_TYPE },
+      Buffer.from(JSON.stringify([{ id: messageId, cycle, attempt }])),
+      quarantine,
+    );
   const { kind, traceparent, version } = message;
   const headers = { traceparent, version: version?.number, walk: Number(version?.isWalk) };
-  const original = { type: kind, messageId, headers, ...(version && { userId: trust.user }) };
-  return quarantined(original, message.body() ?? Buffer.alloc(0), trust);
+  const original = { type: kind, messageId, headers, ...(version && { userId: quarantine.trust.user }) };
+  return quarantined(original, message.body() ?? Buffer.alloc(0), quarantine);
 }
 
 /** The delivery as it was before it came into the quarantine. It counts as redelivered. */

@@ -2,10 +2,11 @@ import { readLanes } from '../db/endput/lanes.ts';
 import { forgetBodies } from '../db/endput/bodies.ts';
 import { sweepOverdue } from '../db/endput/messages.ts';
 import type { Pool } from '../db/pool.ts';
+import { PRIMARY_LANE } from '../messages/lanes.ts';
 import type { BrokerConnection } from '../rabbitmq/connection.ts';
 import { BACKLOG_THAT_EXPLAINS, readQueueDepth } from '../rabbitmq/management.ts';
 import { MOST_NAMED } from '../rabbitmq/tickets.ts';
-import { laneQueue, QUARANTINE_QUEUE } from '../rabbitmq/topology.ts';
+import { laneQueue, quarantineQueue } from '../rabbitmq/topology.ts';
 import { pause } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { type FollowUpContext, recordsOf, ticketsOf } from './follow-ups.ts';
@@ -65,16 +66,17 @@ export async function runSweeper(context: SweeperContext): Promise<void> {
 }
 
 /**
- * Kinds of messages that are late because their lane is paused or held, or has a backlog. Undefined if all may be, because messages wait in
- * the quarantine: another ticket would let a consumer run them.
+ * Kinds of messages that are late because their lane is paused or held, or has a backlog or suspects: another ticket would let a consumer run
+ * a message that waits in the quarantine. Undefined if the primary lane has suspects, because they can be of any kind.
  */
 async function findSlowKinds({ pool, publishing, kinds, lanes }: SweeperContext): Promise<string[] | undefined> {
-  if ((await readQueueDepth(publishing, QUARANTINE_QUEUE)) !== 0) return undefined;
   const waiting = (await readLanes(pool)).flatMap(({ name, pausedAt, service }) => (pausedAt || service ? name : []));
   const slow = new Set(waiting);
   for (const lane of lanes.all.keys()) {
     const depth = (await readQueueDepth(publishing, laneQueue(lane))) ?? Infinity;
-    if (depth >= BACKLOG_THAT_EXPLAINS) slow.add(lane);
+    const hasSuspects = (await readQueueDepth(publishing, quarantineQueue(lane))) !== 0;
+    if (hasSuspects && lane === PRIMARY_LANE) return undefined;
+    if (hasSuspects || depth >= BACKLOG_THAT_EXPLAINS) slow.add(lane);
   }
   return [...kinds.keys()].filter((kind) => slow.has(lanes.of(kind)));
 }

@@ -38,12 +38,12 @@ export const PRIMARY_QUEUE = 'primary_queue';
 export const DEAD_LETTER_QUEUE = 'dlq_queue';
 export const ATTEMPT_LOG_QUEUE = 'attempt_log';
 export const KAFKA_QUEUE = 'kafka_events';
-/** Deliveries whose consumers crashed, see `consumer/quarantine.ts`. */
-export const QUARANTINE_QUEUE = 'quarantine';
 /** The routing key of `primary_queue`. */
 export const ORDER_ROUTING_KEY = 'order';
 
 export const laneQueue = (lane: string): string => (lane === PRIMARY_LANE ? PRIMARY_QUEUE : `lane_${lane}`);
+/** Holds the deliveries of a lane whose consumers crashed, see `consumer/quarantine.ts`. */
+export const quarantineQueue = (lane: string): string => (lane === PRIMARY_LANE ? 'quarantine' : `quarantine_${lane}`);
 /** The routing key from `orders` and `orders_delayed` to the queue of a lane. */
 export const laneKey = (lane: string): string => (lane === PRIMARY_LANE ? ORDER_ROUTING_KEY : laneQueue(lane));
 
@@ -136,10 +136,10 @@ export function consumerTopology(
 ): Topology {
   const { exchanges, queues, bindings } = deskTopology(brokerMajor, lanes);
   const delays = [...new Set(retry.ttlDelays)];
-  const quarantine = quorumQueue(QUARANTINE_QUEUE, brokerMajor, {
-    // Its messages may crash the process that runs them, so they run one at a time, even with several consumers.
-    'x-single-active-consumer': true,
-  });
+  // Their messages may crash the process that runs them, so they run one at a time, even with several consumers.
+  const quarantines = lanes.map((lane) =>
+    quorumQueue(quarantineQueue(lane), brokerMajor, { 'x-single-active-consumer': true }),
+  );
   return {
     exchanges: [
       ...exchanges,
@@ -149,7 +149,7 @@ export function consumerTopology(
     ],
     queues: [
       ...queues,
-      quarantine,
+      ...quarantines,
       ...delays.map((delay) =>
         quorumQueue(waitQueue(delay), brokerMajor, {
           'x-message-ttl': delay,

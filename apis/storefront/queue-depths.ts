@@ -2,7 +2,7 @@ import { readLanes } from '../../db/endput/lanes.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { type Management, readInHand, readQueueDepth } from '../../rabbitmq/management.ts';
-import { laneQueue, PRIMARY_QUEUE, QUARANTINE_QUEUE } from '../../rabbitmq/topology.ts';
+import { laneQueue, PRIMARY_QUEUE, quarantineQueue } from '../../rabbitmq/topology.ts';
 import { inTime } from '../../runtime/abort.ts';
 
 /** Milliseconds to wait for a response of a server. */
@@ -19,7 +19,7 @@ export function createQueueDepths(management: Pick<Management, 'get' | 'vhost'>,
   const findConsumed = async (): Promise<string[]> => {
     // During an outage of the destination database, the last known queues are used.
     const lanes = await inTime(readLanes(pool), PATIENCE).catch(() => undefined);
-    if (lanes && lanes.length > 0) consumed = [...lanes.map(({ name }) => laneQueue(name)), QUARANTINE_QUEUE];
+    if (lanes && lanes.length > 0) consumed = lanes.flatMap(({ name }) => [laneQueue(name), quarantineQueue(name)]);
     return consumed;
   };
   const readyIn = async (queue: string) => connection && inTime(readQueueDepth(connection, queue), PATIENCE);
@@ -36,9 +36,9 @@ export function createQueueDepths(management: Pick<Management, 'get' | 'vhost'>,
     readyIn,
     /** Unacknowledged messages of a queue. */
     inHandOf,
-    /** Messages that are ready in all lanes and in the quarantine. */
+    /** Messages that are ready in all lanes and their quarantines. */
     readReady: () => sumOf(readyIn),
-    /** Unacknowledged messages of all lanes and of the quarantine. */
+    /** Unacknowledged messages of all lanes and their quarantines. */
     readInHand: () => sumOf(inHandOf),
   };
 }

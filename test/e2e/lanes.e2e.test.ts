@@ -136,9 +136,9 @@ test('a message of a paused lane does not run in the quarantine', async () => {
     const body = Buffer.from(JSON.stringify({ message_id: messageId, data: { text: 'suspect' } }));
     channel.publish('orders', 'lane_note', body, { type: 'note', headers: { suspect: 1 } });
     await eventually(async () => expect(await row()).toHaveLength(1));
-    // The quarantine works in order, so it is done with the first message once this one is stored.
+    // A quarantine works in order, so it is done with the first message once this one is stored.
     const order = orderMessage();
-    channel.sendToQueue('primary_queue', Buffer.from(JSON.stringify(order)), { headers: { suspect: 1 } });
+    channel.sendToQueue('lane_note', Buffer.from(JSON.stringify(order)), { headers: { suspect: 1 } });
     await eventually(async () =>
       expect(await system.endput('select from orders where message_id = $1', [order.message_id])).toHaveLength(1),
     );
@@ -146,6 +146,27 @@ test('a message of a paused lane does not run in the quarantine', async () => {
   expect(await row()).toEqual([{ state: 'waiting' }]);
   await pauseLane(pool, 'note', { isPaused: false, actor: 'ada' });
   await eventually(async () => expect(await row()).toEqual([{ state: 'stored' }]));
+});
+
+test('a suspect that hangs holds up no suspect of another lane', async () => {
+  const isIn = async (state: string, messageId: string) =>
+    expect(await system.endput('select state from ingestion.messages where message_id = $1', [messageId])).toEqual([
+      { state },
+    ]);
+  await withChannel(system.urls.rabbitmq, async (channel) => {
+    const publishSuspect = (kind: string, text: string) => {
+      const messageId = idOfName(`suspect ${text}`);
+      const body = Buffer.from(JSON.stringify({ message_id: messageId, data: { text } }));
+      channel.publish('orders', `lane_${kind}`, body, { type: kind, headers: { suspect: 1 } });
+      return messageId;
+    };
+    const hanging = publishSuspect('mixed', 'hang');
+    // The quarantine creates the row before it starts the handler.
+    await eventually(() => isIn('waiting', hanging));
+    const innocent = publishSuspect('note', 'innocent');
+    await eventually(() => isIn('stored', innocent));
+    await isIn('waiting', hanging);
+  });
 });
 
 test('while a service is unavailable, its messages wait without an attempt, and then run within the limits of their lane', async () => {

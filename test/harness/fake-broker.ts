@@ -18,12 +18,7 @@ import { retryPolicyOf } from '../../messages/retries.ts';
 import { readRecords } from '../../rabbitmq/attempt-records.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';
 import { chooseRetryTransport, readTicket, TICKET_TYPE } from '../../rabbitmq/tickets.ts';
-import {
-  ATTEMPT_LOG_QUEUE,
-  DEAD_LETTER_EXCHANGE,
-  QUARANTINE_QUEUE,
-  RETRIES_EXCHANGE,
-} from '../../rabbitmq/topology.ts';
+import { ATTEMPT_LOG_QUEUE, DEAD_LETTER_EXCHANGE, quarantineQueue, RETRIES_EXCHANGE } from '../../rabbitmq/topology.ts';
 import { deliveryOf } from './deliveries.ts';
 
 /** The number of attempts before a message becomes a dead letter. */
@@ -69,7 +64,7 @@ export function createFakeBroker(pool: Pool, { isPatient = false } = {}) {
       for (const record of readRecords(body)) putOnRecord(record);
       return;
     }
-    if (routingKey === QUARANTINE_QUEUE) {
+    if (routingKey === quarantineQueue(PRIMARY_LANE)) {
       quarantine.push(deliveryOf(body, { headers, userId }));
       return;
     }
@@ -143,10 +138,14 @@ export function createFakeBroker(pool: Pool, { isPatient = false } = {}) {
       query: (...query: unknown[]) => (step(), (pool.query as (...query: unknown[]) => unknown)(...query)),
       connect: () => pool.connect(),
     } as unknown as Pool;
+    const lane = lanes.all.get(PRIMARY_LANE) as Lane;
     const context: PipelineContext = {
       ...{ pool: from === 'lane' ? pool : mortalPool, kinds, lanes, metrics, logger, publish },
-      lane: lanes.all.get(PRIMARY_LANE) as Lane,
-      subscription: from === 'lane' ? withoutSuspects(subscription, publish, () => undefined, TRUST) : subscription,
+      lane,
+      subscription:
+        from === 'lane'
+          ? withoutSuspects(subscription, publish, () => undefined, { lane, trust: TRUST })
+          : subscription,
       trust: TRUST,
       ttl: 3_600_000,
       decide: createDecide(kinds, () => retryPolicyOf(MAX_ATTEMPTS, `${DELAY}ms`)),
