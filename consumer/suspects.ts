@@ -24,8 +24,8 @@ const isSuspect = ({ properties: { headers } }: ConsumeMessage): boolean =>
   readCount(headers, HEADERS.suspect) > 0 || readCount(headers, HEADERS.deliveries) >= SUSPICIOUS_DELIVERIES;
 
 /**
- * Returns a subscription without suspect deliveries. They go to the quarantine of their lane unread, because even reading one may have crashed the
- * consumer. `onMoved` is called with their number.
+ * Returns a subscription without suspect deliveries. They go to the quarantine of their lane unread, because even reading one may have
+ * crashed the consumer. `onMoved` is called with their number.
  */
 export function withoutSuspects(
   subscription: Pick<Subscription, 'next' | 'acknowledge' | 'fail'>,
