@@ -1,4 +1,4 @@
-import { readLanes, reportHolds } from '../db/endput/lanes.ts';
+import { readPausedLanes, reportHolds } from '../db/endput/lanes.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Message } from '../messages/message.ts';
 import { pause } from '../runtime/abort.ts';
@@ -38,11 +38,11 @@ export async function openLaneStates(
         throw error;
       });
     }
-    const states = await readLanes(pool);
+    const pausedNow = await readPausedLanes(pool);
     for (const lane of served) {
       const gate = gates.get(lane);
       metrics.laneRunning.set({ lane }, gate?.running() ?? 0);
-      const isPaused = states.some(({ name, pausedAt }) => name === lane && pausedAt !== null);
+      const isPaused = pausedNow.has(lane);
       metrics.lanePaused.set({ lane }, isPaused ? 1 : 0);
       if (isPaused === paused.has(lane)) continue;
       if (isPaused) paused.add(lane);

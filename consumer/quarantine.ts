@@ -1,5 +1,5 @@
 import { expectCrash, takeCrashBack } from '../db/endput/crashes.ts';
-import { readLanes } from '../db/endput/lanes.ts';
+import { readPausedLanes } from '../db/endput/lanes.ts';
 import { insertAllWaiting, readMessages } from '../db/endput/messages.ts';
 import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
@@ -22,8 +22,9 @@ type QuarantineContext = FollowUpContext &
   Pick<PipelineContext, 'subscription' | 'pool' | 'hold' | 'events' | 'trust' | 'ttl'> & { lane: Pick<Lane, 'name'> };
 
 /**
- * Runs the messages in the quarantine of a lane one at a time, to find the one that crashes its process. The row of a message counts the crashes: the
- * counter goes up before the handler starts and is reset once the attempt is settled. Resolves when the subscription is closed.
+ * Runs the messages in the quarantine of a lane one at a time, to find the one that crashes its process. The row of a message counts
+ * the crashes: the counter goes up before the handler starts and is reset once the attempt is settled. Resolves when the subscription
+ * is closed.
  */
 export async function emptyQuarantine(context: QuarantineContext): Promise<void> {
   const { subscription, kinds, publish, cutOff, trust } = context;
@@ -66,7 +67,7 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
   const returnToLane = () =>
     context.publish(ticketsNow([{ id: messageId, cycle: message.cycle, attempt: message.attempt, lane }]));
   // A paused lane keeps its messages unacknowledged, so two crashes of their consumer bring them here.
-  if ((await hold(() => readLanes(pool))).some(({ name, pausedAt }) => name === lane && pausedAt !== null)) {
+  if ((await hold(() => readPausedLanes(pool))).has(lane)) {
     if (message.state === 'new' && (await hold(() => insertAllWaiting(pool, [message]))).length === 0) return false;
     await returnToLane();
     return true;

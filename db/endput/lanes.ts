@@ -31,6 +31,11 @@ export const readLanes = (client: Pool | PoolClient): Promise<LaneState[]> =>
       order by l.name`,
   );
 
+export async function readPausedLanes(pool: Pool): Promise<Set<string>> {
+  const rows = await rowsOf<{ name: string }>(pool, 'select name from ingestion.lanes where paused_at is not null');
+  return new Set(rows.map(({ name }) => name));
+}
+
 /** Resolves with undefined if there is no such lane. */
 export const pauseLane = (
   pool: Pool,
