@@ -116,7 +116,7 @@ export function shortfallsOf(scenarios: readonly ScenarioResult[]): string[] {
     const missed = [
       is(/^flow$/) && rate < 8_000 && `${inWords(rate)}/s; wanted: 8,000 orders/s`,
       is(/^flow$/) && ratio < 0.25 && `${inWords(ratio * 100)}%; wanted: 25% of the ceiling`,
-      peak > 250 && `a consumer of ${inWords(peak)} MB; wanted: at most 250 MB`,
+      peak > 200 && `a consumer of ${inWords(peak)} MB; wanted: at most 200 MB`,
       is(/^lateness_.*_1000$/) && late > 250 && `p99 ${inWords(late)} ms; wanted: at most 250 ms`,
       why && `${why}; wanted: neither slower nor larger`,
       is(/^handler_.*_2$/) && rate <= one && `${inWords(rate)}/s; wanted: more than ${inWords(one)}/s, which one has`,

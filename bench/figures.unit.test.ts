@@ -120,7 +120,7 @@ describe('the goals', () => {
   it('are not mentioned if they are reached', () => {
     const rows = [
       ...[row('ceiling', { ordersPerSecond: 10 }), row('flow_10000', { ordersPerSecond: 3_000 })],
-      row('flow', { ordersPerSecond: 8_000, ratio: 0.25, consumerPeakMegabytes: 250 }),
+      row('flow', { ordersPerSecond: 8_000, ratio: 0.25, consumerPeakMegabytes: 200 }),
       ...[row('lateness_ttl_500', late(400)), row('lateness_ttl_1000', late(250))],
       row('flow_1000000', { tenths: tenths(4_600) }),
       ...[row('handler_5ms_1', { ordersPerSecond: 1_000 }), row('handler_5ms_2', { ordersPerSecond: 1_001 })],
@@ -131,7 +131,7 @@ describe('the goals', () => {
   it.each([
     ['flow', { ordersPerSecond: 7_999 }, '7,999/s; wanted: 8,000 orders/s.'],
     ['flow', { ratio: 0.24 }, '24%; wanted: 25% of the ceiling'],
-    ['backlog', { consumerPeakMegabytes: 251 }, 'a consumer of 251 MB; wanted: at most 250 MB.'],
+    ['backlog', { consumerPeakMegabytes: 201 }, 'a consumer of 201 MB; wanted: at most 200 MB.'],
     ['lateness_ttl_1000', late(251), 'p99 251 ms; wanted: at most 250 ms.'],
     ['backlog_500000', { tenths: tenths(4_400) }, '4400 orders/s in its last tenth, 5000 in its first; wanted'],
     ['flow_1000000', { tenths: tenths(5_000, 200) }, '200 MB in its last tenth, 150 MB in its third: does it leak?'],

@@ -12,7 +12,7 @@ import { createSharedSystem } from '../harness/system.ts';
 import { installedBroker, messagesIn, publishByHand, withChannel } from '../harness/vhosts.ts';
 
 const MAIN = 'test/harness/calling-consumer.ts';
-/** What the called service does, and when it was called. */
+/** The behavior of the mock service, and the times of its calls. */
 const service = { status: 200, calls: [] as number[], atOnce: 0, most: 0 };
 const server = createServer((_, response) => {
   service.calls.push(performance.now());
