@@ -75,8 +75,7 @@ export const PROCESSES: readonly Fault[] = [
     sees: 'The run is `interrupted`. `POST /v0/process/run` continues after the last confirmed page.',
     tried: { short: true, at: 'once' },
     // Small pages make the run long enough to kill the process in the middle of it.
-    sourceSettings: { PUBLISH_PAGE_SIZE: '20' },
-    short: { sourceSettings: { PUBLISH_PAGE_SIZE: '1' } },
+    sourceSettings: { PUBLISH_PAGE_SIZE: '1' },
     async inflict(running) {
       const [api] = running.apis;
       if (!api) throw new Error('no API runs');
