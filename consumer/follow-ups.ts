@@ -1,4 +1,5 @@
 import { type AttemptRecord, endedEarly } from '../messages/attempt-record.ts';
+import { contentOf } from '../messages/content.ts';
 import { recordedAttempt, recordedOf, recordOf } from '../messages/record.ts';
 import type { Kinds } from '../messages/kind.ts';
 import type { Lanes } from '../messages/lanes.ts';
@@ -22,7 +23,7 @@ export interface FollowUpContext {
 export async function followUpAttempts(attempts: readonly Attempt[], context: FollowUpContext): Promise<void> {
   const after = attempts.map(messageAfter);
   const records = attempts.map(({ message, outcome, durationMs }, index) => {
-    const content = message.content && recordedAttempt(message.content, message.progress, message);
+    const content = recordedAttempt(contentOf(message, context.kinds), message.progress, message);
     if (content?.steps !== undefined && outcome.state === 'stored' && typeof outcome.row.status === 'string') {
       const { step_number = 0, steps } = content;
       if (endedEarly({ step_number, steps, outcome: 'succeeded' })) content.result = outcome.row.status;

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { queryOnce } from '../harness/query-once.ts';
 import { eventually } from '../harness/eventually.ts';
 import { createSharedSystem } from '../harness/system.ts';
 import { eachBroker, installedBroker, messagesIn, publishByHand, withChannel } from '../harness/vhosts.ts';
@@ -66,7 +67,13 @@ async function expectItAloneToDie(product: string): Promise<void> {
   // Two crashes until the message is suspected. Then it crashes a process of its own three times, and the consumer goes on.
   expect(deaths).toBe(2);
   expect(await system.endput('select from messages where deaths > 0')).toEqual([]);
-  await eventually(async () => expect(await system.wrongAttempts()).toEqual([]));
+  await eventually(async () => {
+    expect(await system.wrongAttempts()).toEqual([]);
+    const records = await queryOnce(system.urls.attemptLog, 'select document from attempts where message_id = $1', [
+      idOf(150),
+    ]);
+    expect(records).toMatchObject([{ document: { outcome: 'dead', order: { product } } }]);
+  });
 }
 
 function misbehaviour(): void {
