@@ -38,7 +38,7 @@ export interface Delivery {
  */
 export const readDelivery = (raw: ConsumeMessage, kinds: Kinds, sources: ReadonlySet<unknown> = NOBODY): Delivery => ({
   raw,
-  redelivered: raw.fields.redelivered,
+  redelivered: raw.fields.redelivered || readCount(raw.properties.headers, HEADERS.redelivered) > 0,
   members: readMembers(raw, kinds, sources),
 });
 const NOBODY: ReadonlySet<unknown> = new Set();

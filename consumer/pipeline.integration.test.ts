@@ -68,8 +68,8 @@ function startPipeline({
     },
     acknowledge(deliveries) {
       for (const { content } of deliveries) {
-        const orders = [JSON.parse(content.toString())].flat() as OrderMessage[];
-        did.push(`acknowledge ${orders.map((one) => one.order.product).join(', ')}`);
+        const orders = [JSON.parse(content.toString())].flat() as Partial<OrderMessage>[];
+        did.push(`acknowledge ${orders.map((one) => one.order?.product ?? 'a ticket').join(', ')}`);
       }
     },
   };
@@ -353,6 +353,24 @@ test('a message that returns to its queue keeps its newer version, although anot
   const { rows } = await pool.query('select version::int from messages where message_id = $1', [row.message_id]);
   expect(rows).toEqual([{ version: 2 }]);
   await pool.query('delete from messages where message_id = $1', [row.message_id]);
+});
+
+test('a redelivery that is passed on as a ticket is finished if the previous consumer still commits its attempt', async () => {
+  const message = orderMessage({ order: { product: 'late', price: '0' } });
+  const elsewhere = startPipeline({ isConfirming: true, lane: { name: 'elsewhere' } });
+  elsewhere.deliver(deliveryOf(message, { earlier: 1 }));
+  await eventually(() => expect(elsewhere.did).toEqual(['acknowledge late']));
+  // Its record is never confirmed, so it does not publish the dead letter.
+  const previous = startPipeline();
+  previous.deliver(deliveryOf(message));
+  await eventually(() => expect(previous.recording).toHaveLength(1));
+
+  const next = startPipeline({ isConfirming: true });
+  next.deliver(...elsewhere.published.map(({ body, type, headers }) => deliveryOf(body, { type, headers })));
+  await eventually(() => expect(next.published).toMatchObject([{ exchange: 'dlq', messageId: message.message_id }]));
+  previous.recording[0]?.confirm();
+  for (const pipeline of [elsewhere, previous, next]) pipeline.close();
+  await Promise.all([elsewhere.ended, previous.ended, next.ended]);
 });
 
 test('a message of another lane becomes a row that waits and a ticket in its lane', async () => {

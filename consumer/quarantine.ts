@@ -3,7 +3,7 @@ import { readPausedLanes } from '../db/endput/lanes.ts';
 import { insertAllWaiting, readMessages } from '../db/endput/messages.ts';
 import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
-import { ticketsNow } from '../rabbitmq/tickets.ts';
+import { ticketsForRedeliveries } from '../rabbitmq/tickets.ts';
 import { retry } from '../runtime/keep-running.ts';
 import { type Delivery, readDelivery } from './deliveries.ts';
 import { type FollowUpContext, followUpAttempts, followUpMessages } from './follow-ups.ts';
@@ -65,7 +65,7 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
   }
   const lane = context.lanes.of(message.kind);
   const returnToLane = () =>
-    context.publish(ticketsNow([{ id: messageId, cycle: message.cycle, attempt: message.attempt, lane }]));
+    context.publish(ticketsForRedeliveries([{ id: messageId, cycle: message.cycle, attempt: message.attempt, lane }]));
   // A paused lane keeps its messages unacknowledged, so two crashes of their consumer bring them here.
   if ((await hold(() => readPausedLanes(pool))).has(lane)) {
     if (message.state === 'new' && (await hold(() => insertAllWaiting(pool, [message]))).length === 0) return false;

@@ -139,6 +139,13 @@ export function ticketsNow(due: readonly Due[]): Publication[] {
   return [...lanes].flatMap(([lane, named]) => inParts(named, routeNow(lane)));
 }
 
+/**
+ * Tickets that replace redeliveries whose attempts did not run. The previous consumer may still settle these attempts, and then be unable to
+ * publish what follows. So whoever receives these tickets has to finish the messages, as after a redelivery.
+ */
+export const ticketsForRedeliveries = (due: readonly Due[]): Publication[] =>
+  ticketsNow(due).map((ticket) => ({ ...ticket, headers: { ...ticket.headers, [HEADERS.redelivered]: 1 } }));
+
 type Route = Pick<Publication, 'exchange' | 'routingKey' | 'mandatory' | 'headers'>;
 
 const routeNow = (lane: string): Route => ({
