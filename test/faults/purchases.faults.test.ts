@@ -33,6 +33,8 @@ test('after any kill, purchases are paid at most once, and stock, invoices and t
         const { status, body } = await call(storefront, 'POST', '/pedido', order);
         expect(status).toBe(202);
         return (body as { message_id: string }).message_id;
+      }).catch((cause: unknown) => {
+        throw new Error(`the storefront did not accept a purchase: ${String(cause)}`, { cause });
       });
     };
     const restart = async (server: { kill: () => Promise<void>; start: () => Promise<void> }) => {
@@ -79,6 +81,9 @@ test('after any kill, purchases are paid at most once, and stock, invoices and t
          from catalogue where id = 1`,
     );
     expect(after).toEqual({ stock: (before?.stock ?? 0) - paid.length, invoices: paid.length, stored: PURCHASES });
+  } catch (error) {
+    process.stderr.write(`${system.logs()}\n`);
+    throw error;
   } finally {
     await system.stop();
     await provider.stop();

@@ -12,6 +12,9 @@ export async function startPaymentProvider(payments = '') {
   const url = `http://127.0.0.1:${port}/payments`;
   const file = join(inject('services').folder, `payments-${port}.ndjson`);
   await writeFile(file, payments);
+  // Without keep-alive: on a busy machine, the provider may close an idle connection just as the next request arrives on it.
+  const ask = (path: string, request: RequestInit = {}) =>
+    fetch(new URL(path, url), { ...request, headers: { connection: 'close' } });
   const start = async () => {
     const child = await startProgram({
       name: 'payment provider',
@@ -21,7 +24,7 @@ export async function startPaymentProvider(payments = '') {
     await untilReady(
       child,
       () =>
-        fetch(url)
+        ask('/health/ready')
           .then(({ ok }) => ok)
           .catch(() => false),
       300_000,
@@ -31,9 +34,9 @@ export async function startPaymentProvider(payments = '') {
   let child = await start();
   return {
     url,
-    payments: async () => (await (await fetch(url)).json()) as { key: string; id: string; state: string }[],
+    payments: async () => (await (await ask('/payments')).json()) as { key: string; id: string; state: string }[],
     behave: (shares: Partial<Record<'decline' | 'fail' | 'error' | 'hang' | 'twice' | 'pending', number>>) =>
-      fetch(new URL('/behaviour', url), { method: 'PUT', body: JSON.stringify(shares) }),
+      ask('/behaviour', { method: 'PUT', body: JSON.stringify(shares) }),
     async killAndStart() {
       await child.kill();
       child = await start();
