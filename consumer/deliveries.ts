@@ -38,10 +38,13 @@ export interface Delivery {
  */
 export const readDelivery = (raw: ConsumeMessage, kinds: Kinds, sources: ReadonlySet<unknown> = NOBODY): Delivery => ({
   raw,
-  redelivered: raw.fields.redelivered || readCount(raw.properties.headers, HEADERS.redelivered) > 0,
+  redelivered: raw.fields.redelivered || replacesRedelivery(raw),
   members: readMembers(raw, kinds, sources),
 });
 const NOBODY: ReadonlySet<unknown> = new Set();
+
+const replacesRedelivery = ({ properties }: ConsumeMessage): boolean =>
+  properties.type === TICKET_TYPE && readCount(properties.headers, HEADERS.redelivered) > 0;
 
 function readMembers(
   { content: body, properties }: ConsumeMessage,

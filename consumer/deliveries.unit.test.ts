@@ -14,6 +14,12 @@ const ORDER = orderMessage({ messageId: ID });
 const read = (body: unknown, properties: Parameters<typeof deliveryOf>[1] = {}) =>
   readDelivery(deliveryOf(body, properties), config.kinds);
 
+test('the header redelivered counts only on a ticket', () => {
+  const headers = { redelivered: 1 };
+  expect(read([{ id: ID, cycle: 0, attempt: 1 }], { type: 'ticket', headers }).redelivered).toBe(true);
+  expect(read(ORDER, { type: 'order', headers }).redelivered).toBe(false);
+});
+
 test('an order from a source starts at position (0, 0) regardless of its headers', () => {
   const traceparent = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
   const headers = { attempt: 4, cycle: 2, traceparent };

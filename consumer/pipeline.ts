@@ -4,7 +4,7 @@ import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
 import { nextStep } from '../messages/steps.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
-import { ticketsForRedeliveries, ticketsNow } from '../rabbitmq/tickets.ts';
+import { ticketsNow } from '../rabbitmq/tickets.ts';
 import { follow } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { createActivities } from './activities.ts';
@@ -115,11 +115,14 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     const known = messages.filter(isKnown);
     if (known.length > 0) await judgeAndStart(inHand.again(known.map(idOf)));
     const sent = messages.filter((message) => !isKnown(message));
-    const due = sent.map(({ messageId: id, cycle, attempt, kind }) => ({ id, cycle, attempt, lane: lanes.of(kind) }));
-    await context.publish([
-      ...ticketsNow(due.filter(({ id }) => !inHand.isRedelivered(id))),
-      ...ticketsForRedeliveries(due.filter(({ id }) => inHand.isRedelivered(id))),
-    ]);
+    const dueOf = ({ messageId: id, cycle, attempt, kind }: Message) => ({
+      id,
+      cycle,
+      attempt,
+      lane: lanes.of(kind),
+      redelivered: inHand.isRedelivered(id),
+    });
+    await context.publish(ticketsNow(sent.map(dueOf)));
     done(sent.map(idOf));
   }
 

@@ -3,7 +3,7 @@ import { readPausedLanes } from '../db/endput/lanes.ts';
 import { insertAllWaiting, readMessages } from '../db/endput/messages.ts';
 import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
-import { ticketsForRedeliveries } from '../rabbitmq/tickets.ts';
+import { ticketsNow } from '../rabbitmq/tickets.ts';
 import { retry } from '../runtime/keep-running.ts';
 import { type Delivery, readDelivery } from './deliveries.ts';
 import { type FollowUpContext, followUpAttempts, followUpMessages } from './follow-ups.ts';
@@ -64,8 +64,8 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
     return true;
   }
   const lane = context.lanes.of(message.kind);
-  const returnToLane = () =>
-    context.publish(ticketsForRedeliveries([{ id: messageId, cycle: message.cycle, attempt: message.attempt, lane }]));
+  const { cycle, attempt } = message;
+  const returnToLane = () => context.publish(ticketsNow([{ id: messageId, cycle, attempt, lane, redelivered: true }]));
   // A paused lane keeps its messages unacknowledged, so two crashes of their consumer bring them here.
   if ((await hold(() => readPausedLanes(pool))).has(lane)) {
     if (message.state === 'new' && (await hold(() => insertAllWaiting(pool, [message]))).length === 0) return false;

@@ -90,7 +90,7 @@ const pluginTransport = (delays: readonly number[]): RetryTransport => ({
 
 /** Milliseconds by which a ticket may be late with transport `ttl`. For long delays, it is a tenth of the delay. */
 const TTL_PRECISION = 500;
-/** Delays with jitter, and those that handlers ask for, have no queue of their own. Their tickets pass through several of these. */
+/** Delays with jitter, and those that handlers ask for, have no dedicated queue. Their tickets pass through several of these. */
 const TTL_STEPS = [TTL_PRECISION, 2_000, 15_000, 120_000];
 
 function ttlTransport(delays: readonly number[]): RetryTransport {
@@ -129,29 +129,26 @@ export function ticketsFor(waiting: readonly (Due & { dueIn: number })[], transp
   );
 }
 
-/** Tickets for messages that are due now. */
-export function ticketsNow(due: readonly Due[]): Publication[] {
-  const lanes = new Map<string, Named[]>();
-  for (const { id, cycle, attempt, lane } of due) {
-    const named = lanes.get(lane) ?? [];
-    if (named.push({ id, cycle, attempt }) === 1) lanes.set(lane, named);
-  }
-  return [...lanes].flatMap(([lane, named]) => inParts(named, routeNow(lane)));
-}
-
 /**
- * Tickets that replace redeliveries whose attempts did not run. The previous consumer may still settle these attempts, and then be unable to
- * publish what follows. So whoever receives these tickets has to finish the messages, as after a redelivery.
+ * Tickets for messages that are due now. `redelivered` marks a message whose ticket replaces a redelivery. Its previous consumer may still
+ * settle the attempt and then be unable to publish what follows, so the consumer of the ticket has to finish the message.
  */
-export const ticketsForRedeliveries = (due: readonly Due[]): Publication[] =>
-  ticketsNow(due).map((ticket) => ({ ...ticket, headers: { ...ticket.headers, [HEADERS.redelivered]: 1 } }));
+export function ticketsNow(due: readonly (Due & { redelivered?: boolean })[]): Publication[] {
+  const groups = new Map<string, { route: Route; named: Named[] }>();
+  for (const { id, cycle, attempt, lane, redelivered = false } of due) {
+    const key = `${redelivered} ${lane}`;
+    const group = groups.get(key) ?? { route: routeNow(lane, redelivered), named: [] };
+    if (group.named.push({ id, cycle, attempt }) === 1) groups.set(key, group);
+  }
+  return [...groups.values()].flatMap(({ route, named }) => inParts(named, route));
+}
 
 type Route = Pick<Publication, 'exchange' | 'routingKey' | 'mandatory' | 'headers'>;
 
-const routeNow = (lane: string): Route => ({
+const routeNow = (lane: string, redelivered = false): Route => ({
   exchange: ORDERS_EXCHANGE,
   routingKey: laneKey(lane),
-  headers: {},
+  headers: redelivered ? { [HEADERS.redelivered]: 1 } : {},
   mandatory: true,
 });
 
