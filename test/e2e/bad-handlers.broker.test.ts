@@ -64,7 +64,7 @@ async function expectItAloneToDie(product: string): Promise<void> {
     ]);
     expect(await stored()).toBe(299);
   });
-  // Two crashes until the message is suspected. Then it crashes a process of its own three times, and the consumer goes on.
+  // Two crashes until the message is suspected. Then it crashes the quarantine's process three times, and the consumer goes on.
   expect(deaths).toBe(2);
   expect(await system.endput('select from messages where deaths > 0')).toEqual([]);
   await eventually(async () => {

@@ -37,7 +37,7 @@ export interface Scene {
   /** Additional settings of the sources. */
   sourceSettings?: Record<string, string>;
   /** Replaces these settings in the short form. */
-  short?: Pick<Scene, 'settings' | 'sourceSettings'>;
+  short?: Pick<Scene, 'settings'>;
   /** Connects consumers and servers through proxies, so that the fault can disturb the network. */
   proxied?: boolean;
   /** Uses the handler of `treacherous-consumer.ts`. */
@@ -59,14 +59,13 @@ export async function startRunning(rig: Rig, fault: Scene, transport: TransportN
   const system = createSystem(urls, { ...SETTINGS, CLOCK_SHIFT_FILE: clockFile });
   const consumers: OurProcess[] = [];
   const apis: OurProcess[] = [];
-  const own = isWhole ? fault : { ...fault, ...fault.short };
   const settings = {
     RETRY_TRANSPORT: transport,
     ...(proxies && {
       RABBITMQ_URL: through(proxies.broker, urls.rabbitmq),
       ENDPUT_DATABASE_URL: through(proxies.endput, urls.endput),
     }),
-    ...own.settings,
+    ...(isWhole ? fault : (fault.short ?? fault)).settings,
   };
 
   const self = {
@@ -93,7 +92,7 @@ export async function startRunning(rig: Rig, fault: Scene, transport: TransportN
       consumers.push(consumer);
       return consumer;
     },
-    startSource: (index: number): Promise<OurProcess> => system.startSource(index, own.sourceSettings),
+    startSource: (index: number): Promise<OurProcess> => system.startSource(index, fault.sourceSettings),
     async startSources(): Promise<void> {
       apis.push(...(await Promise.all([0, 1].map((index) => self.startSource(index)))));
       const insertMadeUp = async (): Promise<void> => {
