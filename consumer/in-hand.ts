@@ -82,6 +82,8 @@ export function createInHand(acknowledge: (deliveries: readonly ConsumeMessage[]
           open.left -= 1;
           if (open.left === 0) finished.push(open.raw);
         }
+        // A `Map` that has grown leaves its old table behind, which keeps deleted entries alive until the next full garbage collection.
+        entry.members.length = 0;
         if (entry.next) {
           inProgress.set(messageId, entry.next);
           again.push(entry.next);

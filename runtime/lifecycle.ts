@@ -138,3 +138,11 @@ export const keepHeapSmall = (): void => setFlagsFromString('--heap-growing-perc
  * consumer a tenth of its CPU during the first 20,000 orders. Later on, it makes no measurable difference.
  */
 export const optimizeQuickly = (): void => setFlagsFromString('--max-inlined-bytecode-size=80');
+
+/**
+ * Makes V8 optimize a function only after eight times as much work as usual. A source spends most of its time in native code, so optimizing
+ * its other functions costs a sixth of its CPU for 100,000 rows and gains nothing. Only the V8 of Node 20 has this flag.
+ */
+export function optimizeRarely(): void {
+  if (process.versions.v8.startsWith('11.')) setFlagsFromString('--interrupt-budget=1000000');
+}

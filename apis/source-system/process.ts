@@ -9,7 +9,7 @@ import { brokerOf } from '../../rabbitmq/declare.ts';
 import { shareReading } from '../../runtime/abort.ts';
 import { listOrigins } from '../../runtime/allowed-origins.ts';
 import { parseDuration, readConfiguration, readOrExit } from '../../runtime/configuration.ts';
-import { runProcess } from '../../runtime/lifecycle.ts';
+import { optimizeRarely, runProcess } from '../../runtime/lifecycle.ts';
 import { createLogger } from '../../runtime/logger.ts';
 import { databaseSettings, processSettings, rabbitmqSettings, sourceSettings } from '../../runtime/settings.ts';
 import { createMetricsRegistry } from '../../runtime/meters.ts';
@@ -42,6 +42,7 @@ export async function runSource(
   kinds: Kinds = new Map(),
   tables?: readonly AttachedTable[],
 ): Promise<void> {
+  optimizeRarely();
   const configuration = readOrExit(() =>
     readConfiguration({ ...processSettings, ...databaseSettings, ...rabbitmqSettings, ...sourceSettings }, env),
   );

@@ -1,3 +1,4 @@
+import { rememberingLast } from '../../runtime/remembering.ts';
 import { claimedSource, fieldsOf } from '../body.ts';
 import { InvalidMessageError, TransientError } from '../failure.ts';
 import type { Kind, Row } from '../kind.ts';
@@ -78,4 +79,5 @@ export function brokenRule(order: Pick<Order, 'product' | 'price'> & { created_a
     : `created_at ${quoted(order.created_at)} is not an ISO 8601 time`;
 }
 
-const isTime = (text: string): boolean => TIMESTAMP.test(text) && !Number.isNaN(Date.parse(text));
+/** Rows that were inserted together have the same time. */
+const isTime = rememberingLast((text: string): boolean => TIMESTAMP.test(text) && !Number.isNaN(Date.parse(text)));
