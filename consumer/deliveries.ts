@@ -38,13 +38,14 @@ export interface Delivery {
  */
 export const readDelivery = (raw: ConsumeMessage, kinds: Kinds, sources: ReadonlySet<unknown> = NOBODY): Delivery => ({
   raw,
-  redelivered: raw.fields.redelivered || replacesRedelivery(raw),
+  redelivered: raw.fields.redelivered || replacesRedelivery(raw, sources),
   members: readMembers(raw, kinds, sources),
 });
 const NOBODY: ReadonlySet<unknown> = new Set();
 
-const replacesRedelivery = ({ properties }: ConsumeMessage): boolean =>
-  properties.type === TICKET_TYPE && readCount(properties.headers, HEADERS.redelivered) > 0;
+const replacesRedelivery = ({ properties }: ConsumeMessage, sources: ReadonlySet<unknown>): boolean =>
+  (properties.type === TICKET_TYPE || sources.has(properties.userId)) &&
+  readCount(properties.headers, HEADERS.redelivered) > 0;
 
 function readMembers(
   { content: body, properties }: ConsumeMessage,
@@ -86,9 +87,10 @@ function readMembers(
       unreadable(kind, undefined, body, `a list must have 1 to ${MOST_IN_LIST} messages, each with a message_id`),
     ];
   }
-  const member = readMember(claimedMessageId(parsed), kind, parsed, () => body, traceparent, kinds, version);
-  if (messageId === undefined || messageId === member.messageId) return [member];
-  return [unreadable(kind, parsed, body, 'the message_id in the body differs from the message_id property')];
+  const claimed = claimedMessageId(parsed);
+  if (claimed !== undefined && messageId !== undefined && messageId !== claimed)
+    return [unreadable(kind, parsed, body, 'the message_id in the body differs from the message_id property')];
+  return [readMember(claimed, kind, parsed, () => body, traceparent, kinds, version)];
 }
 
 /** The version fields from the headers. */

@@ -14,10 +14,20 @@ const ORDER = orderMessage({ messageId: ID });
 const read = (body: unknown, properties: Parameters<typeof deliveryOf>[1] = {}) =>
   readDelivery(deliveryOf(body, properties), config.kinds);
 
-test('the header redelivered counts only on a ticket', () => {
+test('the header redelivered counts on a ticket, and on an order only from a trusted user', () => {
   const headers = { redelivered: 1 };
   expect(read([{ id: ID, cycle: 0, attempt: 1 }], { type: 'ticket', headers }).redelivered).toBe(true);
   expect(read(ORDER, { type: 'order', headers }).redelivered).toBe(false);
+  const copy = deliveryOf(ORDER, { type: 'order', headers, userId: 'us' });
+  expect(readDelivery(copy, config.kinds, new Set(['us'])).redelivered).toBe(true);
+});
+
+test('an invalid order gets the same reason with and without the property messageId', () => {
+  const contents = [{}, { messageId: ID }].map(
+    (properties) => read({ ...ORDER, order: {} }, properties).members[0]?.message?.content,
+  );
+  expect(contents[0]).toEqual({ unreadable: expect.stringMatching(/^order /) as string });
+  expect(contents[1]).toEqual(contents[0]);
 });
 
 test('an order from a source starts at position (0, 0) regardless of its headers', () => {

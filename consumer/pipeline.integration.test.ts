@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ConsumeMessage } from 'amqplib';
 import { pino } from 'pino';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { insertAllWaiting } from '../db/endput/messages.ts';
 import { Unavailable } from '../messages/failure.ts';
 import { kindsOf, type Handler, type Kind } from '../messages/kind.ts';
@@ -24,7 +24,7 @@ import { createEvents } from './events.ts';
 import { createConsumerMetrics, metricsListener } from './metrics.ts';
 import { createDecide } from './outcome.ts';
 import { createOutageHold } from './outage-hold.ts';
-import { type PipelineContext, runPipeline } from './pipeline.ts';
+import { PATIENCE, type PipelineContext, runPipeline } from './pipeline.ts';
 
 const logger = pino({ level: 'silent' });
 const metrics = createConsumerMetrics();
@@ -323,30 +323,18 @@ test('a service that is unavailable holds the lane and spends no attempt', async
   expect(rows).toEqual([]);
 });
 
-test('at a shutdown, messages that were returned before are sent again, since the broker would count another crash', async () => {
-  const { pipeline, finish } = startSlowly();
-  const returned = orderMessage({ order: { product: 'returned' } });
-  pipeline.deliver(named('slow'), deliveryOf(returned, { earlier: 1 }), named('fresh'));
-  await eventually(() => expect(pipeline.gate()?.waiting()).toHaveLength(2));
-  pipeline.close();
-  finish();
-  await pipeline.ended;
-  expect(pipeline.did).toEqual(['run slow', 'acknowledge slow', 'acknowledge returned']);
-  expect(pipeline.published.map(({ body }) => JSON.parse(body.toString()) as unknown)).toEqual([
-    [{ id: returned.message_id, cycle: 0, attempt: 0 }],
-  ]);
-  await pool.query('delete from messages where message_id = $1', [returned.message_id]);
-});
-
 test('a message that returns to its queue keeps its newer version, although another consumer has stored an older one', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
   const { pipeline, finish } = startSlowly();
   const row = orderMessage({ order: { product: 'row' } });
-  const properties = { earlier: 1, userId: TRUST.user, headers: { version: 2 } };
+  const properties = { userId: TRUST.user, headers: { version: 2 } };
   pipeline.deliver(named('slow'), deliveryOf(row, properties));
   await eventually(() => expect(pipeline.gate()?.waiting()).toHaveLength(1));
   const [waiting] = pipeline.gate()?.waiting() ?? [];
   if (!waiting?.version) throw new Error('the message has no version');
   await insertAllWaiting(pool, [{ ...waiting, version: { ...waiting.version, number: 1, digest: randomUUID() } }]);
+  vi.advanceTimersByTime(2 * PATIENCE);
   pipeline.close();
   finish();
   await pipeline.ended;

@@ -73,7 +73,6 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   const runHandler = createHandlers(context);
   const gate = createGate<Message>({ lane, start, handlerOf, onHold: given.onHold });
   given.onGate(gate);
-  const interrupted: Message[] = [];
   let finished: Attempt[] = [];
   let groups = 0;
   const commits = new Set<Promise<unknown>>();
@@ -138,10 +137,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   }
 
   function onEnd(message: Message, end: End): void {
-    if (end === undefined) {
-      interrupted.push(message);
-      return;
-    }
+    if (end === undefined) return;
     if ('unavailable' in end) {
       gate.unavailable(message, end.unavailable);
       return;
@@ -214,10 +210,6 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     }
     gate.close();
     await activities.until(() => activities.isIdle() && finished.length === 0);
-    // The rest returns to the queue when the channel closes. The broker counts that like a crash, so a message that was returned before is
-    // sent again instead. Otherwise it would be suspect after two restarts.
-    const rest = [...gate.waiting(), ...interrupted].filter(({ messageId }) => inHand.isRedelivered(messageId));
-    if (rest.length > 0) await sendAgain(rest);
   } finally {
     gate.close();
     clearInterval(returning);

@@ -1,10 +1,11 @@
 import type { ConsumeMessage } from 'amqplib';
+import { claimedMessageId, parsedOf } from '../messages/body.ts';
 import type { Lane } from '../messages/lanes.ts';
-import { HEADERS, readCount } from '../rabbitmq/headers.ts';
+import { HEADERS, readCount, readTraceparent } from '../rabbitmq/headers.ts';
 import type { Publication } from '../rabbitmq/publisher.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
 import { TICKET_TYPE } from '../rabbitmq/tickets.ts';
-import { quarantineQueue } from '../rabbitmq/topology.ts';
+import { laneQueue, quarantineQueue } from '../rabbitmq/topology.ts';
 import type { Member, Trust } from './deliveries.ts';
 
 /** The lane whose quarantine takes the suspects, and the users whom the consumer trusts. */
@@ -48,6 +49,41 @@ export function withoutSuspects(
     },
     acknowledge: (deliveries) => subscription.acknowledge(deliveries),
     fail: (error) => subscription.fail(error),
+  };
+}
+
+/**
+ * Call this before a subscription is closed on purpose. The broker counts the return of a delivery like a crash, so two restarts, or one outage
+ * of two consumers, would make messages suspect. Deliveries that are one return away from that are replaced by copies with a new count.
+ */
+export async function spareFromSuspicion(
+  subscription: Pick<Subscription, 'cancel' | 'acknowledge'>,
+  publish: (publications: Publication[]) => Promise<void>,
+  quarantine: Quarantine,
+): Promise<void> {
+  const isNext = (delivery: ConsumeMessage) =>
+    !isSuspect(delivery) && readCount(delivery.properties.headers, HEADERS.deliveries) === SUSPICIOUS_DELIVERIES - 1;
+  const endangered = subscription.cancel().filter(isNext);
+  if (endangered.length === 0) return;
+  await publish(endangered.map((delivery) => copyInLane(delivery, quarantine)));
+  subscription.acknowledge(endangered);
+}
+
+function copyInLane({ properties, content }: ConsumeMessage, { lane, trust }: Quarantine): Publication {
+  // Without an ID, the publisher would make one up, which differs from that in the body.
+  const { type, messageId = claimedMessageId(parsedOf(content)), userId, headers } = properties as Original;
+  const traceparent = readTraceparent(headers);
+  // The copy has the consumer's user, which must not make a version count.
+  const counts = [HEADERS.members, ...(trust.sources.has(userId) ? [HEADERS.version, HEADERS.walk] : [])];
+  return {
+    ...{ exchange: '', routingKey: laneQueue(lane.name), mandatory: true, userId: trust.user, body: content },
+    ...(typeof type === 'string' && { type }),
+    ...(typeof messageId === 'string' && { messageId }),
+    headers: {
+      ...Object.fromEntries(counts.map((name) => [name, readCount(headers, name)])),
+      ...(traceparent && { traceparent }),
+      [HEADERS.redelivered]: 1,
+    },
   };
 }
 

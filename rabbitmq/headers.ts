@@ -5,7 +5,7 @@ export const HEADERS = {
   version: 'version',
   /** On versions that were read because all rows are published again, and not because they have changed. */
   walk: 'walk',
-  /** On a ticket that replaces a redelivery. It counts as redelivered, too. */
+  /** On a ticket or a copy that replaces a redelivery. It counts as redelivered, too. */
   redelivered: 'redelivered',
   /** Release 1.1.0 and earlier mark deliveries with it that have to run alone because their consumers crashed. */
   suspect: 'suspect',

@@ -197,6 +197,11 @@ export async function createSubscription(
     },
     /** Makes `next` reject with this error. Deliveries that were already taken can still be acknowledged. */
     fail: end,
+    /** Stops fetching, and returns the deliveries that `close` would return to the queue. They can still be acknowledged. */
+    cancel(): ConsumeMessage[] {
+      if (!isClosed) stopFetching();
+      return [...unacknowledged];
+    },
     /** Returns all unacknowledged deliveries to the queue. Never rejects. */
     async close(): Promise<void> {
       stop?.removeEventListener('abort', stopFetching);
