@@ -9,6 +9,8 @@ const BATCH_BYTES = 8 * 1024 * 1024;
 const UNACKNOWLEDGED_BYTES = 32 * 1024 * 1024;
 /** Smallest prefetch limit, regardless of how many messages each delivery names. */
 const SHORTEST_PREFETCH = 3;
+/** A prefetch limit that is too high by this factor is lowered at once, because waiting until it is reached would take too much memory. */
+const FAR_TOO_HIGH = 16;
 /** Milliseconds without a delivery after which slow messages may have used up the prefetch limit. */
 const STALL = 50;
 
@@ -103,7 +105,8 @@ export async function createSubscription(
     average ??= weight;
     average += (weight - average) / 8;
     const wanted = fittingPrefetch();
-    if (2 * wanted <= consumer.prefetch || (wanted >= 2 * consumer.prefetch && isAtLimit())) replaceConsumer();
+    const isOff = 2 * wanted <= consumer.prefetch || wanted >= 2 * consumer.prefetch;
+    if (FAR_TOO_HIGH * wanted <= consumer.prefetch || (isOff && isAtLimit())) replaceConsumer();
   };
   /** Deliveries to earlier consumers stay unacknowledged, but do not count toward the limit of the new one. */
   const replaceConsumer = (): void => {
