@@ -79,12 +79,15 @@ const untilAllTake = ({ consumers }: Running, wanted: number): Promise<void> =>
 /** The current batch size of a consumer. */
 const readLimit = async (consumer: { url: string }) => (await readMetrics(consumer))('consumer_batch_limit');
 
+/** The most groups that a consumer holds during an outage. All but the first of them double the batch size when they are settled. */
+const HELD = 3;
+
 /** Milliseconds until a consumer has full batches, including its backoff and the start of the destination. */
 const PATIENCE = 120_000;
 
 /**
  * Starts during the outage and resolves when a consumer has full batches again. Expects that the number of messages settled per
- * transaction starts at 10 and doubles. Only the batch that each consumer held during the outage may be larger.
+ * transaction starts at 10 and doubles. Only the groups that the consumers held during the outage may be larger.
  */
 async function watchRise(running: Running): Promise<void> {
   const { consumers } = running;
@@ -102,8 +105,9 @@ async function watchRise(running: Running): Promise<void> {
     for (const { at, n } of seen) settled.set(at, Math.max(n, settled.get(at) ?? 0));
     if (isFull) {
       const sizes = [...settled].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, n]) => n);
-      const tooMany = sizes.filter((size, index) => size > FIRST_BATCH * 2 ** index);
-      if (tooMany.length <= consumers.length) return;
+      const held = sizes.slice(0, HELD * consumers.length);
+      const later = sizes.slice(held.findLastIndex((size, index) => size > FIRST_BATCH * 2 ** index) + 1);
+      if (later.every((size, index) => size <= FIRST_BATCH * 2 ** (index + HELD - 1))) return;
       throw new Error(`batches grew too fast after the outage: ${sizes.join(', ')}`);
     }
     await sleep(20);
