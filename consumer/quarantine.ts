@@ -5,9 +5,10 @@ import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
 import { ticketsNow } from '../rabbitmq/tickets.ts';
 import { retry } from '../runtime/keep-running.ts';
-import { type Delivery, readDelivery } from './deliveries.ts';
+import { type Delivery, type Member, readDelivery } from './deliveries.ts';
 import { type FollowUpContext, followUpAttempts, followUpMessages } from './follow-ups.ts';
 import { attemptOf, createHandlers, type HandlerOptions } from './handlers.ts';
+import { createInHand } from './in-hand.ts';
 import { judge } from './judge.ts';
 import { takeOver } from './news.ts';
 import type { PipelineContext } from './pipeline.ts';
@@ -16,6 +17,8 @@ import { aloneInQuarantine, originalOf } from './suspects.ts';
 
 /** A message that crashed its process this often while it ran alone is dead-lettered without another run. */
 const CRASHES_ALLOWED = 3;
+/** Milliseconds. If the handlers of a delivery take longer, its remaining messages are settled one by one. */
+const TIME_FOR_DELIVERY = 2_000;
 
 type QuarantineContext = FollowUpContext &
   HandlerOptions &
@@ -33,9 +36,11 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
     const [raw] = await subscription.next(1, 0);
     if (raw === undefined) return;
     const delivery = readDelivery(originalOf(raw, trust), kinds, trust.sources);
-    if (delivery.members.length > 1)
-      await publish(delivery.members.map((member) => aloneInQuarantine(member, context)));
-    else {
+    if (delivery.members.length > 1) {
+      // A redelivery may have crashed the previous process.
+      const rest = raw.fields.redelivered ? delivery.members : await clearInnocent(delivery, runHandler, context);
+      await publish(rest.map((member) => aloneInQuarantine(member, context)));
+    } else {
       let isDone = false;
       while (!isDone && !cutOff.aborted) isDone = await processAlone(delivery, runHandler, context);
       if (!isDone) return;
@@ -45,6 +50,40 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
 }
 
 type RunHandler = ReturnType<typeof createHandlers>;
+
+/**
+ * Runs the messages of a delivery one after the other without counting crashes, and settles them together. Most suspects are innocent, and
+ * this is many times faster than `processAlone`. Resolves with the members that are left for that function.
+ */
+async function clearInnocent(
+  delivery: Delivery,
+  runHandler: RunHandler,
+  context: QuarantineContext,
+): Promise<Member[]> {
+  const { pool, hold, lanes, events, cutOff } = context;
+  const named = createInHand(() => undefined).take([delivery]);
+  const messageIds = named.map(({ messageId }) => messageId);
+  const { run, finish, news } = judge(named, await hold(() => readMessages(pool, messageIds)));
+  const paused = await hold(() => readPausedLanes(pool));
+  const attempts: Attempt[] = [];
+  const until = performance.now() + TIME_FOR_DELIVERY;
+  for (const message of run.filter(({ kind }) => !paused.has(lanes.of(kind)))) {
+    if (cutOff.aborted || performance.now() > until) break;
+    events.received([message]);
+    events.started(message);
+    const end = await runHandler(message);
+    if (end === undefined || 'unavailable' in end) break;
+    events.ended(end);
+    attempts.push(end);
+  }
+  const settled = await settleAttempts(attempts, context);
+  events.settled(settled);
+  await followUpAttempts(settled, context);
+  await followUpMessages(finish, context);
+  const left = new Set([...run, ...news.map(({ row }) => row)].map(({ messageId }) => messageId));
+  for (const { message } of settled) left.delete(message.messageId);
+  return delivery.members.filter(({ messageId }) => left.has(messageId));
+}
 
 /** Resolves with false if the message has moved on and has to be judged again, or if its handler was interrupted. */
 async function processAlone(delivery: Delivery, runHandler: RunHandler, context: QuarantineContext): Promise<boolean> {

@@ -77,6 +77,24 @@ async function expectItAloneToDie(product: string): Promise<void> {
 }
 
 function misbehaviour(): void {
+  test('crashes its process in a suspect list dies alone, and the messages of an innocent list are settled together', async () => {
+    const consumer = await system.startTreacherousConsumer();
+    const listFrom = (first: number) =>
+      Array.from({ length: 10 }, (_, n) => message(first + n, first + n === 5 ? 'DIE' : 'Product'));
+    await withChannel(system.urls.rabbitmq, async (channel) => {
+      for (const list of [listFrom(1), listFrom(11)])
+        channel.sendToQueue('primary_queue', Buffer.from(JSON.stringify(list)), { headers: { suspect: 1 } });
+      await channel.waitForConfirms();
+    });
+    await eventually(async () => {
+      expect(await deadLetters()).toMatchObject([{ message_id: idOf(5), reason: 'consumer_crashed' }]);
+      expect([await stored(), await system.recordedAttempts()]).toEqual([19, 20]);
+    });
+    expect(consumer.hasExited()).toBe(false);
+    const times = await system.endput('select distinct changed_at from messages where message_id > $1', [idOf(10)]);
+    expect(times).toHaveLength(1);
+  });
+
   test('returns no row fails at each attempt, and the other orders are stored', async () => {
     await system.startTreacherousConsumer({ MAX_ATTEMPTS: '2' });
     await publishAround('RETURN NOTHING', 100);
