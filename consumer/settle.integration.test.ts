@@ -115,7 +115,8 @@ test('a message that crashes every consumer is dead-lettered, and the rest of it
       if (!(await broker.consume({ deadly: guilty.message_id, from }))) deaths[from] += 1;
   }
   expect(broker.queue).toEqual([]);
-  expect(deaths).toEqual({ lane: 2, quarantine: 3 });
+  // In the quarantine, once with its list and three times alone.
+  expect(deaths).toEqual({ lane: 2, quarantine: 4 });
   const { rows } = await pool.query<{ message_id: string }>(
     'select message_id, state, reason, attempt, deaths from messages where message_id = any ($1::uuid[])',
     [list.map((one) => one.message_id)],

@@ -164,9 +164,11 @@ test('dead letters are edited and stored or redriven and die again, and old copi
   const tickets = positions.map((position) => ({ body: [position], type: TICKET_TYPE }));
   await publish([...originals, { body: originals.map(({ body }) => body), type: 'order' }, ...tickets]);
   await eventually(async () => expect(await depthOf('primary_queue')).toBe(0));
-  const rebuild = await order(pool, { act: 'rebuild' });
-  await until(pool, rebuild, { state: 'done', taken: 20 });
-  expect(await depthOf('dlq_queue')).toBe(20);
+  // The consumer may still be finishing copies that the broker redelivered, which publishes their dead letters again.
+  await eventually(async () => {
+    await until(pool, await order(pool, { act: 'rebuild' }), { state: 'done', taken: 20 });
+    expect(await depthOf('dlq_queue')).toBe(20);
+  });
   expect(await standings()).toEqual(settled);
   expect(await system.endput('select count(*)::int as n from orders')).toEqual([{ n: 20 + INVALID.count - 1 }]);
   // The manually published orders are in no source. The log has the attempts of all cycles.
