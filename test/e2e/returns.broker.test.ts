@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { freePort } from '../../local/services/ports.ts';
+import { userOf } from '../../rabbitmq/connection.ts';
 import { readMetrics } from '../faults/consumer-says.ts';
 import { orderMessage } from '../harness/deliveries.ts';
 import { eventually } from '../harness/eventually.ts';
@@ -14,7 +15,7 @@ const untilReady = (count: number) =>
 /** Publishes an order with a version, and one whose version must not count because it names no user. */
 const publishTwo = () =>
   withChannel(system.urls.rabbitmq, async (channel) => {
-    const user = decodeURIComponent(new URL(system.urls.rabbitmq).username);
+    const user = userOf(system.urls.rabbitmq);
     for (const [product, properties] of Object.entries({ trusted: { userId: user }, untrusted: {} })) {
       const body = Buffer.from(JSON.stringify(orderMessage({ order: { product } })));
       channel.sendToQueue('primary_queue', body, { persistent: true, headers: { version: 2 ** 50 }, ...properties });
