@@ -4,7 +4,7 @@ const FIRST_BATCH = 10;
 /** Limits how many messages a batch may have, from `first` up to `largest`. Calls `onLimit` with every new limit. */
 export function createBatchSize(largest: number, onLimit: (limit: number) => void, first = FIRST_BATCH) {
   let limit = 0;
-  let isHeld = false;
+  let outages = 0;
   const set = (next: number) => {
     limit = Math.min(next, largest);
     onLimit(limit);
@@ -14,14 +14,17 @@ export function createBatchSize(largest: number, onLimit: (limit: number) => voi
     limit: () => limit,
     /** True while batches are still small. They are processed one at a time then. */
     isRising: () => limit < largest,
-    /** Starts over with a small limit. The batch that is held during the outage does not raise it. */
+    /** Starts over with a small limit. */
     outage: () => {
-      isHeld = true;
+      outages += 1;
       set(FIRST_BATCH);
     },
-    settled: () => {
-      if (!isHeld) set(limit * 2);
-      isHeld = false;
+    /** Returns a function to call when the batch is settled. It doubles the limit, unless the batch was held during an outage. */
+    begin: () => {
+      const before = outages;
+      return () => {
+        if (outages === before) set(limit * 2);
+      };
     },
   };
 }

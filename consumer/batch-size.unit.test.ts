@@ -3,7 +3,8 @@ import { createBatchSize } from './batch-size.ts';
 
 function batchSize(largest: number) {
   const limits: number[] = [];
-  return { ...createBatchSize(largest, (limit) => limits.push(limit)), limits };
+  const size = createBatchSize(largest, (limit) => limits.push(limit));
+  return { ...size, settled: () => size.begin()(), limits };
 }
 
 test('batches start at 10 messages and double up to the largest size', () => {
@@ -15,13 +16,13 @@ test('batches start at 10 messages and double up to the largest size', () => {
   expect(isRising()).toBe(false);
 });
 
-test('after an outage batches start at 10 again, and the batch that was held does not count', () => {
-  const { limit, settled, outage } = batchSize(200);
+test('after an outage batches start at 10 again, and the batches that were held do not count', () => {
+  const { limit, begin, settled, outage } = batchSize(200);
   for (let batch = 0; batch < 6; batch += 1) settled();
-  outage();
+  const held = [begin(), begin(), begin()];
   outage();
   expect(limit()).toBe(10);
-  settled();
+  for (const end of held) end();
   expect(limit()).toBe(10);
   settled();
   expect(limit()).toBe(20);

@@ -34,7 +34,7 @@ const { pool } = await openEndput();
 /** A batch size that has reached its maximum. */
 function fullBatchSize(): BatchSize {
   const batchSize = createBatchSize(200, () => undefined);
-  while (batchSize.isRising()) batchSize.settled();
+  while (batchSize.isRising()) batchSize.begin()();
   return batchSize;
 }
 

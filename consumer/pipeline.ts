@@ -177,6 +177,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   async function settleGroup(attempts: readonly Attempt[]): Promise<void> {
     const endTimer = metrics.batchDuration.startTimer();
+    const endBatch = batchSize.begin();
     const commit = settleAttempts(attempts, context, commits.size > 0 ? Promise.allSettled(commits) : undefined);
     commits.add(commit);
     const settled = await commit.finally(() => commits.delete(commit));
@@ -191,7 +192,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     }
     endTimer();
     context.onSettled();
-    batchSize.settled();
+    endBatch();
   }
 
   let waitedBefore: ReadonlySet<Message> = new Set();

@@ -79,7 +79,7 @@ const untilAllTake = ({ consumers }: Running, wanted: number): Promise<void> =>
 /** The current batch size of a consumer. */
 const readLimit = async (consumer: { url: string }) => (await readMetrics(consumer))('consumer_batch_limit');
 
-/** The most groups that a consumer holds during an outage. All but the first of them double the batch size when they are settled. */
+/** The most groups that a consumer holds during an outage. */
 const HELD = 3;
 
 /** Milliseconds until a consumer has full batches, including its backoff and the start of the destination. */
@@ -107,7 +107,7 @@ async function watchRise(running: Running): Promise<void> {
       const sizes = [...settled].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, n]) => n);
       const held = sizes.slice(0, HELD * consumers.length);
       const later = sizes.slice(held.findLastIndex((size, index) => size > FIRST_BATCH * 2 ** index) + 1);
-      if (later.every((size, index) => size <= FIRST_BATCH * 2 ** (index + HELD - 1))) return;
+      if (later.every((size, index) => size <= FIRST_BATCH * 2 ** index)) return;
       throw new Error(`batches grew too fast after the outage: ${sizes.join(', ')}`);
     }
     await sleep(20);
