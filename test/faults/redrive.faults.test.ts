@@ -106,7 +106,7 @@ const message = (id: string, n: number, price: string, source: string, processin
 test('dead letters are edited and stored or redriven and die again, and old copies of them have no effect', async () => {
   const { system, pool, publish, depthOf, standings } = await setUp({ RETRY_DELAYS: '1ms' });
   const source = system.systemName(0);
-  const [api] = await Promise.all([system.startSource(0), system.startConsumer(), system.startStorefront()]);
+  const [api, first] = await Promise.all([system.startSource(0), system.startConsumer(), system.startStorefront()]);
   await call(api, 'POST', '/v0/insert-data', { positive_inserts: 20, negative_inserts: 20 });
   await call(api, 'POST', '/v0/process/run?wait=true');
   const invalid = Array.from({ length: INVALID.count }, (): string => randomUUID());
@@ -163,12 +163,14 @@ test('dead letters are edited and stored or redriven and die again, and old copi
   );
   const tickets = positions.map((position) => ({ body: [position], type: TICKET_TYPE }));
   await publish([...originals, { body: originals.map(({ body }) => body), type: 'order' }, ...tickets]);
-  await eventually(async () => expect(await depthOf('primary_queue')).toBe(0));
-  // The consumer may still be finishing copies that the broker redelivered, which publishes their dead letters again.
-  await eventually(async () => {
-    await until(pool, await order(pool, { act: 'rebuild' }), { state: 'done', taken: 20 });
-    expect(await depthOf('dlq_queue')).toBe(20);
-  });
+  // The depth leaves out unacknowledged deliveries. A consumer that stops finishes them or returns them to the queue.
+  for (let consumer = first; ; consumer = await system.startConsumer()) {
+    await eventually(async () => expect(await depthOf('primary_queue')).toBe(0));
+    await consumer.stop();
+    if ((await depthOf('primary_queue')) === 0) break;
+  }
+  await until(pool, await order(pool, { act: 'rebuild' }), { state: 'done', taken: 20 });
+  expect(await depthOf('dlq_queue')).toBe(20);
   expect(await standings()).toEqual(settled);
   expect(await system.endput('select count(*)::int as n from orders')).toEqual([{ n: 20 + INVALID.count - 1 }]);
   // The manually published orders are in no source. The log has the attempts of all cycles.
