@@ -76,9 +76,7 @@ async function clearInnocent(
     events.ended(end);
     attempts.push(end);
   }
-  const settled = await settleAttempts(attempts, context);
-  events.settled(settled);
-  await followUpAttempts(settled, context);
+  const settled = await conclude(attempts, context);
   await followUpMessages(finish, context);
   const left = new Set([...run, ...news.map(({ row }) => row)].map(({ messageId }) => messageId));
   for (const { message } of settled) left.delete(message.messageId);
@@ -125,16 +123,21 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
       return true;
     }
     events.ended(end);
-    const settled = await settleAttempts([end], context);
-    isSettled = settled.length > 0;
-    events.settled(settled);
-    await followUpAttempts(settled, context);
+    isSettled = (await conclude([end], context)).length > 0;
     return isSettled;
   } finally {
-    // During an outage, this continues until the process has to end.
+    // This changes nothing if the message has moved on. During an outage, it continues until the process has to end.
     const how = { stop: context.cutOff, onFailure: () => undefined };
     if (!isSettled) await retry(() => takeCrashBack(pool, message), how).catch(() => undefined);
   }
+}
+
+/** Settles attempts and publishes what follows. Resolves with those that took effect. */
+async function conclude(attempts: readonly Attempt[], context: QuarantineContext): Promise<Attempt[]> {
+  const settled = await settleAttempts(attempts, context);
+  context.events.settled(settled);
+  await followUpAttempts(settled, context);
+  return settled;
 }
 
 function crashed(message: Message, crashes: number, { decide }: QuarantineContext): Attempt {

@@ -116,16 +116,11 @@ export type Due = Named & { lane: string };
 
 /** Creates the tickets that bring messages back after `dueIn` milliseconds. Messages with the same lane and delay share a ticket. */
 export function ticketsFor(waiting: readonly (Due & { dueIn: number })[], transport: RetryTransport): Publication[] {
-  const groups = new Map<string, { lane: string; delay: number; named: Named[] }>();
   const delayFor = rememberingLast((dueIn: number) => (dueIn <= 0 ? 0 : transport.delayFor(dueIn)));
-  for (const { id, cycle, attempt, lane, dueIn } of waiting) {
-    const delay = delayFor(dueIn);
-    const key = `${delay} ${lane}`;
-    const group = groups.get(key) ?? { lane, delay, named: [] };
-    if (group.named.push({ id, cycle, attempt }) === 1) groups.set(key, group);
-  }
-  return [...groups.values()].flatMap(({ lane, delay, named }) =>
-    inParts(named, delay === 0 ? routeNow(lane) : transport.route(delay, lane)),
+  return shareTickets(
+    waiting,
+    ({ dueIn }) => delayFor(dueIn),
+    (delay, lane) => (delay === 0 ? routeNow(lane) : transport.route(delay, lane)),
   );
 }
 
@@ -133,11 +128,25 @@ export function ticketsFor(waiting: readonly (Due & { dueIn: number })[], transp
  * Tickets for messages that are due now. `redelivered` marks a message whose ticket replaces a redelivery. Its previous consumer may still
  * settle the attempt and then be unable to publish what follows, so the consumer of the ticket has to finish the message.
  */
-export function ticketsNow(due: readonly (Due & { redelivered?: boolean })[]): Publication[] {
+export const ticketsNow = (due: readonly (Due & { redelivered?: boolean })[]): Publication[] =>
+  shareTickets(
+    due,
+    ({ redelivered = false }) => redelivered,
+    (redelivered, lane) => routeNow(lane, redelivered),
+  );
+
+/** Messages share tickets if they have the same lane, and `traitOf` returns the same for them. */
+function shareTickets<One extends Due, Trait extends number | boolean>(
+  due: readonly One[],
+  traitOf: (one: One) => Trait,
+  routeOf: (trait: Trait, lane: string) => Route,
+): Publication[] {
   const groups = new Map<string, { route: Route; named: Named[] }>();
-  for (const { id, cycle, attempt, lane, redelivered = false } of due) {
-    const key = `${redelivered} ${lane}`;
-    const group = groups.get(key) ?? { route: routeNow(lane, redelivered), named: [] };
+  for (const one of due) {
+    const { id, cycle, attempt, lane } = one;
+    const trait = traitOf(one);
+    const key = `${trait} ${lane}`;
+    const group = groups.get(key) ?? { route: routeOf(trait, lane), named: [] };
     if (group.named.push({ id, cycle, attempt }) === 1) groups.set(key, group);
   }
   return [...groups.values()].flatMap(({ route, named }) => inParts(named, route));
