@@ -127,11 +127,11 @@ export async function startHealthServer(options: {
 }
 
 /**
- * Makes V8 run a full garbage collection whenever the heap has tripled since the last one. With V8's defaults, the consumer peaked at 250 to
- * 370 MB for 25 MB of live data. With this flag and a young generation of 16 MiB it peaks at 160 MB. Collecting whenever the heap has doubled
- * saves 15 MB more and costs a fifth of the CPU. V8 reads the flag at each collection, so it can be set at run time.
+ * Makes V8 run a full garbage collection whenever the heap has grown by 160 % since the last one. With V8's defaults, the consumer peaked at
+ * 250 to 370 MB for 25 MB of live data. With this flag and a young generation of 16 MiB it stays below 200 MB, also when most attempts fail.
+ * Collecting whenever the heap has doubled costs a fifth of the CPU. V8 reads the flag at each collection, so it can be set at run time.
  */
-export const keepHeapSmall = (): void => setFlagsFromString('--heap-growing-percent=200');
+export const keepHeapSmall = (): void => setFlagsFromString('--heap-growing-percent=160');
 
 /**
  * Makes V8 inline only small functions, of up to 80 bytes of bytecode instead of 460. Optimized code is then ready sooner, which saves a
