@@ -14,6 +14,8 @@ const FULL_BATCH = readConfiguration(consumerSettings, {}).BATCH_SIZE;
 export const OUTAGES: readonly Fault[] = [
   outage({
     name: 'the destination database is killed and back after 1 s',
+    // Early, so that enough messages are left to fill the growing batches.
+    tried: { at: [0.05, 0.2] },
     takeAway: async ({ servers: { endput } }) => {
       await endput.kill();
       await sleep(1_000);
