@@ -82,6 +82,8 @@ function startPipeline({
   };
   let isBlocked = false;
   let settledGroups = 0;
+  /** Number of attempts in each commit. */
+  const settled: number[] = [];
   let gate: Gate<Message> | undefined;
   const recording: { confirm: () => void; refuse: (error: Error) => void }[] = [];
   const kinds = kindsOf(noted);
@@ -108,10 +110,10 @@ function startPipeline({
     onHold: (hold) => did.push(hold ? `hold for ${hold.service}` : 'go on'),
     onSettled: () => (settledGroups += 1),
     ...{ trust: TRUST, ttl: 3_600_000 },
-    events: createEvents([metricsListener(metrics)], logger),
+    events: createEvents([metricsListener(metrics), { settled: ({ length }) => settled.push(length) }], logger),
   });
   return {
-    ...{ did, taken, recording, published, ended: running },
+    ...{ did, taken, settled, recording, published, ended: running },
     settledGroups: () => settledGroups,
     gate: () => gate,
     deliver(...deliveries: ConsumeMessage[]) {
@@ -235,16 +237,12 @@ test('after an outage groups start at 10 and double regardless of the backlog', 
       return orderRow(message);
     },
   });
-  const wanted = [200, 10, 10, 20, 40, 80, 160, 200];
-  const orders = wanted.reduce((sum, size) => sum + size);
+  const orders = 720;
   pipeline.deliver(named('held'), ...Array.from({ length: orders - 1 }, () => named('other')));
   await eventually(() => expect(pipeline.did).toHaveLength(2 * orders));
-  // The first group was taken before the outage, and is settled in small parts after it.
-  expect(pipeline.taken[0]).toBe(200);
-  expect(
-    pipeline.taken.slice(1).every((size, n, all) => n === 0 || size >= (all[n - 1] ?? 0) || n === all.length - 1),
-  ).toBe(true);
-  expect(pipeline.settledGroups()).toBeGreaterThan(wanted.length);
+  // The first 200 were taken before the outage, and are settled in small parts after it.
+  expect(pipeline.taken).toEqual([200, 200, 200, 120]);
+  expect(pipeline.settled.slice(0, 5)).toEqual([10, 20, 40, 80, 50]);
   pipeline.close();
   await pipeline.ended;
 });
