@@ -1,8 +1,9 @@
 import { build, type Plugin } from 'esbuild';
-import { cp, readdir, readFile } from 'node:fs/promises';
-import { join, relative } from 'node:path';
+import { mkdir, readdir, readFile } from 'node:fs/promises';
+import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import manifest from '../package.json' with { type: 'json' };
+import { replaceFile } from '../runtime/replace-file.ts';
 
 export const ROOT = fileURLToPath(new URL('..', import.meta.url));
 export const DIST = join(ROOT, 'dist');
@@ -22,8 +23,8 @@ const EXAMPLE = ['ingestion.config.ts', 'kinds/reading.ts', 'kinds/reading.sql']
  */
 export async function buildPrograms(): Promise<string[]> {
   const packages = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
-  const { metafile } = await build({
-    ...{ absWorkingDir: ROOT, entryPoints: { index: 'index.ts', cli: 'cli/main.ts' }, outdir: DIST, metafile: true },
+  const { outputFiles } = await build({
+    ...{ absWorkingDir: ROOT, entryPoints: { index: 'index.ts', cli: 'cli/main.ts' }, outdir: DIST, write: false },
     // Each command loads only what it needs. TypeBox is bundled too, because it consists of hundreds of small files.
     ...{ bundle: true, splitting: true, chunkNames: 'chunks/[name]-[hash]' },
     external: packages.filter((name) => name !== BUNDLED),
@@ -35,9 +36,21 @@ export async function buildPrograms(): Promise<string[]> {
     plugins: [PLACES],
   });
   const assets = [...(await Promise.all(WITH_ASSETS.map(assetsIn))).flat(), ...EXAMPLE];
-  await Promise.all(assets.map((path) => cp(join(ROOT, path), join(DIST, path))));
-  await cp(join(ROOT, 'node_modules', BUNDLED, 'license'), join(DIST, LICENSE));
-  return [...Object.keys(metafile.outputs).map((path) => relative('dist', path)), ...assets, LICENSE];
+  const copyOf = async (from: string, to = from) => ({
+    path: join(DIST, to),
+    contents: await readFile(join(ROOT, from)),
+  });
+  const copies = [...assets.map((path) => copyOf(path)), copyOf(join('node_modules', BUNDLED, 'license'), LICENSE)];
+  const files = [...(await Promise.all(copies)), ...outputFiles];
+  // Other processes may build or start at the same time, so an entry point appears after the chunks that it imports.
+  const isAtTop = ({ path }: { path: string }) => Number(dirname(path) === DIST);
+  for (const { path, contents } of files.toSorted((a, b) => isAtTop(a) - isAtTop(b))) {
+    const old = await readFile(path).catch(() => undefined);
+    if (old?.equals(contents)) continue;
+    await mkdir(dirname(path), { recursive: true });
+    await replaceFile(path, contents, path === join(DIST, 'cli.js') ? 0o777 : 0o666);
+  }
+  return files.map(({ path }) => relative(DIST, path));
 }
 
 const BUNDLED = 'typebox';

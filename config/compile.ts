@@ -1,11 +1,12 @@
 import type { Plugin } from 'esbuild';
-import { createHash, randomUUID } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import { accessSync, constants, existsSync } from 'node:fs';
-import { mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { ROOT } from '../runtime/data-folder.ts';
 import { CodedError } from '../runtime/logger.ts';
+import { replaceFile } from '../runtime/replace-file.ts';
 
 /** Whether this version of Node runs TypeScript. 22.18 is the first one. */
 export const RUNS_TYPESCRIPT = Boolean((process.features as { typescript?: string | false }).typescript);
@@ -88,11 +89,9 @@ async function write(file: string): Promise<string> {
   const isMain = ({ path }: { path: string }) => Number(path === program);
   const files = outputFiles.toSorted((a, b) => isMain(a) - isMain(b));
   for (const { path, contents } of [...files, { path: inputs, contents: times }]) {
-    const unfinished = `${path}.${randomUUID()}`;
     // `.local` also stores data, which only its owner may read.
     await mkdir(dirname(path), { recursive: true, mode: path.includes('node_modules') ? 0o777 : 0o700 });
-    await writeFile(unfinished, contents);
-    await rename(unfinished, path);
+    await replaceFile(path, contents);
   }
   return program;
 }

@@ -1,0 +1,20 @@
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { buildPrograms, DIST } from './build.ts';
+
+const statsOf = (names: string[]) =>
+  Promise.all(
+    names.map(async (name) => {
+      const { ino, mtimeMs, mode } = await stat(join(DIST, name));
+      return { name, ino, mtimeMs, isExecutable: (mode & 0o100) !== 0 };
+    }),
+  );
+
+test('builds that run at the same time leave unchanged files alone, because other processes may be reading them', async () => {
+  const names = await buildPrograms();
+  const before = await statsOf(names);
+  expect(before.filter(({ isExecutable }) => isExecutable).map(({ name }) => name)).toEqual(['cli.js']);
+  await Promise.all([buildPrograms(), buildPrograms()]);
+  expect(await statsOf(names)).toEqual(before);
+});
