@@ -164,10 +164,11 @@ test('dead letters are edited and stored or redriven and die again, and old copi
   const tickets = positions.map((position) => ({ body: [position], type: TICKET_TYPE }));
   await publish([...originals, { body: originals.map(({ body }) => body), type: 'order' }, ...tickets]);
   // The depth leaves out unacknowledged deliveries. A consumer that stops finishes them or returns them to the queue.
-  for (let consumer = first; ; consumer = await system.startConsumer()) {
+  for (let consumer = first, stops = 1; ; consumer = await system.startConsumer(), stops += 1) {
     await eventually(async () => expect(await depthOf('primary_queue')).toBe(0));
     await consumer.stop();
     if ((await depthOf('primary_queue')) === 0) break;
+    expect(stops, 'every consumer returns deliveries to the queue').toBeLessThan(10);
   }
   await until(pool, await order(pool, { act: 'rebuild' }), { state: 'done', taken: 20 });
   expect(await depthOf('dlq_queue')).toBe(20);
