@@ -12,9 +12,11 @@ import { idOfBytes } from '../messages/body.ts';
 import { kindsOf } from '../messages/kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { order as orderKind } from '../messages/order/kind.ts';
+import type { Publication } from '../rabbitmq/publisher.ts';
 import { openEndput } from '../test/harness/databases.ts';
 import { deliveryOf, orderMessage, ticketOf } from '../test/harness/deliveries.ts';
-import { createFakeBroker, MAX_ATTEMPTS } from '../test/harness/fake-broker.ts';
+import { createFakeBroker, MAX_ATTEMPTS, TRUST } from '../test/harness/fake-broker.ts';
+import { spareFromSuspicion } from './suspects.ts';
 
 const logger = pino({ level: 'silent' });
 const { pool } = await openEndput();
@@ -163,4 +165,42 @@ test('every attempt of every cycle is recorded when operators redrive messages w
   expect(Math.max(...rows.map(({ cycle }) => cycle))).toBeGreaterThan(2);
   expect([...broker.records.keys()].sort()).toEqual(attempts.sort());
   expect(broker.tooEarly).toEqual([]);
+});
+
+test.each([
+  ['directly', 0, 0],
+  ['as a copy that was made at a shutdown', 1, 0],
+  ['in the quarantine', 2, 0],
+  ['in the quarantine, after it was split', 2, 1],
+])('no record is lost if the ticket of a stranger overtakes a redelivery %s', async (_, earlier, inQuarantine) => {
+  let overtaken = 0;
+  for (let killedAt = 1; killedAt <= 8; killedAt += 1) {
+    const broker = createFakeBroker(pool);
+    const messages = [orderMessage({ times: 2 }), orderMessage({ times: 2 })];
+    const ids = messages.map(({ message_id }) => message_id);
+    broker.queue.push(deliveryOf(messages, { type: 'order' }));
+    await broker.consume({ killedAt });
+    const { rowCount } = await pool.query('select from messages where message_id = any ($1)', [ids]);
+    if (rowCount === 0 || broker.records.size > 0) continue;
+    overtaken += 1;
+
+    const ticket = deliveryOf(
+      ids.map((id) => ({ id, cycle: 0, attempt: 1 })),
+      { type: 'ticket', userId: 'them', earlier },
+    );
+    broker.queue.length = 0;
+    const publish = (some: Publication[]) => {
+      some.forEach(broker.publish);
+      return Promise.resolve();
+    };
+    const subscription = { cancel: () => [ticket], acknowledge: () => undefined };
+    if (earlier === 1) await spareFromSuspicion(subscription, publish, { lane: { name: 'primary' }, trust: TRUST });
+    else broker.queue.push(ticket);
+    await broker.consume();
+    for (const { fields } of broker.quarantine) fields.redelivered = inQuarantine > 0;
+    await broker.consume({ from: 'quarantine' });
+    await broker.consume();
+    expect([...broker.records.keys()].sort()).toEqual(ids.flatMap((id) => [`${id}:0:1`, `${id}:0:2`]).sort());
+  }
+  expect(overtaken).toBeGreaterThan(0);
 });

@@ -22,6 +22,8 @@ export interface Member extends Position {
   messageId: string;
   /** Only set if the delivery contains the message itself. */
   message?: Message;
+  /** True in a ticket from a user who is not trusted. The last attempt may not be recorded yet. */
+  isForeign?: boolean;
 }
 
 /** A parsed delivery. */
@@ -69,7 +71,8 @@ function readMembers(
   try {
     parsed = parseBody(body);
     if (kind === TICKET_TYPE) {
-      return readTicket(parsed).map(({ id, cycle, attempt }) => ({ messageId: id, cycle, attempt }));
+      const isForeign = !sources.has(userId);
+      return readTicket(parsed).map(({ id, cycle, attempt }) => ({ messageId: id, cycle, attempt, isForeign }));
     }
   } catch (error) {
     return [unreadable(kind, parsed, body, textOf(error))];

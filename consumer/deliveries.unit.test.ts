@@ -61,7 +61,7 @@ test('each order of a list becomes a message with its own body, even if one of t
 
 test('a ticket names positions, and any other body of type ticket is an unreadable message', () => {
   const named = { id: ID, cycle: 1, attempt: 3 };
-  expect(read([named], { type: 'ticket' }).members).toEqual([{ messageId: ID, cycle: 1, attempt: 3 }]);
+  expect(read([named], { type: 'ticket' }).members).toEqual([{ messageId: ID, cycle: 1, attempt: 3, isForeign: true }]);
   const many = Array.from({ length: 201 }, () => named);
   for (const body of [
     [],

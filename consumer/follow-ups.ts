@@ -7,11 +7,13 @@ import { type Attempt, type KeptMessage, messageAfter } from '../messages/messag
 import { deadLetter } from '../rabbitmq/publications.ts';
 import type { Publication } from '../rabbitmq/publisher.ts';
 import { ticketsFor, type RetryTransport } from '../rabbitmq/tickets.ts';
+import type { Trust } from './deliveries.ts';
 
 export interface FollowUpContext {
   kinds: Kinds;
   lanes: Lanes;
   transport: RetryTransport;
+  trust: Trust;
   maxAttemptsOf: (kind: string) => number;
   /** Logs attempts. Resolves when the records are durable. */
   record: (records: readonly AttemptRecord[]) => Promise<void>;
@@ -64,7 +66,7 @@ async function followUp(
 /** Tickets that bring waiting messages back when they are due. */
 export function ticketsOf(
   messages: readonly KeptMessage[],
-  { lanes, transport }: Pick<FollowUpContext, 'lanes' | 'transport'>,
+  { lanes, transport, trust }: Pick<FollowUpContext, 'lanes' | 'transport' | 'trust'>,
   now = Date.now(),
 ): Publication[] {
   const waiting = messages.filter((message) => message.state === 'waiting');
@@ -77,5 +79,6 @@ export function ticketsOf(
       dueIn: dueAt.getTime() - now,
     })),
     transport,
+    trust.user,
   );
 }

@@ -22,6 +22,8 @@ export interface Verdicts {
   stale: string[];
   /** IDs from tickets whose rows have been deleted from the destination database. */
   unknown: string[];
+  /** Messages in `run` and `early` that a foreign ticket continues. Their last attempt has to be recorded first. */
+  unrecorded: KeptMessage[];
 }
 
 /** Tolerated clock skew in milliseconds. */
@@ -34,7 +36,7 @@ const EARLY = 50;
  * nothing. The result does not depend on a counter of the broker.
  */
 export function judge(messages: readonly Named[], rows: ReadonlyMap<string, KeptMessage>): Verdicts {
-  const verdicts: Verdicts = { run: [], finish: [], early: [], news: [], stale: [], unknown: [] };
+  const verdicts: Verdicts = { run: [], finish: [], early: [], news: [], stale: [], unknown: [], unrecorded: [] };
   for (const named of messages) {
     const { messageId, redelivered } = named;
     const row = rows.get(messageId);
@@ -55,10 +57,12 @@ export function judge(messages: readonly Named[], rows: ReadonlyMap<string, Kept
         members = members.filter(({ message }) => !message);
       }
     }
-    const continues = members.some(({ cycle, attempt }) => cycle === row.cycle && attempt === row.attempt);
-    if (row.state === 'waiting' && continues && row.dueAt.getTime() <= Date.now() + EARLY) verdicts.run.push(row);
-    else if (redelivered && members.length > 0) verdicts.finish.push(withBody(row, arrived));
-    else if (row.state === 'waiting' && continues) verdicts.early.push(row);
+    const continued = members.find(({ cycle, attempt }) => cycle === row.cycle && attempt === row.attempt);
+    const isDue = row.state === 'waiting' && row.dueAt.getTime() <= Date.now() + EARLY;
+    if (row.state === 'waiting' && continued && (isDue || !redelivered)) {
+      (isDue ? verdicts.run : verdicts.early).push(row);
+      if (continued.isForeign && row.attempt > 0) verdicts.unrecorded.push(row);
+    } else if (redelivered && members.length > 0) verdicts.finish.push(withBody(row, arrived));
     else verdicts.stale.push(messageId);
   }
   return verdicts;

@@ -20,7 +20,7 @@ const rowAt = (state: MessageState, cycle: number, attempt: number, dueIn = -5) 
 
 function verdictOn(row: KeptMessage | undefined, ...deliveries: ReturnType<typeof deliveryOf>[]) {
   const inHand = createInHand(() => undefined);
-  const named = inHand.take(deliveries.map((one) => readDelivery(one, config.kinds)));
+  const named = inHand.take(deliveries.map((one) => readDelivery(one, config.kinds, new Set(['us']))));
   return judge(named, new Map(row ? [[ID, row]] : []));
 }
 function nameOf(verdicts: ReturnType<typeof judge>): string {
@@ -47,6 +47,15 @@ test('a message runs only if it waits where the delivery continues, and otherwis
       }
     }
   }
+});
+
+test('the last attempt is recorded again if a foreign ticket continues it', () => {
+  const foreign = (attempt: number) => deliveryOf([{ id: ID, cycle: 0, attempt }], { type: 'ticket' });
+  const [due, later] = [rowAt('waiting', 0, 2), rowAt('waiting', 0, 2, 9_000)];
+  expect(verdictOn(due, foreign(2))).toMatchObject({ run: [due], unrecorded: [due] });
+  expect(verdictOn(later, foreign(2))).toMatchObject({ early: [later], unrecorded: [later] });
+  expect(nameOf(verdictOn(due, foreign(1)))).toBe('stale');
+  expect(nameOf(verdictOn(rowAt('waiting', 0, 0), foreign(0)))).toBe('run');
 });
 
 test('a ticket that arrives too early gets its message another one, and uses up no attempt', () => {

@@ -1,4 +1,4 @@
-import { insertAllWaiting, readMessages } from '../db/endput/messages.ts';
+import { insertAllWaiting } from '../db/endput/messages.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
@@ -9,13 +9,13 @@ import { follow } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { createActivities } from './activities.ts';
 import type { BatchSize } from './batch-size.ts';
-import { readDelivery, type Trust } from './deliveries.ts';
+import { readDelivery } from './deliveries.ts';
 import type { Events } from './events.ts';
+import { examine } from './examine.ts';
 import { type FollowUpContext, followUpAttempts, followUpMessages, ticketsOf } from './follow-ups.ts';
 import { createGate, type Gate, type Hold } from './gate.ts';
 import { createHandlers, type End, type HandlerOptions } from './handlers.ts';
 import { createInHand, type Named } from './in-hand.ts';
-import { judge } from './judge.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 import { takeOver } from './news.ts';
 import type { OutageHold } from './outage-hold.ts';
@@ -31,7 +31,6 @@ export interface PipelineContext extends FollowUpContext, HandlerOptions {
   /** How long an incomplete group of deliveries waits for more, in milliseconds. */
   batchWait: number;
   batchSize: BatchSize;
-  trust: Trust;
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
   /** Receives the gate of the lane, through which it can be paused. */
@@ -79,8 +78,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   let isDue = false;
 
   async function judgeAndStart(messages: readonly Named[]): Promise<void> {
-    const rows = await hold(() => readMessages(pool, messages.map(idOf)));
-    const { run, finish, early, news, stale, unknown } = judge(messages, rows);
+    const { run, finish, early, news, stale, unknown } = await examine(messages, context);
     const isHere = ({ kind }: Message) => lanes.of(kind) === lane.name;
     const here = run.filter(isHere);
     if (here.length < run.length) activities.run(sendAgain(run.filter((message) => !isHere(message))));
@@ -121,7 +119,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
       lane: lanes.of(kind),
       redelivered: inHand.isRedelivered(id),
     });
-    await context.publish(ticketsNow(sent.map(dueOf)));
+    await context.publish(ticketsNow(sent.map(dueOf), given.trust.user));
     done(sent.map(idOf));
   }
 

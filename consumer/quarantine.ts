@@ -1,15 +1,15 @@
 import { expectCrash, takeCrashBack } from '../db/endput/crashes.ts';
 import { readPausedLanes } from '../db/endput/lanes.ts';
-import { insertAllWaiting, readMessages } from '../db/endput/messages.ts';
+import { insertAllWaiting } from '../db/endput/messages.ts';
 import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
 import { ticketsNow } from '../rabbitmq/tickets.ts';
 import { retry } from '../runtime/keep-running.ts';
 import { type Delivery, type Member, readDelivery } from './deliveries.ts';
+import { examine } from './examine.ts';
 import { type FollowUpContext, followUpAttempts, followUpMessages } from './follow-ups.ts';
 import { attemptOf, createHandlers, type HandlerOptions } from './handlers.ts';
 import { createInHand } from './in-hand.ts';
-import { judge } from './judge.ts';
 import { takeOver } from './news.ts';
 import type { PipelineContext } from './pipeline.ts';
 import { settleAttempts } from './settle.ts';
@@ -22,7 +22,7 @@ const TIME_FOR_DELIVERY = 2_000;
 
 type QuarantineContext = FollowUpContext &
   HandlerOptions &
-  Pick<PipelineContext, 'subscription' | 'pool' | 'hold' | 'events' | 'trust' | 'ttl'> & { lane: Pick<Lane, 'name'> };
+  Pick<PipelineContext, 'subscription' | 'pool' | 'hold' | 'events' | 'ttl'> & { lane: Pick<Lane, 'name'> };
 
 /**
  * Runs the messages in the quarantine of a lane one at a time, to find the one that crashes its process. The row of a message counts
@@ -62,8 +62,7 @@ async function clearInnocent(
 ): Promise<Member[]> {
   const { pool, hold, lanes, events, cutOff } = context;
   const named = createInHand(() => undefined).take([delivery]);
-  const messageIds = named.map(({ messageId }) => messageId);
-  const { run, finish, news } = judge(named, await hold(() => readMessages(pool, messageIds)));
+  const { run, finish, news } = await examine(named, context);
   const paused = await hold(() => readPausedLanes(pool));
   const attempts: Attempt[] = [];
   const until = performance.now() + TIME_FOR_DELIVERY;
@@ -88,8 +87,7 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
   const { pool, hold, events } = context;
   const { members } = delivery;
   const messageId = members[0]?.messageId ?? '';
-  const rows = await hold(() => readMessages(pool, [messageId]));
-  const { run, finish, news } = judge([{ messageId, members, redelivered: true }], rows);
+  const { run, finish, news } = await examine([{ messageId, members, redelivered: true }], context);
   if (news.length > 0) {
     await takeOver(news, context);
     // The message is judged again, and its ticket leads to its lane.
@@ -102,7 +100,8 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
   }
   const lane = context.lanes.of(message.kind);
   const { cycle, attempt } = message;
-  const returnToLane = () => context.publish(ticketsNow([{ id: messageId, cycle, attempt, lane, redelivered: true }]));
+  const returnToLane = () =>
+    context.publish(ticketsNow([{ id: messageId, cycle, attempt, lane, redelivered: true }], context.trust.user));
   // A paused lane keeps its messages unacknowledged, so two crashes of their consumer bring them here.
   if ((await hold(() => readPausedLanes(pool))).has(lane)) {
     if (message.state === 'new' && (await hold(() => insertAllWaiting(pool, [message]))).length === 0) return false;

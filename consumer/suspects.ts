@@ -73,10 +73,12 @@ function copyInLane({ properties, content }: ConsumeMessage, { lane, trust }: Qu
   // Without an ID, the publisher would make one up, which differs from that in the body.
   const { type, messageId = claimedMessageId(parsedOf(content)), userId, headers } = properties as Original;
   const traceparent = readTraceparent(headers);
-  // The copy has the consumer's user, which must not make a version count.
-  const counts = [HEADERS.members, ...(trust.sources.has(userId) ? [HEADERS.version, HEADERS.walk] : [])];
+  // The consumer's user on the copy must not vouch for a version or a ticket of a stranger.
+  const isTrusted = trust.sources.has(userId);
+  const counts = [HEADERS.members, ...(isTrusted ? [HEADERS.version, HEADERS.walk] : [])];
   return {
-    ...{ exchange: '', routingKey: laneQueue(lane.name), mandatory: true, userId: trust.user, body: content },
+    ...{ exchange: '', routingKey: laneQueue(lane.name), mandatory: true, body: content },
+    ...((isTrusted || type !== TICKET_TYPE) && { userId: trust.user }),
     ...(typeof type === 'string' && { type }),
     ...(typeof messageId === 'string' && { messageId }),
     headers: {
@@ -111,10 +113,13 @@ function inQuarantine({ properties, content }: ConsumeMessage, quarantine: Quara
 }
 
 /** A delivery in the quarantine for a single message, to find out which of several crashes consumers. */
-export function aloneInQuarantine({ messageId, cycle, attempt, message }: Member, quarantine: Quarantine): Publication {
+export function aloneInQuarantine(
+  { messageId, cycle, attempt, message, isForeign }: Member,
+  quarantine: Quarantine,
+): Publication {
   if (!message)
     return quarantined(
-      { type: TICKET_TYPE },
+      { type: TICKET_TYPE, ...(!isForeign && { userId: quarantine.trust.user }) },
       Buffer.from(JSON.stringify([{ id: messageId, cycle, attempt }])),
       quarantine,
     );

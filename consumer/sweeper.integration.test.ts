@@ -13,6 +13,7 @@ import { consumerTopology } from '../rabbitmq/topology.ts';
 import { createEndput } from '../test/harness/databases.ts';
 import { orderMessage } from '../test/harness/deliveries.ts';
 import { eventually } from '../test/harness/eventually.ts';
+import { TRUST } from '../test/harness/fake-broker.ts';
 import { waiting } from '../test/harness/settlements.ts';
 import { createVhost, drain, installedBroker, withChannel } from '../test/harness/vhosts.ts';
 import { createConsumerMetrics } from './metrics.ts';
@@ -60,7 +61,7 @@ test('overdue messages get new tickets after their last attempt is recorded, unl
   });
   const sweeping = runSweeper({
     ...{ pool, publishing: connection, kinds: config.kinds, lanes, interval: 1, overdue: 30_000, ttl: 60_000, logger },
-    ...{ metrics: createConsumerMetrics(), maxAttemptsOf: () => 5, stop: stop.signal },
+    ...{ metrics: createConsumerMetrics(), maxAttemptsOf: () => 5, stop: stop.signal, trust: TRUST },
     transport: chooseRetryTransport('ttl', [1_000], { offersDelayedExchange: false, version: '' }),
     record: (records) => Promise.resolve(void did.push(...records)),
     publish: (tickets) =>

@@ -114,13 +114,21 @@ function ttlTransport(delays: readonly number[]): RetryTransport {
 /** A message that is due, and the lane in which it runs. */
 export type Due = Named & { lane: string };
 
-/** Creates the tickets that bring messages back after `dueIn` milliseconds. Messages with the same lane and delay share a ticket. */
-export function ticketsFor(waiting: readonly (Due & { dueIn: number })[], transport: RetryTransport): Publication[] {
+/**
+ * Creates the tickets that bring messages back after `dueIn` milliseconds. Messages with the same lane and delay share a ticket. With its
+ * name as `userId`, a consumer vouches that their last attempts are recorded.
+ */
+export function ticketsFor(
+  waiting: readonly (Due & { dueIn: number })[],
+  transport: RetryTransport,
+  userId?: string,
+): Publication[] {
   const delayFor = rememberingLast((dueIn: number) => (dueIn <= 0 ? 0 : transport.delayFor(dueIn)));
   return shareTickets(
     waiting,
     ({ dueIn }) => delayFor(dueIn),
     (delay, lane) => (delay === 0 ? routeNow(lane) : transport.route(delay, lane)),
+    userId,
   );
 }
 
@@ -128,11 +136,12 @@ export function ticketsFor(waiting: readonly (Due & { dueIn: number })[], transp
  * Tickets for messages that are due now. `redelivered` marks a message whose ticket replaces a redelivery. Its previous consumer may still
  * settle the attempt and then be unable to publish what follows, so the consumer of the ticket has to finish the message.
  */
-export const ticketsNow = (due: readonly (Due & { redelivered?: boolean })[]): Publication[] =>
+export const ticketsNow = (due: readonly (Due & { redelivered?: boolean })[], userId?: string): Publication[] =>
   shareTickets(
     due,
     ({ redelivered = false }) => redelivered,
     (redelivered, lane) => routeNow(lane, redelivered),
+    userId,
   );
 
 /** Messages share tickets if they have the same lane, and `traitOf` returns the same for them. */
@@ -140,6 +149,7 @@ function shareTickets<One extends Due, Trait extends number | boolean>(
   due: readonly One[],
   traitOf: (one: One) => Trait,
   routeOf: (trait: Trait, lane: string) => Route,
+  userId: string | undefined,
 ): Publication[] {
   const groups = new Map<string, { route: Route; named: Named[] }>();
   for (const one of due) {
@@ -149,10 +159,12 @@ function shareTickets<One extends Due, Trait extends number | boolean>(
     const group = groups.get(key) ?? { route: routeOf(trait, lane), named: [] };
     if (group.named.push({ id, cycle, attempt }) === 1) groups.set(key, group);
   }
-  return [...groups.values()].flatMap(({ route, named }) => inParts(named, route));
+  return [...groups.values()].flatMap(({ route, named }) =>
+    inParts(named, userId === undefined ? route : { ...route, userId }),
+  );
 }
 
-type Route = Pick<Publication, 'exchange' | 'routingKey' | 'mandatory' | 'headers'>;
+type Route = Pick<Publication, 'exchange' | 'routingKey' | 'mandatory' | 'headers' | 'userId'>;
 
 const routeNow = (lane: string, redelivered = false): Route => ({
   exchange: ORDERS_EXCHANGE,

@@ -45,6 +45,6 @@ export function deliveryOf(
   } as unknown as ConsumeMessage;
 }
 
-/** A ticket for one message that is due. */
+/** A consumer's ticket for one message that is due. */
 export const ticketOf = (id: string, attempt: number, cycle = 0, earlier = 0): ConsumeMessage =>
-  deliveryOf([{ id, cycle, attempt }], { type: 'ticket', earlier });
+  deliveryOf([{ id, cycle, attempt }], { type: 'ticket', userId: 'us', earlier });

@@ -73,7 +73,7 @@ export function createFakeBroker(pool: Pool, { isPatient = false } = {}) {
     }
     if (isPatient && exchange === RETRIES_EXCHANGE) return;
     queue.push(deliveryOf(body, { type, headers, messageId, userId }));
-    if (type === TICKET_TYPE && (tickets += 1) % 3 === 0) queue.push(deliveryOf(body, { type, headers }));
+    if (type === TICKET_TYPE && (tickets += 1) % 3 === 0) queue.push(deliveryOf(body, { type, headers, userId }));
   };
 
   /**
