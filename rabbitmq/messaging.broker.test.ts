@@ -12,7 +12,7 @@ import {
   publishByHand,
   withChannel,
 } from '../test/harness/vhosts.ts';
-import { openConnection, type BrokerConnection } from './connection.ts';
+import { openConnection, type BrokerConnection, userOf } from './connection.ts';
 import { adviseOnTimeout } from './consumer-timeout.ts';
 import { declareTopology, offersDelayedExchange } from './declare.ts';
 import { managementOf } from './management.ts';
@@ -247,13 +247,14 @@ for (const { title, broker } of eachBroker()) {
         const publisher = await createPublisher(connection);
         const subscription = await createSubscription(connection, PRIMARY_QUEUE, 10);
         const named = { id: '0190a5b4-6a0e-5c3e-9d1f-2b7c3f1e4a55', cycle: 1, attempt: 2 };
+        const userId = userOf(vhost.url);
         const sentAt = performance.now();
-        await publisher.publishAll(ticketsFor([{ ...named, lane: 'primary', dueIn: DELAY }], transport), 5_000);
+        await publisher.publishAll(ticketsFor([{ ...named, lane: 'primary', dueIn: DELAY }], transport, userId), 5_000);
         const [delivery] = await subscription.next(1, 0);
         // The broker uses its own clock, and may round down by a few milliseconds.
         expect(performance.now() - sentAt).toBeGreaterThan(DELAY - 20);
         expect(JSON.parse(delivery?.content.toString() ?? '')).toEqual([named]);
-        expect(delivery?.properties).toMatchObject({ type: 'ticket', headers: { members: 1 } });
+        expect(delivery?.properties).toMatchObject({ type: 'ticket', userId, headers: { members: 1 } });
         expect(delivery?.fields.redelivered).toBe(false);
         expect(delivery?.properties.headers).not.toHaveProperty('x-delivery-count');
         await subscription.close();
