@@ -1,4 +1,11 @@
-import { announcements, logPublications, readRecords, type WrittenRecords } from '../rabbitmq/attempt-records.ts';
+import type { AttemptOutcome } from '../messages/attempt-record.ts';
+import {
+  announcements,
+  logPublications,
+  readRecords,
+  textsByOutcome,
+  type WrittenRecords,
+} from '../rabbitmq/attempt-records.ts';
 import { type Publication, RefusedError, UnroutableError } from '../rabbitmq/publisher.ts';
 import { inTime } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
@@ -63,7 +70,16 @@ export function createAnnouncer(options: { ttl: number; logger: Logger; metrics:
       silences.set(outcome, { until: Date.now() + LONG_SILENCE, isMissed: true });
       miss('does not respond');
     };
-    await Promise.all(announcements(all, isTold).map(tell));
+    const tellOutcome = async ([outcome, texts]: [AttemptOutcome, string[]]): Promise<void> => {
+      const silence = silences.get(outcome);
+      if (silence && Date.now() >= silence.until) {
+        // One record shows whether anyone listens by now. The broker would return all of them otherwise.
+        await Promise.all(announcements(outcome, texts.splice(0, 1)).map(tell));
+        if (silences.get(outcome) === silence) silences.delete(outcome);
+      }
+      if (isTold(outcome, texts.length)) await Promise.all(announcements(outcome, texts).map(tell));
+    };
+    await Promise.all([...textsByOutcome(all)].map(tellOutcome));
   };
 
   return announce;

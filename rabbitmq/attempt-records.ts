@@ -20,23 +20,19 @@ export const written = (records: readonly AttemptRecord[]): WrittenRecords => ({
   texts: records.map((record) => JSON.stringify(record)),
 });
 
-/**
- * Messages for the listeners on the exchange `attempts`, one or more per outcome. `isWanted` is called with each outcome and
- * the number of its records, and can leave it out. The broker returns a message if no queue is bound for its outcome.
- */
-export function announcements(
-  { records, texts }: WrittenRecords,
-  isWanted: (outcome: AttemptOutcome, count: number) => boolean = () => true,
-): Publication[] {
+/** The texts of the records with each outcome. */
+export function textsByOutcome({ records, texts }: WrittenRecords): Map<AttemptOutcome, string[]> {
   const byOutcome = new Map<AttemptOutcome, string[]>();
-  for (const [index, { outcome }] of records.entries()) {
+  records.forEach(({ outcome }, index) => {
     const same = byOutcome.get(outcome) ?? [];
     if (same.push(texts[index] ?? '') === 1) byOutcome.set(outcome, same);
-  }
-  return [...byOutcome]
-    .filter(([outcome, same]) => isWanted(outcome, same.length))
-    .flatMap(([outcome, same]) => messagesOf(same, { exchange: ATTEMPTS_EXCHANGE, routingKey: outcome }));
+  });
+  return byOutcome;
 }
+
+/** Messages for the listeners on the exchange `attempts`. The broker returns them if no queue is bound for their outcome. */
+export const announcements = (outcome: AttemptOutcome, texts: readonly string[]): Publication[] =>
+  texts.length === 0 ? [] : messagesOf(texts, { exchange: ATTEMPTS_EXCHANGE, routingKey: outcome });
 
 /** Messages that keep records while the attempt log is unavailable. They expire after `ttl` ms, as they would in the log. */
 export const logPublications = ({ texts }: WrittenRecords, ttl: number): Publication[] =>

@@ -4,7 +4,7 @@ import { type RecordedContent } from '../messages/attempt-record.ts';
 import { recordOf } from '../messages/record.ts';
 import { MAX_BODY_BYTES } from '../messages/body.ts';
 import type { KeptMessage } from '../messages/message.ts';
-import { announcements, logPublications, readRecords, written } from './attempt-records.ts';
+import { announcements, logPublications, readRecords, textsByOutcome, written } from './attempt-records.ts';
 
 const message = { processing_times: 2, origin: { system: 'system_1' }, order: { id: 1, product: 'x' } };
 const error = { kind: 'transient', message: 'why' } as const;
@@ -44,7 +44,7 @@ test('records are sent in messages of at most 256 KiB, grouped by outcome for li
   const records = Array.from({ length: 60 }, (_, n) =>
     recorded({ state: n % 2 === 0 ? 'stored' : 'dead' }, { ...message, order }),
   );
-  const announced = announcements(written(records));
+  const announced = [...textsByOutcome(written(records))].flatMap(([outcome, texts]) => announcements(outcome, texts));
   expect(announced.map(({ routingKey }) => routingKey)).toEqual(['succeeded', 'succeeded', 'dead', 'dead']);
   const waiting = logPublications(written(records), 600_000);
   expect(waiting.flatMap(({ body }) => readRecords(body))).toEqual(records);
