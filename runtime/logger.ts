@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import { pino, type Logger } from 'pino';
+import { destination, type DestinationStream, pino, type Logger } from 'pino';
 
 export type { Logger } from 'pino';
 
@@ -28,9 +28,17 @@ export function createLogger(
   const { LOG_FORMAT: format, LOG_LEVEL: level } = configuration;
   const pretty = format === 'pretty' || (format === 'auto' && process.stdout.isTTY) ? loadPretty() : undefined;
   if (pretty) return pino({ name, level }, pretty.build({ ...PRETTY, sync: true }));
-  const logger = pino({ name, level });
+  const logger = pino({ name, level }, standardOutput());
   if (format === 'pretty') logger.warn('LOG_FORMAT=pretty needs another package: npm install pino-pretty');
   return logger;
+}
+
+/** Writes lines as bytes. Given texts, pino copies all pending lines for each new one, which is slow when thousands of messages die. */
+function standardOutput(): DestinationStream & { flushSync?: () => void } {
+  // Like pino, this respects a program that intercepts its output.
+  if (Object.hasOwn(process.stdout, 'write')) return process.stdout;
+  const bytes = destination({ dest: 1, sync: false, contentMode: 'buffer' });
+  return { write: (line) => bytes.write(Buffer.from(line) as unknown as string), flushSync: () => bytes.flushSync() };
 }
 
 /** An error that does not need a separate class. Its code is stable, and its message says what to do. */
