@@ -10,9 +10,12 @@ export function bulkOf<Item>(described: Columns<Item>) {
   const names = Object.keys(described).join(', ');
   return {
     names,
-    /** SQL for a table `i` with a row for each item. It reads `values` from parameter number `first` on. */
+    /**
+     * SQL for a table `i` with a row for each item. It reads `values` from parameter number `first` on. In a FROM clause, `unnest` would first
+     * copy each array to a temporary store.
+     */
     unnest: (first = 1): string =>
-      `unnest(${columns.map(([type], n) => `$${first + n}::${type}[]`).join(', ')}) as i (${names})`,
+      `(select ${columns.map(([type], n) => `unnest($${first + n}::${type}[])`).join(', ')}) as i (${names})`,
     values: (items: readonly Item[]): Buffer[] => columns.map((column) => encodeArray(column, items)),
     /**
      * Costs PostgreSQL about half as much as an insert, but rejects with a unique violation if a key exists. The columns of the table must

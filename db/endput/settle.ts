@@ -1,3 +1,4 @@
+import type { QueryConfig } from 'pg';
 import { causeKey } from '../../messages/cause.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { bulkOf, type Columns, columnsVia } from '../bulk.ts';
@@ -122,19 +123,16 @@ const updateMessages: Write = (client, attempts) =>
     values: LATER_ATTEMPTS.values(attempts),
   });
 
-/** Runs a statement on `messages m`. It nearly always moves all messages, and then their IDs are not sent back. */
-async function movedBy(
-  client: PoolClient,
-  attempts: Attempt[],
-  { name, text, values }: { name: string; text: string; values: Buffer[] },
-): Promise<Attempt[]> {
-  const [some] = await rowsOf<{ ids: string[] | null }>(client, {
-    name,
-    text: `with moved as (${text} returning m.message_id)
-           select array_agg(message_id) as ids from moved having count(*) < $${values.length + 1}`,
-    values: [...values, attempts.length],
-  });
-  if (!some) return attempts;
-  const ids = new Set(some.ids);
+/** Runs a statement on `messages`. It nearly always moves all messages, so it does not return their IDs. */
+async function movedBy(client: PoolClient, attempts: Attempt[], statement: QueryConfig): Promise<Attempt[]> {
+  if ((await client.query(statement)).rowCount === attempts.length) return attempts;
+  const moved = await rowsOf<{ message_id: string }>(
+    client,
+    // Finds the rows that this transaction has written. Its ID alone is not enough, because IDs wrap around.
+    `select message_id from ingestion.messages
+      where message_id = any ($1::uuid[]) and xmin = pg_current_xact_id()::xid and changed_at = now()`,
+    [attempts.map(({ message }) => message.messageId)],
+  );
+  const ids = new Set(moved.map((row) => row.message_id));
   return attempts.filter(({ message }) => ids.has(message.messageId));
 }
