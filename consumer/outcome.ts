@@ -17,7 +17,7 @@ export const createDecide =
     const policy = policyOf(message.kind);
     if (error.kind === 'transient' && attempt < policy.maxAttempts)
       return { state: 'waiting', delay: delay ?? delayBefore(attempt + 1, policy), error };
-    const body = message.body();
-    const title = body && titleOf(message.kind, parsedOf(body), kinds);
+    const body = message.asciiBody ?? message.body();
+    const title = body === undefined ? undefined : titleOf(message.kind, parsedOf(body), kinds);
     return { state: 'dead', reason: error.kind === 'transient' ? 'attempts_exhausted' : error.kind, error, title };
   };

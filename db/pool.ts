@@ -44,7 +44,7 @@ export const LAST_ID = 'ffffffff-ffff-ffff-ffff-ffffffffffff';
 
 export const rowsOf = async <Row extends pg.QueryResultRow>(
   client: pg.Pool | pg.ClientBase,
-  query: string | pg.QueryConfig,
+  query: string | pg.QueryConfig | pg.QueryArrayConfig,
   values?: unknown[],
 ): Promise<Row[]> => (await client.query<Row>(query, values)).rows;
 

@@ -23,14 +23,14 @@ export class BodyError extends Error {
 export const isBodyError = (thrown: unknown): thrown is BodyError =>
   thrown instanceof Error && 'code' in thrown && thrown.code === 'BODY_INVALID';
 
-/** Throws a `BodyError` if the body is too large, not UTF-8, not JSON or nested too deeply. */
-export function parseBody(body: Buffer): unknown {
+/** Throws a `BodyError` if the body is too large, not UTF-8, not JSON or nested too deeply. A text must be ASCII. */
+export function parseBody(body: Buffer | string): unknown {
   if (body.length > MAX_BODY_BYTES) {
     throw new BodyError(`the body has ${body.length} bytes, the limit is ${MAX_BODY_BYTES}`);
   }
   let parsed: unknown;
   try {
-    parsed = JSON.parse(isAscii(body) ? body.toString('latin1') : utf8.decode(body));
+    parsed = JSON.parse(typeof body === 'string' ? body : isAscii(body) ? body.toString('latin1') : utf8.decode(body));
   } catch (error) {
     throw new BodyError(`the body is not JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
@@ -68,7 +68,7 @@ export function isDeeperThan(value: unknown, levels: number): boolean {
 }
 
 /** Undefined if the body is unreadable. */
-export function parsedOf(body: Buffer): unknown {
+export function parsedOf(body: Buffer | string): unknown {
   try {
     return parseBody(body);
   } catch {

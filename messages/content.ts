@@ -28,8 +28,8 @@ export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersi
 /** Parses the body of a message once, and returns its content. Never throws. */
 export const contentOf = (message: Message, kinds: Kinds): Content => (message.content ??= readKept(message, kinds));
 
-function readKept({ messageId, kind, body, version }: Message, kinds: Kinds): Content {
-  const kept = body();
+function readKept({ messageId, kind, body, asciiBody, version }: Message, kinds: Kinds): Content {
+  const kept = asciiBody ?? body();
   if (kept === undefined) return { unreadable: 'its body was deleted' };
   try {
     const parsed = parseBody(kept);

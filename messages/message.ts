@@ -1,3 +1,4 @@
+import { rememberingLast } from '../runtime/remembering.ts';
 import type { Failure } from './failure.ts';
 import type { AnyKind, Row } from './kind.ts';
 import type { Position, Progress } from './steps.ts';
@@ -44,6 +45,8 @@ export interface Arrived {
 }
 
 interface Known extends Arrived, Position {
+  /** The body as text, if it is at hand and has only ASCII characters. Parsing it saves two copies. */
+  asciiBody?: string | undefined;
   /** The parsed body. Only set once `contentOf` has read it. */
   content: Content | undefined;
   /** Results of completed steps. Undefined before the first step is done, and for kinds without steps. */
@@ -101,6 +104,7 @@ const messageFrom = (arrived: Arrived, content: Content | undefined) =>
     attempt: 0,
     traceparent: arrived.traceparent,
     body: arrived.body,
+    asciiBody: undefined as Message['asciiBody'],
     version: arrived.version,
     content,
     progress: undefined as Message['progress'],
@@ -111,6 +115,8 @@ const messageFrom = (arrived: Arrived, content: Content | undefined) =>
     error: undefined as Message['error'],
   }) satisfies Record<keyof Message, unknown>;
 
+const dueDate = rememberingLast((time: number) => new Date(time));
+
 /** The message once the attempt is settled. */
 export function messageAfter({ message, outcome, endedAt }: Attempt): KeptMessage {
   const after = messageFrom(message, message.content);
@@ -120,7 +126,7 @@ export function messageAfter({ message, outcome, endedAt }: Attempt): KeptMessag
   after.state = outcome.state;
   after.settledAt = endedAt;
   if (outcome.state === 'waiting') {
-    after.dueAt = new Date(endedAt.getTime() + outcome.delay);
+    after.dueAt = dueDate(endedAt.getTime() + outcome.delay);
     after.error = outcome.error;
     if (outcome.progress) after.progress = outcome.progress;
   } else if (outcome.state === 'dead') {

@@ -11,3 +11,15 @@ export function rememberingLast<Argument extends string | number | object, Resul
     return last.result;
   };
 }
+
+/** Wraps a pure function so that it is called once for each argument. It forgets nothing, so use it for one batch only. */
+export function rememberingAll<Argument extends string | number, Result extends string | object>(
+  convert: (argument: Argument) => Result,
+): (argument: Argument) => Result {
+  const results = new Map<Argument, Result>();
+  return (argument) => {
+    let result = results.get(argument);
+    if (result === undefined) results.set(argument, (result = convert(argument)));
+    return result;
+  };
+}

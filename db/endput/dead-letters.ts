@@ -1,7 +1,7 @@
 import { causeOf } from '../../messages/cause.ts';
 import type { DeadLetterReason, KeptMessage } from '../../messages/message.ts';
 import { type Pool, rowsOf } from '../pool.ts';
-import { MESSAGE_COLUMNS, type MessageColumns, messageOf } from './messages.ts';
+import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from './messages.ts';
 import { TOTALS_NOW } from './totals.ts';
 
 export type LetterState = 'dead' | 'discarded';
@@ -196,11 +196,13 @@ export type LetterDetails = KeptMessage & {
 
 /** Returns undefined if the message never was a dead letter. */
 export async function readLetterDetails(pool: Pool, messageId: string): Promise<LetterDetails | undefined> {
+  type Columns = [title: string | null, causeKey: string | null, firstSeenAt: Date, bodyBytes: number | null];
   const [[row], events] = await Promise.all([
-    rowsOf<MessageColumns & Pick<LetterDetails, 'title' | 'causeKey' | 'firstSeenAt' | 'bodyBytes'>>(pool, {
+    rowsOf<[...Columns, ...MessageColumns]>(pool, {
       name: 'read_letter_details',
+      rowMode: 'array',
       text: `
-        select ${MESSAGE_COLUMNS}, m.title, m.cause_key as "causeKey", m.first_seen_at as "firstSeenAt", b.size as "bodyBytes"
+        select m.title, m.cause_key, m.first_seen_at, b.size, ${MESSAGE_COLUMNS}
           from ingestion.messages m left join lateral (
                  select traceparent, progress, substring(body from 1 for ${MOST_BODY_BYTES}) as body, octet_length(body) as size
                    from ingestion.message_bodies where message_id = m.message_id) b on true
@@ -217,9 +219,10 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
       values: [messageId],
     }),
   ]);
-  if (row === undefined || (events.length === 0 && row.state !== 'dead' && row.state !== 'discarded')) return undefined;
-  const { title, causeKey, firstSeenAt, bodyBytes } = row;
-  const message = messageOf(row);
+  if (row === undefined) return undefined;
+  const [title, causeKey, firstSeenAt, bodyBytes, ...columns] = row;
+  const message = messageReader()(...columns);
+  if (events.length === 0 && message.state !== 'dead' && message.state !== 'discarded') return undefined;
   // An update leaves its body in the next event that replaces it, or in the message.
   let bodyAfter = message.body() ?? null;
   for (const event of events.toReversed()) {

@@ -59,6 +59,24 @@ test('a message is read as it was written, and its body byte for byte', async ()
   expect(await readMessages(pool, [randomUUID()])).toEqual(new Map());
 });
 
+test('only a body of plain ASCII is offered as text', async () => {
+  const settlements = ['{"a": "tea"}', '{"a": "thé"}', '{"a": "\\n"}'].map((text) => dead({ body: Buffer.from(text) }));
+  await settle(pool, settlements);
+  const ids = settlements.map(({ messageId }) => messageId);
+  const rows = await readMessages(pool, ids);
+  expect(ids.map((id) => rows.get(id)?.asciiBody)).toEqual(['{"a": "tea"}', undefined, undefined]);
+});
+
+test('of a group, only the messages that had not moved on are settled', async () => {
+  const [ahead, behind, known] = [waiting(), waiting(), waiting()];
+  await settle(pool, [ahead, behind, known]);
+  const second = ({ messageId }: { messageId: string }) => waiting({ messageId, at: { cycle: 0, attempt: 1 } });
+  await settle(pool, [second(ahead)]);
+  const [fresh, next] = [stored(), second(behind)];
+  const settled = await settle(pool, [second(ahead), next, waiting({ messageId: known.messageId }), fresh]);
+  expect(settled).toEqual([fresh, next]);
+});
+
 test('an error may contain the characters that separate values', async () => {
   const why = 'a\tb\\c\\N\r\n\\.\nd';
   const settlement = dead({ why, title: why });

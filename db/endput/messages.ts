@@ -1,7 +1,8 @@
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import type { FailureKind } from '../../messages/failure.ts';
 import type { Arrived, DeadLetterReason, KeptMessage, MessageState } from '../../messages/message.ts';
-import type { Position, Progress } from '../../messages/steps.ts';
+import type { Progress } from '../../messages/steps.ts';
+import { rememberingAll } from '../../runtime/remembering.ts';
 import { bulkOf, type Columns } from '../bulk.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../pool.ts';
 import { keepBodies } from './bodies.ts';
@@ -11,56 +12,63 @@ import { keepBodies } from './bodies.ts';
  * duplicates, repeated statements and late processes change nothing.
  */
 
-/** Columns of `messages m` and `message_bodies b`. */
+/** Columns of `messages m` and `message_bodies b`. They are read with `rowMode: 'array'`, which is much cheaper than an object for each row. */
 export const MESSAGE_COLUMNS = `
-  m.message_id as "messageId", m.kind, m.source, m.state, m.cycle, m.attempt,
-  floor(date_part('epoch', coalesce(m.died_at, m.changed_at)) * 1000) as "settledAt",
-  floor(date_part('epoch', m.due_at - clock_timestamp()) * 1000) as "dueIn", m.reason,
-  m.error_kind as "errorKind", m.error_message as "errorMessage", b.traceparent, encode(b.body, 'escape') as "escapedBody",
-  b.progress, m.version::float8 as version, encode(uuid_send(m.content), 'hex') as content, m.row_key as "rowKey"`;
+  m.message_id, m.kind, m.source, m.state, m.cycle, m.attempt,
+  floor(date_part('epoch', coalesce(m.died_at, m.changed_at)) * 1000),
+  floor(date_part('epoch', m.due_at - (select clock_timestamp())) * 1000), m.reason, m.error_kind, m.error_message,
+  b.traceparent, encode(b.body, 'escape'), b.progress, m.version::float8, encode(uuid_send(m.content), 'hex'), m.row_key`;
 
-export interface MessageColumns extends Position {
-  messageId: string;
-  kind: string;
-  source: string;
-  state: MessageState;
-  settledAt: number;
-  dueIn: number | null;
-  reason: DeadLetterReason | null;
-  errorKind: FailureKind | null;
-  errorMessage: string | null;
-  traceparent: string | null;
-  escapedBody: string | null;
-  progress: Progress | null;
-  version: number | null;
-  content: string | null;
-  rowKey: string | null;
-}
+/** A row with `MESSAGE_COLUMNS`. */
+export type MessageColumns = Parameters<ReturnType<typeof messageReader>>;
 
-/** Converts a row to a message. This is the only place that converts the nulls of the database. */
-export function messageOf(row: MessageColumns): KeptMessage {
-  const { errorKind, errorMessage, escapedBody, version } = row;
-  return {
-    messageId: row.messageId,
-    kind: row.kind,
-    source: row.source,
-    cycle: row.cycle,
-    attempt: row.attempt,
-    traceparent: row.traceparent ?? undefined,
-    // Not cached: most messages need their bytes only once, and a buffer that outlives an attempt is expensive to collect.
-    body: () => (escapedBody === null ? undefined : unescaped(escapedBody)),
-    version:
-      version === null
-        ? undefined
-        : { number: version, digest: row.content ?? undefined, key: row.rowKey ?? undefined },
-    content: undefined,
-    progress: row.progress ?? undefined,
-    state: row.state,
-    settledAt: new Date(row.settledAt),
-    dueAt: row.dueIn === null ? undefined : new Date(Date.now() + row.dueIn),
-    reason: row.reason ?? undefined,
-    error: errorKind === null ? undefined : { kind: errorKind, message: errorMessage ?? '' },
-  } as KeptMessage;
+/**
+ * Returns a function that converts the rows of one result to messages. This is the only place that converts the nulls of the database.
+ * Messages share their equal values, because every object that lives as long as an attempt is copied by the garbage collector.
+ */
+export function messageReader() {
+  const now = Date.now();
+  const dateOf = rememberingAll((time: number) => new Date(time));
+  const shared = rememberingAll((text: string) => text);
+  const errorsOf = rememberingAll((kind: FailureKind) => rememberingAll((message: string) => ({ kind, message })));
+  return (
+    messageId: string,
+    kind: string,
+    source: string,
+    state: MessageState,
+    cycle: number,
+    attempt: number,
+    settledAt: number,
+    dueIn: number | null,
+    reason: DeadLetterReason | null,
+    errorKind: FailureKind | null,
+    errorMessage: string | null,
+    traceparent: string | null,
+    escapedBody: string | null,
+    progress: Progress | null,
+    version: number | null,
+    digest: string | null,
+    key: string | null,
+  ) =>
+    ({
+      messageId,
+      kind: shared(kind),
+      source: shared(source),
+      cycle,
+      attempt,
+      traceparent: traceparent ?? undefined,
+      // Not cached: most messages need their bytes only once, and a buffer that outlives an attempt is expensive to collect.
+      body: () => (escapedBody === null ? undefined : unescaped(escapedBody)),
+      asciiBody: escapedBody === null || escapedBody.includes('\\') ? undefined : escapedBody,
+      version: version === null ? undefined : { number: version, digest: digest ?? undefined, key: key ?? undefined },
+      content: undefined,
+      progress: progress ?? undefined,
+      state: shared(state),
+      settledAt: dateOf(settledAt),
+      dueAt: dueIn === null ? undefined : dateOf(now + dueIn),
+      reason: reason ?? undefined,
+      error: errorKind === null ? undefined : errorsOf(errorKind)(errorMessage ?? ''),
+    }) as KeptMessage;
 }
 
 /** Decodes the output of `encode(..., 'escape')`, which for JSON is half as long as hexadecimal. */
@@ -102,12 +110,16 @@ export async function readMessages(
   if (messageIds.length === 0) return new Map();
   const { rows } = await client.query<MessageColumns>({
     name: 'read_messages',
+    rowMode: 'array',
     text: `
       select ${MESSAGE_COLUMNS}
         from ingestion.messages m ${joinBodies()} where m.message_id = any ($1::uuid[])`,
     values: IDS.values(messageIds),
   });
-  return new Map(rows.map((row) => [row.messageId, messageOf(row)]));
+  const messageOf = messageReader();
+  const messages = new Map<string, KeptMessage>();
+  for (const row of rows) messages.set(row[0], messageOf(...row));
+  return messages;
 }
 
 /** To avoid deadlocks, every process changes rows in this order. */
@@ -172,19 +184,21 @@ export const sweepOverdue = (
     if (!(await takesLock(client, 'order-ingestion sweep of overdue messages'))) return 0;
     // Publishing may take longer than the timeout of an idle transaction.
     await client.query(`set local idle_in_transaction_session_timeout to '2min'`);
-    const { rows } = await client.query<MessageColumns>(
+    const { rows } = await client.query<MessageColumns>({
+      rowMode: 'array',
       // Larger bodies are not needed, and 200 of them could exceed the memory of the process.
-      `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)}
+      text: `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)}
         where m.due_at < now() - $1 * interval '1 ms' and m.kind <> all ($3::text[]) order by m.due_at limit $2`,
-      [overdue, limit, except],
-    );
+      values: [overdue, limit, except],
+    });
     if (rows.length === 0) return 0;
-    await publishAgain(rows.map(messageOf));
+    const messageOf = messageReader();
+    await publishAgain(rows.map((row) => messageOf(...row)));
     await client.query(
       // Some messages may have been attempted meanwhile and wait for a retry.
       `update ingestion.messages m set due_at = now() from ${IDS.unnest()}
         where m.message_id = i.message_id and m.due_at < now() - $2 * interval '1 ms'`,
-      [...IDS.values(rows.map(({ messageId }) => messageId).sort()), overdue],
+      [...IDS.values(rows.map(([messageId]) => messageId).sort()), overdue],
     );
     return rows.length;
   });

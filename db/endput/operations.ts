@@ -1,7 +1,14 @@
 import type { KeptMessage } from '../../messages/message.ts';
 import { inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf, transactionOn } from '../pool.ts';
 import { conditionOf, type DeadLetterFilter, type Death, type LetterState } from './dead-letters.ts';
-import { BEGINS_CYCLE, byMessageId, joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageOf } from './messages.ts';
+import {
+  BEGINS_CYCLE,
+  byMessageId,
+  joinBodies,
+  MESSAGE_COLUMNS,
+  type MessageColumns,
+  messageReader,
+} from './messages.ts';
 import { TOTALS_NOW } from './totals.ts';
 import { writeAudit } from './users.ts';
 
@@ -193,8 +200,9 @@ export async function readNextLetters(
   bytes: number,
 ): Promise<TakenLetter[]> {
   const condition = conditionOf({ ...filter, message_ids: messageIds, state: TAKES[act] }, 4);
-  const { rows } = await client.query<MessageColumns & Pick<TakenLetter, 'revision' | 'diedAt'>>(
-    `with next as materialized (
+  const { rows } = await client.query<[revision: number, diedAt: string, ...MessageColumns]>({
+    rowMode: 'array',
+    text: `with next as materialized (
        select m.died_at, m.message_id from ingestion.messages m, ingestion.operations o
         where o.id = $1 and ${condition.sql} and m.died_at <= o.until
           and (o.after_died_at is null or (m.died_at, m.message_id) > (o.after_died_at, o.after_message_id))
@@ -205,12 +213,13 @@ export async function readNextLetters(
          from next n left join ingestion.message_bodies b using (message_id)
        window oldest as (order by n.died_at, n.message_id rows unbounded preceding)
      )
-     select ${MESSAGE_COLUMNS}, m.revision, m.died_at::text as "diedAt"
+     select m.revision, m.died_at::text, ${MESSAGE_COLUMNS}
        from sized s join ingestion.messages m using (message_id) ${joinBodies()}
       where coalesce(s.size, 0) <= $3 or s.place = 1 order by s.place`,
-    [id, limit, bytes, ...condition.values],
-  );
-  return rows.map((row) => ({ ...messageOf(row), revision: row.revision, diedAt: row.diedAt }));
+    values: [id, limit, bytes, ...condition.values],
+  });
+  const messageOf = messageReader();
+  return rows.map(([revision, diedAt, ...columns]) => ({ ...messageOf(...columns), revision, diedAt }));
 }
 
 const WHAT: Record<Exclude<Act, 'rebuild'>, string> = {
