@@ -5,6 +5,7 @@ import type { AnyKind, AttemptContext, Kinds, Query, Row } from '../messages/kin
 import type { Attempt, Message, Outcome } from '../messages/message.ts';
 import { isStepDone, nextAttempt, type StepDone } from '../messages/steps.ts';
 import { follow } from '../runtime/abort.ts';
+import { rememberingLast } from '../runtime/remembering.ts';
 import { EndputOutageError } from './outage-hold.ts';
 import type { Decide } from './outcome.ts';
 
@@ -76,8 +77,10 @@ export function createHandlers(options: HandlerOptions) {
     const results = progress?.results ?? {};
     let working: ReturnType<AnyKind['handle']> | undefined;
     try {
-      const about: AttemptContext = { messageId, attempt, results, signal: deadline.signal, query };
-      if (version) about.version = version.number;
+      const { signal } = deadline;
+      const about: AttemptContext = version
+        ? { messageId, attempt, results, signal, query, version: version.number }
+        : { messageId, attempt, results, signal, query };
       working = kind.handle(content.message, about);
       if (!(working instanceof Promise)) return succeeded(run, working);
     } catch (error) {
@@ -101,9 +104,10 @@ interface Run {
 export const attemptOf = (message: Message, outcome: Outcome, durationMs?: number): Attempt => ({
   message,
   outcome,
-  endedAt: new Date(),
+  endedAt: dateOf(Date.now()),
   durationMs,
 });
+const dateOf = rememberingLast((time: number) => new Date(time));
 
 const progressed = ({ cycle, attempt, progress }: Message, { step, result, delay }: StepDone): Outcome => ({
   state: 'waiting',

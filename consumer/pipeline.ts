@@ -74,7 +74,8 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   given.onGate(gate);
   let finished: Attempt[] = [];
   let groups = 0;
-  const commits = new Set<Promise<unknown>>();
+  /** Not a `Set`: its outgrown tables refer to each other, which keeps deleted entries alive until the next full garbage collection. */
+  let commits: readonly Promise<void>[] = [];
   let isDue = false;
 
   async function judgeAndStart(messages: readonly Named[]): Promise<void> {
@@ -157,7 +158,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   const mayBegin = () =>
     isCareful()
       ? groups === 0
-      : groups < GROUPS_AT_ONCE && (commits.size === 0 || finished.length >= batchSize.limit());
+      : groups < GROUPS_AT_ONCE && (commits.length === 0 || finished.length >= batchSize.limit());
 
   function settleFinished(): void {
     while (finished.length > 0 && !activities.hasFailed() && mayBegin()) {
@@ -176,9 +177,11 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   async function settleGroup(attempts: readonly Attempt[]): Promise<void> {
     const endTimer = metrics.batchDuration.startTimer();
     const endBatch = batchSize.begin();
-    const commit = settleAttempts(attempts, context, commits.size > 0 ? Promise.allSettled(commits) : undefined);
-    commits.add(commit);
-    const settled = await commit.finally(() => commits.delete(commit));
+    const commit = settleAttempts(attempts, context, commits.length > 0 ? Promise.all(commits) : undefined);
+    const forget = () => void (commits = commits.filter((other) => other !== ended));
+    const ended: Promise<void> = commit.then(forget, forget);
+    commits = [...commits, ended];
+    const settled = await commit;
     settleFinished();
     events.settled(settled);
     await followUpAttempts(settled, context);

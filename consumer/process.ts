@@ -5,7 +5,7 @@ import type { Kinds } from '../messages/kind.ts';
 import type { Listener } from '../messages/listener.ts';
 import { laneQueue } from '../rabbitmq/topology.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { keepHeapSmall, optimizeQuickly, runProcess, startHealthServer } from '../runtime/lifecycle.ts';
+import { allocateYoung, keepHeapSmall, optimizeQuickly, runProcess, startHealthServer } from '../runtime/lifecycle.ts';
 import { createLogger } from '../runtime/logger.ts';
 import { openTracing } from '../runtime/tracing.ts';
 import { type ConsumerSetup, setUpConsumer } from './configuration.ts';
@@ -31,6 +31,7 @@ export async function runConsumer(
   listeners: readonly Listener[] = [],
 ): Promise<void> {
   keepHeapSmall();
+  allocateYoung();
   optimizeQuickly();
   try {
     const setup = setUpConsumer(env, kinds, listeners);

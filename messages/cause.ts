@@ -40,5 +40,6 @@ export function causeOf(errorMessage: string): string {
 
 /** A UUID that all dead letters with the same cause share. */
 export const causeKey = (reason: string, errorKind: string, errorMessage: string): string =>
-  hashOf(`${reason}\n${errorKind}\n${latestCauseOf(errorMessage)}`);
+  latestHashOf(`${reason}\n${errorKind}\n${latestCauseOf(errorMessage)}`);
+const latestHashOf = rememberingLast(hashOf);
 const latestCauseOf = rememberingLast(causeOf);

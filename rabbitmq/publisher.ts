@@ -62,7 +62,8 @@ export async function createPublisher(connection: BrokerConnection) {
    */
   const returned: Message[] = [];
   let ended: BrokerUnavailableError | undefined;
-  const failAll = new Set<(error: BrokerUnavailableError) => void>();
+  /** Not a `Set`, which would keep confirmed messages in memory until the next full garbage collection. */
+  let failAll: readonly ((error: BrokerUnavailableError) => void)[] = [];
 
   channel.on('error', (error: Error) => (ended = new BrokerUnavailableError(`the channel closed: ${error.message}`)));
   // Runs before the library's own listener, which reports unconfirmed messages as if a queue had rejected them.
@@ -112,13 +113,13 @@ export async function createPublisher(connection: BrokerConnection) {
         const finish = (error?: Error) => {
           clearTimeout(timer);
           cutOff?.removeEventListener('abort', onCutOff);
-          failAll.delete(finish);
+          failAll = failAll.filter((other) => other !== finish);
           if (error) reject(error);
           else resolve();
         };
         const onCutOff = () => finish(new BrokerUnavailableError(`stopped before ${missing} messages were confirmed`));
         cutOff?.addEventListener('abort', onCutOff, { once: true });
-        failAll.add(finish);
+        failAll = [...failAll, finish];
         for (const publication of publications) {
           const { exchange, routingKey, body, mandatory } = publication;
           const messageId = publication.messageId ?? `${series}:${(unnamed += 1)}`;

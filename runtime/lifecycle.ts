@@ -127,11 +127,17 @@ export async function startHealthServer(options: {
 }
 
 /**
- * Makes V8 run a full garbage collection whenever the heap has grown by 160 % since the last one. With V8's defaults, the consumer peaked at
+ * Makes V8 run a full garbage collection whenever the heap has grown by 130 % since the last one. With V8's defaults, the consumer peaked at
  * 250 to 370 MB for 25 MB of live data. With this flag and a young generation of 16 MiB it stays below 200 MB, also when most attempts fail.
- * Collecting whenever the heap has doubled costs a fifth of the CPU. V8 reads the flag at each collection, so it can be set at run time.
+ * A lower value costs more CPU. V8 reads the flag at each collection, so it can be set at run time.
  */
-export const keepHeapSmall = (): void => setFlagsFromString('--heap-growing-percent=160');
+export const keepHeapSmall = (): void => setFlagsFromString('--heap-growing-percent=130');
+
+/**
+ * Turns off pretenuring. Messages in flight survive a minor collection, so V8 would allocate their objects in the old generation. They die
+ * moments later, but would keep everything that they refer to alive until the next full collection.
+ */
+export const allocateYoung = (): void => setFlagsFromString('--no-allocation-site-pretenuring');
 
 /**
  * Makes V8 inline only small functions, of up to 80 bytes of bytecode instead of 460. Optimized code is then ready sooner, which saves a

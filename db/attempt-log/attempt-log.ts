@@ -54,12 +54,12 @@ export function toEntries<Document>(
 ): { entries: Entry<Document>[]; refused: RefusedRecord[] } {
   const entries: Entry<Document>[] = [];
   const refused: RefusedRecord[] = [];
-  for (const [index, record] of records.entries()) {
+  records.forEach((record, index) => {
     try {
       entries.push({ record, document: toDocument(record, index) });
     } catch (error) {
       refused.push({ record, reason: reasonOf(error) });
     }
-  }
+  });
   return { entries, refused };
 }
