@@ -17,7 +17,7 @@ interface Open {
 
 interface Entry extends Named {
   /** One for each of `members`. */
-  deliveries: readonly Open[];
+  deliveries: Open[];
   /** The call of `take` that created the entry. */
   turn: number;
   /** Later deliveries, which are judged once the message is done. */
@@ -35,12 +35,11 @@ export function createInHand(acknowledge: (deliveries: readonly ConsumeMessage[]
 
   return {
     /** Returns the messages that can be judged now. */
-    take(delivered: readonly Delivery[]): Named[] {
+    take(deliveries: readonly Delivery[]): Named[] {
       const taken: Named[] = [];
       turn += 1;
-      for (const { raw, members, redelivered } of delivered) {
+      for (const { raw, members, redelivered } of deliveries) {
         const open = { raw, left: members.length };
-        const deliveries = [open];
         size += members.length;
         for (const member of members) {
           const { messageId } = member;
@@ -48,11 +47,11 @@ export function createInHand(acknowledge: (deliveries: readonly ConsumeMessage[]
           const unjudged = current?.turn === turn ? current : current?.next;
           if (unjudged) {
             unjudged.members.push(member);
-            unjudged.deliveries = [...unjudged.deliveries, open];
+            unjudged.deliveries.push(open);
             unjudged.redelivered ||= redelivered;
             continue;
           }
-          const entry = { messageId, members: [member], redelivered, deliveries, turn, next: undefined };
+          const entry = { messageId, members: [member], redelivered, deliveries: [open], turn, next: undefined };
           if (current) current.next = entry;
           else {
             inProgress.set(messageId, entry);
