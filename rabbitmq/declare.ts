@@ -37,13 +37,17 @@ async function declareAll(
       logger.info(`declared ${part.name}`);
     } else if (difference !== undefined) logger.warn({ difference }, explainDifference(part.name));
   }
-  await onChannel(connection, async (channel) => {
-    for (const { queue, exchange, routingKey, arguments: headers } of topology.bindings)
-      await channel.bindQueue(queue, exchange, routingKey, headers);
-  });
+  await declareBindings(connection, topology);
   const queues = topology.queues.map(({ name }) => name);
   if (replication) await warnOfMissingMembers(queues, replication, logger);
 }
+
+/** Rejects like `onChannel`, with reply code 404 if a queue or an exchange is missing. */
+export const declareBindings = (connection: BrokerConnection, { bindings }: Topology): Promise<void> =>
+  onChannel(connection, async (channel) => {
+    for (const { queue, exchange, routingKey, arguments: headers } of bindings)
+      await channel.bindQueue(queue, exchange, routingKey, headers);
+  });
 
 export const explainDifference = (name: string): string =>
   `${name} exists with other arguments and is used as it is. To replace it, stop the publishers, wait until it is empty, ` +

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { ConfirmChannel, Message, Options } from 'amqplib';
+import { inTime } from '../runtime/abort.ts';
 import { type Logger, reasonOf } from '../runtime/logger.ts';
 import {
   asUnavailable,
@@ -8,7 +9,7 @@ import {
   closeQuietly,
   openConnection,
 } from './connection.ts';
-import { declareTopology, type Replication } from './declare.ts';
+import { declareBindings, declareTopology, type Replication } from './declare.ts';
 import type { Topology } from './topology.ts';
 
 /** A message to publish. All messages are persistent. */
@@ -31,6 +32,8 @@ export interface Publication {
 
 /** Timeout in milliseconds for messages that are published after the shutdown deadline. */
 const LAST_WORDS = 1_000;
+/** Milliseconds within which an intact connection answers. */
+const CHECK_LIMIT = 1_000;
 
 /** A message that is routed to no queue. Its confirm shows that publishing is not blocked by a memory or disk alarm. */
 export const PROBE: Publication = {
@@ -175,8 +178,14 @@ export async function openPublisher(options: {
 }) {
   const connection = await openConnection(options.url, options);
   try {
-    await declareTopology(connection, options.topologyOf(connection.major), options.logger, options.replication);
-    return { connection, publisher: await createPublisher(connection) };
+    const topology = options.topologyOf(connection.major);
+    await declareTopology(connection, topology, options.logger, options.replication);
+    /** Whether the broker still answers and has the queues. Never rejects. */
+    const isIntact = async (): Promise<boolean> => {
+      const binding = declareBindings(connection, topology).then(() => true);
+      return (await inTime(binding, CHECK_LIMIT).catch(() => false)) ?? false;
+    };
+    return { connection, publisher: await createPublisher(connection), isIntact };
   } catch (error) {
     await connection.close();
     throw asUnavailable(error);

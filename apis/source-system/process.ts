@@ -103,6 +103,7 @@ export async function runSource(
       await app.close().finally(() => clearTimeout(impatience));
     });
     closers.push('imports', () => imports.stop());
+    closers.push('the connection to the broker', () => runs.disconnect());
     let publishing: Promise<void> | undefined;
     closers.push('continuous publishing', () => publishing);
     closers.push('the run', () => runs.stop(stopTimeout / 3));
@@ -115,5 +116,9 @@ export async function runSource(
       publishing = prepared.then(() =>
         runs.publishContinuously(tables ? INTERVAL.tables : INTERVAL.orders, stopping.signal),
       );
+    else
+      prepared
+        .then(async () => runs.connect(await open()))
+        .catch((error: unknown) => logger.debug({ err: error }, 'the first run will connect to the broker'));
   });
 }

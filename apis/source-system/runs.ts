@@ -5,12 +5,12 @@ import { hasWork } from '../../db/attached/changes.ts';
 import { lastSent } from '../../db/attached/outbox.ts';
 import type { Pool } from '../../db/pool.ts';
 import { refuseStandby, type SourceIdentity } from '../../db/source/identity.ts';
-import type { PublisherSession } from '../../rabbitmq/publisher.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { keepRunning, retry } from '../../runtime/keep-running.ts';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
 import { ApiError } from '../http/errors.ts';
 import { createMeters } from '../../runtime/meters.ts';
+import { createKeptSession } from './kept-session.ts';
 import { type CursorDocument, type HeldLease, LeaseLostError, RedisUnavailableError, type RunLease } from './lease.ts';
 import {
   type Cursor,
@@ -135,14 +135,19 @@ export function createRuns(
   },
 ) {
   const { system, pool, lease, metrics } = options;
-  /** The session of the last run, if runs start continuously. */
-  let spare: PublisherSession | undefined;
+  const kept = createKeptSession();
   let isContinuous = false;
   /** That of the current run, because a session may serve several. */
   let waits: Waits = () => undefined;
   const stopping = new AbortController();
   let latest: OwnRun | undefined;
   let starting: Promise<OwnRun> | undefined;
+
+  const connect = (tables: readonly PublishedTable[]) =>
+    openSession(
+      { ...options, waits: (what, reason) => waits(what, reason), logger: options.logger.child({ system }) },
+      tables,
+    );
 
   /** Resolves once a run has started. Rejects with an `ApiError` (409) if one is in progress, or with the error of a server. */
   async function start(): Promise<OwnRun> {
@@ -174,10 +179,10 @@ export function createRuns(
     }, options.leaseMilliseconds / 3);
     waits = waitsOf(run);
     try {
-      const [tables, identity] = await Promise.all([options.openTables(), options.identity()]);
-      const session =
-        spare ?? (await openSession({ ...options, waits: (what, reason) => waits(what, reason), logger }, tables));
-      spare = undefined;
+      const tables = await options.openTables();
+      const identity = await options.identity();
+      // A run on request is refused without a broker, while a continuous one waits for it.
+      const session = (isContinuous ? kept.take() : await kept.takeIntact()) ?? (await connect(tables));
       const done = carryOut(identity, { run, abort }, held, { session, tables, waits, logger });
       latest = { run, abort, done: done.finally(() => clearInterval(renewing)) };
       return latest;
@@ -236,8 +241,8 @@ export function createRuns(
         runId: run.run_id,
         onEnd: (session) => {
           // An aborted run may still be waiting for confirms, and closes its session then.
-          if (isContinuous && !stopping.signal.aborted && !abort.signal.aborted) spare = session;
-          else void session.connection.close();
+          if (abort.signal.aborted) void session.connection.close();
+          else kept.keep(session);
         },
         writeCursor: (next) => {
           cursor = next;
@@ -272,6 +277,10 @@ export function createRuns(
 
   return {
     start,
+    /** Connects to the broker before the first run. Rejects with a `BrokerUnavailableError`. */
+    connect: async (tables: readonly PublishedTable[]): Promise<void> => kept.keep(await connect(tables)),
+    /** Closes the connection that is kept between runs. Never rejects. */
+    disconnect: () => kept.close(),
     latest: (): Run | undefined => latest?.run,
     /** Releases the lease of any process and ends this process's run. Resolves with false if there was neither. */
     async unblock(): Promise<boolean> {
@@ -313,7 +322,6 @@ export function createRuns(
       const onFailure = (error: unknown) =>
         options.logger.warn({ err: error }, 'rows cannot be published now; retrying');
       await keepRunning(publishNew, { stop, backoff: { shortest: interval, longest: LONGEST_PAUSE }, onFailure });
-      await spare?.connection.close();
     },
   };
 }

@@ -40,8 +40,9 @@ export async function openOrders({
   ...given
 }: { pool: Pool; lane: string } & Pick<OrderStamp, 'system' | 'simulation'>): Promise<PublishedTable[]> {
   await refuseStandby(pool);
-  const [shape, identity] = await Promise.all([describeOrders(pool), readSourceIdentity(pool)]);
-  const stamp: OrderStamp = { ...given, identity };
+  // One after the other, because opening a second connection takes longer than both.
+  const shape = await describeOrders(pool);
+  const stamp: OrderStamp = { ...given, identity: await readSourceIdentity(pool) };
   const orders: PublishedTable = {
     ...publishableOrders(shape),
     ...{ type: ORDER_TYPE, lane },
