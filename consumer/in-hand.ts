@@ -84,6 +84,7 @@ export function createInHand(acknowledge: (deliveries: readonly ConsumeMessage[]
         }
         // A `Map` that has grown leaves its old table behind, which keeps deleted entries alive until the next full garbage collection.
         entry.members.length = 0;
+        entry.deliveries.length = 0;
         if (entry.next) {
           inProgress.set(messageId, entry.next);
           again.push(entry.next);

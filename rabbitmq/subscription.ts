@@ -32,7 +32,8 @@ export async function createSubscription(
   const waiting: ConsumeMessage[] = [];
   /** Totals of `waiting`. */
   const ready = { messages: 0, bytes: 0 };
-  const unacknowledged = new Set<ConsumeMessage>();
+  /** Oldest first. Not a `Set`, which would keep acknowledged bodies in memory until the next full garbage collection. */
+  let unacknowledged: ConsumeMessage[] = [];
   let bytes = 0;
   let goOn: (() => void) | undefined;
   let isClosed = false;
@@ -58,11 +59,6 @@ export async function createSubscription(
       goOn = undefined;
     }
   };
-  const settle = (delivery: ConsumeMessage): boolean => {
-    if (!unacknowledged.delete(delivery)) return false;
-    countBytes(-delivery.content.length);
-    return true;
-  };
 
   const take = (delivery: ConsumeMessage | null): void => {
     if (delivery === null) {
@@ -71,7 +67,7 @@ export async function createSubscription(
     }
     // It returns to the queue when the channel closes.
     if (isClosed) return;
-    unacknowledged.add(delivery);
+    unacknowledged.push(delivery);
     waiting.push(delivery);
     ready.messages += weightOf(delivery);
     ready.bytes += delivery.content.length;
@@ -95,10 +91,10 @@ export async function createSubscription(
    * nothing is in transit.
    */
   const isAtLimit = () =>
-    [...unacknowledged].filter(({ fields }) => fields.consumerTag === consumer.tag).length >= consumer.prefetch;
+    unacknowledged.filter(({ fields }) => fields.consumerTag === consumer.tag).length >= consumer.prefetch;
   /** True if most of the prefetch limit is unused, or used by messages that are done. A consumer that is merely busy must not fetch more. */
   const hasRoom = (inProgress: number): boolean => {
-    const delivered = [...unacknowledged].reduce((sum, delivery) => sum + weightOf(delivery), 0);
+    const delivered = unacknowledged.reduce((sum, delivery) => sum + weightOf(delivery), 0);
     return inProgress < most && 2 * inProgress < Math.max(most, delivered);
   };
   const adaptPrefetch = (weight: number): void => {
@@ -162,7 +158,7 @@ export async function createSubscription(
     async next(limit: number, patience: number, inProgress = () => most): Promise<ConsumeMessage[]> {
       const isEmpty = () => waiting.length === 0;
       while (isEmpty() && !isClosed && !ended) {
-        await until(() => !isEmpty(), unacknowledged.size > 0 ? STALL : undefined);
+        await until(() => !isEmpty(), unacknowledged.length > 0 ? STALL : undefined);
         if (isEmpty() && hasRoom(inProgress()) && isAtLimit()) replaceConsumer();
       }
       const isFull = () => ready.messages >= limit || ready.bytes > BATCH_BYTES;
@@ -188,15 +184,15 @@ export async function createSubscription(
      * frame. The others are acknowledged one by one.
      */
     acknowledge(deliveries: readonly ConsumeMessage[]): void {
-      const rest = new Set(deliveries);
-      let last: ConsumeMessage | undefined;
-      for (const oldest of unacknowledged) {
-        if (!rest.delete(oldest)) break;
-        settle(oldest);
-        last = oldest;
-      }
+      const given = new Set(deliveries);
+      const oldest = unacknowledged.findIndex((delivery) => !given.has(delivery));
+      const done = unacknowledged.filter((delivery) => given.has(delivery));
+      unacknowledged = unacknowledged.filter((delivery) => !given.has(delivery));
+      countBytes(-done.reduce((sum, { content }) => sum + content.length, 0));
+      const together = oldest === -1 ? done.length : oldest;
+      const last = done[together - 1];
       if (last) channel.ack(last, true);
-      for (const delivery of rest) if (settle(delivery)) channel.ack(delivery);
+      for (const delivery of done.slice(together)) channel.ack(delivery);
     },
     /** Makes `next` reject with this error. Deliveries that were already taken can still be acknowledged. */
     fail: end,
