@@ -93,7 +93,7 @@ async function measureJob(system: System, { arrival, transport, ttl, ...job }: J
   const before = await readCounts(consumers);
   const [publishedIn, { settled, logged, way }] = await Promise.all([
     publishedBefore ?? publish(),
-    untilAllSettled(system, consumers, orders),
+    untilAllSettled(system, consumers, orders, before),
   ]);
   const cpuAfter = await system.readCpu();
 
@@ -148,14 +148,15 @@ async function readCounts(consumers: readonly OurServer[]) {
 }
 
 /** Waits until all orders are settled and all attempts logged. Rejects after a minute without progress, or if a process exits. */
-async function untilAllSettled(system: System, consumers: readonly OurServer[], orders: number) {
-  const way: Milestone[] = [];
+async function untilAllSettled(system: System, consumers: readonly OurServer[], orders: number, before: Milestone) {
+  const way = [before];
   let settled: Awaited<ReturnType<typeof readCounts>> | undefined;
   let last = { attempts: -1, recorded: -1 };
   let movedAt = Date.now();
-  const startedAt = movedAt;
   let saidAt = movedAt;
   for (;;) {
+    // Reading metrics uses CPU of the consumer, and the databases know the exact end, so it is done rarely.
+    await sleep(1_000);
     await system.checkAlive();
     const counts = await readCounts(consumers);
     const { at, done, attempts, recorded, refused } = counts;
@@ -171,9 +172,6 @@ async function untilAllSettled(system: System, consumers: readonly OurServer[], 
       say(`  ${state}`);
       saidAt = at;
     }
-    // Reading metrics uses CPU of the consumer, and the databases know the exact end, so it is done rarely.
-    const left = ((at - startedAt) / done) * (orders - done);
-    await sleep(done === 0 ? 250 : Math.min(1_000, Math.max(250, left / 2)));
   }
 }
 
