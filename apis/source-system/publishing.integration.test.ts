@@ -1,5 +1,7 @@
-import { describe, expect, it } from 'vitest';
+import { connect } from 'amqplib';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../../test/harness/eventually.ts';
+import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
 import { createRunLease, LeaseLostError } from './lease.ts';
 import { send, startSourceUnderTest } from './source.fixture.ts';
 
@@ -244,6 +246,53 @@ describe('a run of a source', () => {
     expect(answer).toMatchObject({ status: 503, body: { code: 'BROKER_UNAVAILABLE' } });
     expect(answer.body.message).toMatch(/^The broker is unavailable: no connection/);
     expect(await source.state()).toMatchObject({ state: 'idle', unpublished: 1 });
+  });
+
+  it('is refused with 503 if the broker has gone since the last run', async () => {
+    const source = await startSourceUnderTest();
+    await source.insert(1);
+    await source.run();
+    await source.brokerAway();
+    await source.insert(1);
+    expect(await source.run()).toMatchObject({ status: 503, body: { code: 'BROKER_UNAVAILABLE' } });
+    await source.brokerBack();
+    expect(await source.run()).toMatchObject({ body: { state: 'finished', published: 1 } });
+  });
+
+  it('declares a queue again that was deleted since the last run, although another one takes its messages', async () => {
+    const source = await startSourceUnderTest();
+    await source.insert(1);
+    await source.run();
+    const connection = await connect(source.rabbitmqUrl);
+    const channel = await connection.createChannel();
+    await channel.assertQueue('copies');
+    await channel.bindQueue('copies', 'orders', 'order');
+    await channel.deleteQueue('primary_queue');
+    await connection.close();
+    await source.insert(2);
+    await source.run();
+    expect(await source.queued()).toBe(2);
+  });
+
+  it('needs no new connection to the broker, which the source opens when it starts', async () => {
+    const source = await startSourceUnderTest();
+    let greetings = 0;
+    const proxy = await startTcpProxy(Number(new URL(source.rabbitmqUrl).port), (chunk) => {
+      if (chunk.includes('capabilities')) greetings += 1;
+      return chunk;
+    });
+    onTestFinished(() => proxy.close());
+    const api = await source.startAnother({ RABBITMQ_URL: through(proxy, source.rabbitmqUrl) });
+    const publishOne = async () => {
+      await source.insert(1);
+      expect(await send(api, 'POST', '/v0/process/run?wait=true')).toMatchObject({ body: { published: 1 } });
+    };
+    await eventually(() => expect(greetings).toBe(1));
+    // This run opens its own connection if the first one is not ready yet.
+    await publishOne();
+    const before = greetings;
+    await publishOne();
+    expect(greetings).toBe(before);
   });
 
   it('publishes changed rows under the same ID with a higher version, and deletions', async () => {
