@@ -70,7 +70,7 @@ export function chooseRetryTransport(
 }
 
 /** Remaining delays are rounded up to a multiple of this many milliseconds, so that messages can share tickets. */
-const STEP = 100;
+const STEP = 20;
 
 const pluginTransport = (delays: readonly number[]): RetryTransport => ({
   name: 'plugin',

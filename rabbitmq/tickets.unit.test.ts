@@ -37,13 +37,13 @@ const shown = (publications: ReturnType<typeof ticketsFor>) =>
   ]);
 
 test('messages with the same delay share tickets of up to 200, and those that are due return immediately', () => {
-  const some = [...waiting(10_000, 401), ...waiting(-3), ...waiting(0), ...waiting(9_950), ...waiting(120, 1, 'money')];
+  const some = [...waiting(10_000, 401), ...waiting(-3), ...waiting(0), ...waiting(9_985), ...waiting(110, 1, 'money')];
   expect(shown(ticketsFor(some, choose('plugin', true)))).toEqual([
     ['orders_delayed order', 10_000, 200],
     ['orders_delayed order', 10_000, 200],
     ['orders_delayed order', 10_000, 2],
     ['orders order', undefined, 2],
-    ['orders_delayed lane_money', 200, 1],
+    ['orders_delayed lane_money', 120, 1],
   ]);
   expect(shown(ticketsFor(some, choose('ttl', true)))).toEqual([
     ['retries order', '10000', 200],

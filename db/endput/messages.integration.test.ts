@@ -21,6 +21,20 @@ const standing = async (id: string) => {
 /** True if the message was at the position at which the attempt started. */
 const moves = async (settlement: Attempt) => (await settle(pool, [settlement])).length === 1;
 
+test.each([
+  ['ten minutes ago', 600_000, 3_000_000],
+  ['longer ago than the delay', 7_200_000, 0],
+  ['in the future, because the clock was set back', -7_200_000, 3_600_000],
+])('a delay counts from the end of the attempt, which was %s', async (_when, ago, left) => {
+  const messageId = randomUUID();
+  for (const at of [undefined, { cycle: 0, attempt: 1 }]) {
+    const attempt = waiting({ messageId, delay: 3_600_000, ...(at && { at }) });
+    expect(await moves({ ...attempt, endedAt: new Date(Date.now() - ago) })).toBe(true);
+    const message = (await readMessages(pool, [messageId])).get(messageId);
+    expect(Math.abs(dueIn(message) - left)).toBeLessThan(60_000);
+  }
+});
+
 test('an attempt is settled only from the current position of its message, and only once', async () => {
   const messageId = randomUUID();
   expect(await moves(waiting({ messageId, at: { cycle: 0, attempt: 0 } }))).toBe(false);

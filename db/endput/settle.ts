@@ -23,16 +23,17 @@ export async function settle(pool: Pool, attempts: readonly Attempt[]): Promise<
   }
 }
 
-/** Writes the outcomes of attempts, and resolves with those that took effect. */
-type Write = (client: PoolClient, attempts: Attempt[]) => Promise<Attempt[]>;
+/** Writes the outcomes of attempts, and resolves with those that took effect. `began` is the time just before the transaction. */
+type Write = (client: PoolClient, attempts: Attempt[], began: number) => Promise<Attempt[]>;
 
 function settleWith(insertNew: Write, pool: Pool, attempts: readonly Attempt[]): Promise<Attempt[]> {
   // To avoid deadlocks, every process writes new messages first.
   const first = attempts.filter(({ message }) => message.state === 'new');
   const others = attempts.filter(({ message }) => message.state !== 'new');
+  const began = Date.now();
   return inTransaction(pool, async (client) => {
-    const inserted = first.length > 0 ? await insertNew(client, first) : [];
-    const settled = others.length > 0 ? inserted.concat(await updateMessages(client, others)) : inserted;
+    const inserted = first.length > 0 ? await insertNew(client, first, began) : [];
+    const settled = others.length > 0 ? inserted.concat(await updateMessages(client, others, began)) : inserted;
     await keepProgress(client, settled);
     await storeRows(client, settled);
     return settled;
@@ -57,15 +58,25 @@ const FIRST_ATTEMPT: Columns<Attempt> = {
   attempt: ['int4', () => 1],
 };
 
+/**
+ * Milliseconds from `began` until the next attempt. A delay counts from the end of the attempt, as it does for the ticket. At least a
+ * millisecond of it is left, because the record of a step says whether it waits.
+ */
+function dueIn({ outcome, endedAt }: Attempt, began: number): number | undefined {
+  if (outcome.state !== 'waiting') return undefined;
+  const delay = Math.round(outcome.delay);
+  return Math.min(delay, Math.max(1, delay - (began - endedAt.getTime())));
+}
+
 /** The rows of new messages. Their times follow the clock of the database. */
-async function newRowsOf(client: PoolClient, attempts: readonly Attempt[]) {
+async function newRowsOf(client: PoolClient, attempts: readonly Attempt[], began: number) {
   const [clock] = attempts.some(isUnfinished) ? await rowsOf<{ now: Date }>(client, 'select now()') : [];
   const now = Number(clock?.now);
   return bulkOf<Attempt>({
     ...FIRST_ATTEMPT,
     due_at: [
       'timestamptz',
-      ({ outcome }) => (outcome.state === 'waiting' ? now + Math.round(outcome.delay) : undefined),
+      (attempt) => (attempt.outcome.state === 'waiting' ? now + (dueIn(attempt, began) ?? 0) : undefined),
     ],
     died_at: ['timestamptz', ({ outcome }) => (outcome.state === 'dead' ? now : undefined)],
   });
@@ -76,14 +87,14 @@ const isUnfinished = ({ outcome }: Attempt) => outcome.state === 'waiting' || ou
 const unfinishedOf = (attempts: readonly Attempt[]) => attempts.filter(isUnfinished).map(({ message }) => message);
 
 /** Rejects with a unique violation if one of the messages exists. */
-const copyMessages: Write = async (client, attempts) => {
-  await (await newRowsOf(client, attempts)).copy(client, 'ingestion.messages', attempts);
+const copyMessages: Write = async (client, attempts, began) => {
+  await (await newRowsOf(client, attempts, began)).copy(client, 'ingestion.messages', attempts);
   await copyBodies(client, unfinishedOf(attempts));
   return attempts;
 };
 
-const insertMessages: Write = async (client, attempts) => {
-  const rows = await newRowsOf(client, attempts);
+const insertMessages: Write = async (client, attempts, began) => {
+  const rows = await newRowsOf(client, attempts, began);
   const moved = await movedBy(client, attempts, {
     name: 'insert_messages',
     text: `
@@ -100,28 +111,28 @@ const insertMessages: Write = async (client, attempts) => {
   return moved;
 };
 
-const LATER_ATTEMPTS = bulkOf<Attempt>({
+const POSITION: Columns<Attempt> = {
   message_id: ['uuid', ({ message }) => message.messageId],
   // With a constant instead of this column, the planner may read all waiting messages.
   was: ['text', () => 'waiting'],
   cycle: ['int4', ({ message }) => message.cycle],
   attempt: ['int4', ({ message }) => message.attempt],
-  delay: ['int8', ({ outcome }) => (outcome.state === 'waiting' ? Math.round(outcome.delay) : undefined)],
-  ...OUTCOME,
-});
+};
 
-const updateMessages: Write = (client, attempts) =>
-  movedBy(client, attempts, {
+const updateMessages: Write = (client, attempts, began) => {
+  const rows = bulkOf<Attempt>({ ...POSITION, delay: ['int8', (attempt) => dueIn(attempt, began)], ...OUTCOME });
+  return movedBy(client, attempts, {
     name: 'update_messages',
     text: `
       update ingestion.messages m
          set state = i.state, attempt = m.attempt + 1, deaths = 0, revision = m.revision + 1, changed_at = now(),
              due_at = now() + i.delay * interval '1 ms', died_at = case when i.state = 'dead' then now() end, reason = i.reason,
              error_kind = i.error_kind, error_message = i.error_message, cause_key = i.cause_key, title = coalesce(i.title, m.title)
-        from (select * from ${LATER_ATTEMPTS.unnest()} order by message_id) i
+        from (select * from ${rows.unnest()} order by message_id) i
        where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and m.attempt = i.attempt`,
-    values: LATER_ATTEMPTS.values(attempts),
+    values: rows.values(attempts),
   });
+};
 
 /** Runs a statement on `messages`. It nearly always moves all messages, so it does not return their IDs. */
 async function movedBy(client: PoolClient, attempts: Attempt[], statement: QueryConfig): Promise<Attempt[]> {
