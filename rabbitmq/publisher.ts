@@ -8,6 +8,7 @@ import {
   BrokerUnavailableError,
   closeQuietly,
   openConnection,
+  replyCodeOf,
 } from './connection.ts';
 import { declareBindings, declareTopology, type Replication } from './declare.ts';
 import type { Topology } from './topology.ts';
@@ -180,10 +181,10 @@ export async function openPublisher(options: {
   try {
     const topology = options.topologyOf(connection.major);
     await declareTopology(connection, topology, options.logger, options.replication);
-    /** Whether the broker still answers and has the queues. Never rejects. */
+    /** Whether the broker still answers and has the queues. A user who may not bind them only learns the former. Never rejects. */
     const isIntact = async (): Promise<boolean> => {
       const binding = declareBindings(connection, topology).then(() => true);
-      return (await inTime(binding, CHECK_LIMIT).catch(() => false)) ?? false;
+      return (await inTime(binding, CHECK_LIMIT).catch((error: unknown) => replyCodeOf(error) === 403)) ?? false;
     };
     return { connection, publisher: await createPublisher(connection), isIntact };
   } catch (error) {

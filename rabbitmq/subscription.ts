@@ -184,6 +184,7 @@ export async function createSubscription(
      * frame. The others are acknowledged one by one.
      */
     acknowledge(deliveries: readonly ConsumeMessage[]): void {
+      if (deliveries.length === 0) return;
       const given = new Set(deliveries);
       const oldest = unacknowledged.findIndex((delivery) => !given.has(delivery));
       const done = unacknowledged.filter((delivery) => given.has(delivery));

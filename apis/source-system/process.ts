@@ -118,7 +118,10 @@ export async function runSource(
       );
     else
       prepared
-        .then(async () => runs.connect(await open()))
+        .then(async () => {
+          stopping.signal.throwIfAborted();
+          await runs.connect(await open());
+        })
         .catch((error: unknown) => logger.debug({ err: error }, 'the first run will connect to the broker'));
   });
 }

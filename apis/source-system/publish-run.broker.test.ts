@@ -10,7 +10,8 @@ import { brokerOf } from '../../rabbitmq/declare.ts';
 import { createDatabase } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { createSourceUser, createVhost, drain, eachBroker, type RunningBroker } from '../../test/harness/vhosts.ts';
-import { openSession, publishRun, type PublishRunOptions } from './publish-run.ts';
+import { publishRun, type PublishRunOptions } from './publish-run.ts';
+import { openSession } from './session.ts';
 import { openTables } from './tables.ts';
 
 const logger = pino({ level: 'silent' });
@@ -39,16 +40,19 @@ async function createSource(broker: RunningBroker | undefined, names: string[], 
     rabbitmq: brokerOf({ RABBITMQ_URL: url, RABBITMQ_HEARTBEAT: 30, RABBITMQ_MANAGEMENT_URL: '', QUEUE_MEMBERS: 1 }),
     waits: () => undefined,
   });
+  const connect = (url: string) => openSession(optionsFor(url), tables, () => optionsFor(url));
   const { signal } = new AbortController();
   return {
     pool,
     createUser: () => createSourceUser(broker, vhost.url),
-    declare: async () => (await openSession(optionsFor(vhost.url), tables)).connection.close(),
+    connect,
+    declare: async () => (await connect(vhost.url)).connection.close(),
     run: async (more: Partial<PublishRunOptions> = {}, url = vhost.url) =>
       publishRun({
         ...optionsFor(url),
         ...{ runId: 'test', tables, stop: signal, abort: signal },
-        session: await openSession(optionsFor(url), tables),
+        session: await connect(url),
+        connect: () => connect(url),
         onEnd: ({ connection }) => void connection.close(),
         writeCursor: () => Promise.resolve(),
         confirmed: () => undefined,
@@ -62,6 +66,15 @@ const THREE_ROWS = 'create table t (id int primary key); insert into t values (1
 
 for (const { title, broker } of eachBroker()) {
   describe.skipIf(broker === undefined)(title, () => {
+    test('the session of a user who may only publish is intact until its connection closes', async () => {
+      const source = await createSource(broker, ['t'], THREE_ROWS);
+      await source.declare();
+      const session = await source.connect(await source.createUser());
+      expect(await session.isIntact()).toBe(true);
+      await session.connection.close();
+      expect(await session.isIntact()).toBe(false);
+    });
+
     test('a user who may only publish waits until the queues are declared, and then publishes under its name', async () => {
       const source = await createSource(broker, ['t'], THREE_ROWS);
       const url = await source.createUser();

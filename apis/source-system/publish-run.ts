@@ -8,8 +8,7 @@ import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { BrokerUnavailableError, userOf } from '../../rabbitmq/connection.ts';
 import type { Replication } from '../../rabbitmq/declare.ts';
-import { openPublisher, type Publication, type PublisherSession } from '../../rabbitmq/publisher.ts';
-import { sourceTopology } from '../../rabbitmq/topology.ts';
+import type { Publication, PublisherSession } from '../../rabbitmq/publisher.ts';
 import { follow, unlessAborted } from '../../runtime/abort.ts';
 import { retry } from '../../runtime/keep-running.ts';
 import { CodedError, type Logger } from '../../runtime/logger.ts';
@@ -46,8 +45,10 @@ export interface Cursor {
 export interface PublishRunOptions extends RunOptions {
   runId: string;
   tables: readonly PublishedTable[];
-  /** Opened before the run starts, so that no run starts without a broker. If it breaks, the run opens another one. */
+  /** Opened before the run starts, so that no run starts without a broker. */
   session: PublisherSession;
+  /** Opens another session if that one breaks. */
+  connect: () => Promise<PublisherSession>;
   /** Receives the session at the end, unless it is broken. */
   onEnd: (session: PublisherSession) => void;
   /** Stores the cursor, which is undefined at the start. Rejects with a `LeaseLostError` if the run must end. */
@@ -107,7 +108,7 @@ export async function publishRun(options: PublishRunOptions): Promise<'finished'
   }
 
   async function publishNow(publications: Publication[]): Promise<void> {
-    const current = session ?? (await openSession(options, tables));
+    const current = session ?? (await options.connect());
     if (abort.aborted) {
       // The run has already ended and will not close this connection.
       void current.connection.close();
@@ -256,25 +257,3 @@ export async function publishRun(options: PublishRunOptions): Promise<'finished'
 
 const isOutage = (error: unknown): error is Error & { code: string } =>
   [SourceUnavailableError, BrokerUnavailableError, RedisUnavailableError].some((type) => error instanceof type);
-
-/** Opens a connection to the broker for one run. Rejects with a `BrokerUnavailableError`. */
-export function openSession(
-  options: RunOptions & { waits: Waits },
-  tables: readonly PublishedTable[],
-): Promise<PublisherSession> {
-  const { system, lanes, hasOutbox, rabbitmq, waits, logger } = options;
-  const used = hasOutbox ? lanes.all.keys() : tables.map(({ lane }) => lane);
-  // Clears the previous connection's alarm.
-  waits('alarm', undefined);
-  return openPublisher({
-    ...rabbitmq,
-    name: `${system}: run`,
-    topologyOf: (brokerMajor) => ({ ...sourceTopology(brokerMajor, [...new Set(used)]), isOptional: true }),
-    logger,
-    onBlocked(reason) {
-      waits('alarm', reason);
-      if (reason === undefined) logger.info('the run continues: the broker accepts messages again');
-      else logger.warn(`the run waits: ${reason}`);
-    },
-  });
-}

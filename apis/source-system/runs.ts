@@ -10,16 +10,9 @@ import { keepRunning, retry } from '../../runtime/keep-running.ts';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
 import { ApiError } from '../http/errors.ts';
 import { createMeters } from '../../runtime/meters.ts';
-import { createKeptSession } from './kept-session.ts';
 import { type CursorDocument, type HeldLease, LeaseLostError, RedisUnavailableError, type RunLease } from './lease.ts';
-import {
-  type Cursor,
-  openSession,
-  publishRun,
-  type PublishRunOptions,
-  type RunOptions,
-  type Waits,
-} from './publish-run.ts';
+import { type Cursor, publishRun, type PublishRunOptions, type RunOptions, type Waits } from './publish-run.ts';
+import { createKeptSession, openSession, type RunReports } from './session.ts';
 import type { PublishedTable } from './tables.ts';
 
 /** Dependencies of the routes of a source. */
@@ -137,17 +130,12 @@ export function createRuns(
   const { system, pool, lease, metrics } = options;
   const kept = createKeptSession();
   let isContinuous = false;
-  /** That of the current run, because a session may serve several. */
-  let waits: Waits = () => undefined;
+  let reports: RunReports = { waits: () => undefined, logger: options.logger };
   const stopping = new AbortController();
   let latest: OwnRun | undefined;
   let starting: Promise<OwnRun> | undefined;
 
-  const connect = (tables: readonly PublishedTable[]) =>
-    openSession(
-      { ...options, waits: (what, reason) => waits(what, reason), logger: options.logger.child({ system }) },
-      tables,
-    );
+  const connect = (tables: readonly PublishedTable[]) => openSession(options, tables, () => reports);
 
   /** Resolves once a run has started. Rejects with an `ApiError` (409) if one is in progress, or with the error of a server. */
   async function start(): Promise<OwnRun> {
@@ -177,13 +165,13 @@ export function createRuns(
         else if (!(error instanceof RedisUnavailableError)) logger.error({ err: error }, 'renewing the lease failed');
       });
     }, options.leaseMilliseconds / 3);
-    waits = waitsOf(run);
+    reports = { waits: waitsOf(run), logger };
     try {
       const tables = await options.openTables();
       const identity = await options.identity();
       // A run on request is refused without a broker, while a continuous one waits for it.
       const session = (isContinuous ? kept.take() : await kept.takeIntact()) ?? (await connect(tables));
-      const done = carryOut(identity, { run, abort }, held, { session, tables, waits, logger });
+      const done = carryOut(identity, { run, abort }, held, { session, tables, ...reports });
       latest = { run, abort, done: done.finally(() => clearInterval(renewing)) };
       return latest;
     } catch (error) {
@@ -239,6 +227,7 @@ export function createRuns(
         ...options,
         ...connected,
         runId: run.run_id,
+        connect: () => connect(connected.tables),
         onEnd: (session) => {
           // An aborted run may still be waiting for confirms, and closes its session then.
           if (abort.signal.aborted) void session.connection.close();
