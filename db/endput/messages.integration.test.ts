@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { openEndput } from '../../test/harness/databases.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';
 import { createPool } from '../pool.ts';
@@ -22,16 +22,21 @@ const standing = async (id: string) => {
 const moves = async (settlement: Attempt) => (await settle(pool, [settlement])).length === 1;
 
 test.each([
-  ['ten minutes ago', 600_000, 3_000_000],
-  ['longer ago than the delay', 7_200_000, 0],
-  ['in the future, because the clock was set back', -7_200_000, 3_600_000],
-])('a delay counts from the end of the attempt, which was %s', async (_when, ago, left) => {
+  ['counts from the end of the attempt', 200, 9_800],
+  ['is whole if the clock has jumped ahead', 3_600_000, 10_000],
+  ['is whole if the clock was set back', -3_600_000, 10_000],
+])('a delay %s', async (_what, ago, left) => {
+  vi.setSystemTime(Date.now());
+  onTestFinished(() => void vi.useRealTimers());
   const messageId = randomUUID();
   for (const at of [undefined, { cycle: 0, attempt: 1 }]) {
-    const attempt = waiting({ messageId, delay: 3_600_000, ...(at && { at }) });
+    const attempt = waiting({ messageId, delay: 10_000, ...(at && { at }) });
     expect(await moves({ ...attempt, endedAt: new Date(Date.now() - ago) })).toBe(true);
-    const message = (await readMessages(pool, [messageId])).get(messageId);
-    expect(Math.abs(dueIn(message) - left)).toBeLessThan(60_000);
+    const { rows } = await pool.query<{ left: number }>(
+      'select extract(epoch from due_at - changed_at)::float8 * 1000 as left from messages where message_id = $1',
+      [messageId],
+    );
+    expect(rows[0]?.left).toBeCloseTo(left, -1);
   }
 });
 

@@ -58,14 +58,15 @@ const FIRST_ATTEMPT: Columns<Attempt> = {
   attempt: ['int4', () => 1],
 };
 
-/**
- * Milliseconds from `began` until the next attempt. A delay counts from the end of the attempt, as it does for the ticket. At least a
- * millisecond of it is left, because the record of a step says whether it waits.
- */
+/** Milliseconds. If an attempt seems to have ended longer ago, the consumer's clock may have jumped, so its whole delay begins now. */
+const MOST_ELAPSED = 500;
+
+/** Milliseconds from `began` until the next attempt. A delay counts from the end of the attempt, as it does for the ticket. */
 function dueIn({ outcome, endedAt }: Attempt, began: number): number | undefined {
   if (outcome.state !== 'waiting') return undefined;
   const delay = Math.round(outcome.delay);
-  return Math.min(delay, Math.max(1, delay - (began - endedAt.getTime())));
+  const elapsed = began - endedAt.getTime();
+  return elapsed > 0 && elapsed < Math.min(delay, MOST_ELAPSED) ? delay - elapsed : delay;
 }
 
 /** The rows of new messages. Their times follow the clock of the database. */
