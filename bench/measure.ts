@@ -155,8 +155,12 @@ async function untilAllSettled(system: System, consumers: readonly OurServer[], 
   let movedAt = Date.now();
   let saidAt = movedAt;
   for (;;) {
-    // Reading metrics uses CPU of the consumer, and the databases know the exact end, so it is done rarely.
-    await sleep(1_000);
+    // Reading metrics uses CPU of the consumer, and the databases know the exact end, so it is done rarely. A long run is read more often
+    // near its end, because its last tenth is compared with the others.
+    const { at: readAt, done: doneSoFar } = way.at(-1) ?? before;
+    const elapsed = readAt - before.at;
+    const left = elapsed < 10_000 ? Infinity : (elapsed / doneSoFar) * (orders - doneSoFar);
+    await sleep(Math.min(1_000, Math.max(250, left / 2)));
     await system.checkAlive();
     const counts = await readCounts(consumers);
     const { at, done, attempts, recorded, refused } = counts;
