@@ -78,12 +78,27 @@ test('a message is read as it was written, and its body byte for byte', async ()
   expect(await readMessages(pool, [randomUUID()])).toEqual(new Map());
 });
 
-test('only a body of plain ASCII is offered as text', async () => {
-  const settlements = ['{"a": "tea"}', '{"a": "thé"}', '{"a": "\\n"}'].map((text) => dead({ body: Buffer.from(text) }));
+test('bodies that are text keep their bytes, and only those of ASCII are offered as text', async () => {
+  const texts = ['{"a": "tea"}', '{"a": "\\n"}', '', '{"a": "thé 🫖"}', '\uFEFF{}', '\uFFFD'];
+  const settlements = texts.map((text) => dead({ body: Buffer.from(text) }));
   await settle(pool, settlements);
   const ids = settlements.map(({ messageId }) => messageId);
   const rows = await readMessages(pool, ids);
-  expect(ids.map((id) => rows.get(id)?.asciiBody)).toEqual(['{"a": "tea"}', undefined, undefined]);
+  expect(ids.map((id) => rows.get(id)?.body())).toEqual(texts.map((text) => Buffer.from(text)));
+  expect(ids.flatMap((id) => rows.get(id)?.asciiBody ?? [])).toEqual(texts.slice(0, 3));
+});
+
+test.each([
+  ['a NUL', Buffer.from('a\0b')],
+  ['Latin-1', Buffer.from('thé', 'latin1')],
+  ['half of a surrogate pair', Buffer.of(0xed, 0xa0, 0x80)],
+])('a body with %s is read together with others', async (_, odd) => {
+  const bodies = [Buffer.from('{"a": "thé"}'), odd];
+  const settlements = bodies.map((body) => dead({ body }));
+  await settle(pool, settlements);
+  const ids = settlements.map(({ messageId }) => messageId);
+  const rows = await readMessages(pool, ids);
+  expect(ids.map((id) => rows.get(id)?.body())).toEqual(bodies);
 });
 
 test('of a group, only the messages that had not moved on are settled', async () => {

@@ -4,7 +4,8 @@ import type { Arrived, DeadLetterReason, KeptMessage, MessageState } from '../..
 import type { Progress } from '../../messages/steps.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
 import { bulkOf, type Columns } from '../bulk.ts';
-import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../pool.ts';
+import { isDatabaseError } from '../errors.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClient } from '../pool.ts';
 import { keepBodies } from './bodies.ts';
 
 /**
@@ -12,12 +13,16 @@ import { keepBodies } from './bodies.ts';
  * duplicates, repeated statements and late processes change nothing.
  */
 
-/** Columns of `messages m` and `message_bodies b`. They are read with `rowMode: 'array'`, which is much cheaper than an object for each row. */
-export const MESSAGE_COLUMNS = `
+const columnsWith = (body: string) => `
   m.message_id, m.kind, m.source, m.state, m.cycle, m.attempt,
   floor(date_part('epoch', coalesce(m.died_at, m.changed_at)) * 1000),
   floor(date_part('epoch', m.due_at - (select clock_timestamp())) * 1000), m.reason, m.error_kind, m.error_message,
-  b.traceparent, encode(b.body, 'escape'), b.progress, m.version::float8, encode(uuid_send(m.content), 'hex'), m.row_key`;
+  b.traceparent, ${body}, b.progress, m.version::float8, encode(uuid_send(m.content), 'hex'), m.row_key`;
+
+/** Columns of `messages m` and `message_bodies b`. They are read with `rowMode: 'array'`, which is much cheaper than an object for each row. */
+export const MESSAGE_COLUMNS = columnsWith(`null, encode(b.body, 'escape')`);
+/** The same without the cost of escaping. The statement fails if a body is not text that the database can represent. */
+const TEXT_COLUMNS = columnsWith(`convert_from(b.body, 'UTF8'), null`);
 
 /** A row with `MESSAGE_COLUMNS`. */
 export type MessageColumns = Parameters<ReturnType<typeof messageReader>>;
@@ -44,6 +49,7 @@ export function messageReader() {
     errorKind: FailureKind | null,
     errorMessage: string | null,
     traceparent: string | null,
+    textBody: string | null,
     escapedBody: string | null,
     progress: Progress | null,
     version: number | null,
@@ -58,8 +64,9 @@ export function messageReader() {
       attempt,
       traceparent: traceparent ?? undefined,
       // Not cached: most messages need their bytes only once, and a buffer that outlives an attempt is expensive to collect.
-      body: () => (escapedBody === null ? undefined : unescaped(escapedBody)),
-      asciiBody: escapedBody === null || escapedBody.includes('\\') ? undefined : escapedBody,
+      body: () =>
+        textBody !== null ? Buffer.from(textBody) : escapedBody !== null ? unescaped(escapedBody) : undefined,
+      asciiBody: textBody !== null && Buffer.byteLength(textBody) === textBody.length ? textBody : undefined,
       version: version === null ? undefined : { number: version, digest: digest ?? undefined, key: key ?? undefined },
       content: undefined,
       progress: progress ?? undefined,
@@ -103,19 +110,28 @@ export const joinBodies = (largest = 16 * 1024 * 1024): string =>
 
 const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });
 
-export async function readMessages(
-  client: Pool | PoolClient,
-  messageIds: readonly string[],
-): Promise<Map<string, KeptMessage>> {
+export async function readMessages(pool: Pool, messageIds: readonly string[]): Promise<Map<string, KeptMessage>> {
   if (messageIds.length === 0) return new Map();
-  const { rows } = await client.query<MessageColumns>({
-    name: 'read_messages',
-    rowMode: 'array',
-    text: `
-      select ${MESSAGE_COLUMNS}
-        from ingestion.messages m ${joinBodies()} where m.message_id = any ($1::uuid[])`,
-    values: IDS.values(messageIds),
-  });
+  const read = (client: PoolClient, name: string, columns: string) =>
+    rowsOf<MessageColumns>(client, {
+      name,
+      rowMode: 'array',
+      text: `select ${columns} from ingestion.messages m ${joinBodies()} where m.message_id = any ($1::uuid[])`,
+      values: IDS.values(messageIds),
+    });
+  // `pool.query` would close the connection after any error.
+  const rows = await withClient(pool, (client, isBroken) =>
+    read(client, 'read_messages', TEXT_COLUMNS)
+      .catch((error: unknown) => {
+        // The function is undefined if the encoding of the database has no conversion from UTF-8.
+        if (!isDatabaseError(error, 'data_exception', 'undefined_function')) throw error;
+        return read(client, 'read_escaped_messages', MESSAGE_COLUMNS);
+      })
+      .catch((error: unknown) => {
+        isBroken();
+        throw error;
+      }),
+  );
   const messageOf = messageReader();
   const messages = new Map<string, KeptMessage>();
   for (const row of rows) messages.set(row[0], messageOf(...row));
