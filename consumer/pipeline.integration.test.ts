@@ -4,6 +4,7 @@ import type { ConsumeMessage } from 'amqplib';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { insertAllWaiting } from '../db/endput/messages.ts';
+import { inTransaction, rowsOf } from '../db/pool.ts';
 import { Unavailable } from '../messages/failure.ts';
 import { kindsOf, type Handler, type Kind } from '../messages/kind.ts';
 import { type Lane, lanesOf } from '../messages/lanes.ts';
@@ -191,24 +192,40 @@ test('a list is acknowledged when all of its messages are done', async () => {
 
 test('while attempts are being recorded others start, and each is acknowledged once it is recorded', async () => {
   const pipeline = startPipeline();
-  for (const [n, name] of ['a', 'b', 'c'].entries()) {
+  for (const [n, name] of ['a', 'b', 'c', 'd', 'e'].entries()) {
     pipeline.deliver(named(name));
     await eventually(() => expect(pipeline.recording).toHaveLength(n + 1));
   }
-  expect(pipeline.did).toEqual(['run a', 'run b', 'run c']);
-  pipeline.deliver(named('d'));
+  expect(pipeline.did).toEqual(['run a', 'run b', 'run c', 'run d', 'run e']);
+  pipeline.deliver(named('f'));
   await sleep(50);
-  // Three groups are in progress, so the fourth attempt is settled later.
-  expect(pipeline.recording).toHaveLength(3);
+  // Five groups are in progress, so the sixth attempt is settled later.
+  expect(pipeline.recording).toHaveLength(5);
   pipeline.recording[1]?.confirm();
-  await eventually(() => expect(pipeline.recording).toHaveLength(4));
-  expect(pipeline.did).toEqual(['run a', 'run b', 'run c', 'run d', 'acknowledge b']);
+  await eventually(() => expect(pipeline.recording).toHaveLength(6));
+  expect(pipeline.did.slice(5)).toEqual(['run f', 'acknowledge b']);
   // Attempts in progress are finished even after the subscription is closed.
   pipeline.close();
   for (const { confirm } of pipeline.recording) confirm();
   await pipeline.ended;
-  expect(pipeline.did.slice(5).sort()).toEqual(['acknowledge a', 'acknowledge c', 'acknowledge d']);
-  expect(pipeline.settledGroups()).toBe(4);
+  expect(pipeline.did.slice(7).sort()).toEqual(['a', 'c', 'd', 'e', 'f'].map((name) => `acknowledge ${name}`));
+  expect(pipeline.settledGroups()).toBe(6);
+});
+
+test('a lane whose table is locked holds only three connections', async () => {
+  const pipeline = startPipeline({ isConfirming: true });
+  const orders = 1_000;
+  await inTransaction(pool, async (locker) => {
+    await locker.query('lock table orders');
+    pipeline.deliver(...Array.from({ length: orders }, () => named('blocked')));
+    await eventually(() => expect(pipeline.did).toHaveLength(orders));
+    const blocked = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'`;
+    await eventually(async () => expect(await rowsOf(pool, blocked)).toHaveLength(3));
+    expect(pool.totalCount - pool.idleCount).toBe(1 + 3);
+  });
+  await eventually(() => expect(pipeline.did).toHaveLength(2 * orders));
+  pipeline.close();
+  await pipeline.ended;
 });
 
 test('a duplicate of a message in progress waits until the message is settled, and does not run', async () => {

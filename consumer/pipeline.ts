@@ -43,8 +43,10 @@ export interface PipelineContext extends FollowUpContext, HandlerOptions {
   logger: Logger;
 }
 
-/** Groups of attempts in progress: while one is committed, the follow-ups of others are published. */
-const GROUPS_AT_ONCE = 3;
+/** Groups of attempts in progress. A group waits for the disk three times: in the destination database, the attempt log and the broker. */
+const GROUPS_AT_ONCE = 5;
+/** Transactions in progress. Lanes share five connections, so a lane whose table is locked must leave some to the others. */
+const COMMITS_AT_ONCE = 3;
 /**
  * Milliseconds. A message that waits longer for its handler to start returns to the queue, because the broker takes back deliveries that are
  * unacknowledged for too long, and counts that as a crash of the consumer.
@@ -155,10 +157,9 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   /** One group at a time while the load ramps up, and when the broker cannot take what follows. */
   const isCareful = () => isBlocked() || batchSize.isRising();
-  const mayBegin = () =>
-    isCareful()
-      ? groups === 0
-      : groups < GROUPS_AT_ONCE && (commits.length === 0 || finished.length >= batchSize.limit());
+  const mayCommit = () =>
+    commits.length === 0 || (commits.length < COMMITS_AT_ONCE && finished.length >= batchSize.limit());
+  const mayBegin = () => (isCareful() ? groups === 0 : groups < GROUPS_AT_ONCE && mayCommit());
 
   function settleFinished(): void {
     while (finished.length > 0 && !activities.hasFailed() && mayBegin()) {
