@@ -186,11 +186,15 @@ export async function createSubscription(
     acknowledge(deliveries: readonly ConsumeMessage[]): void {
       if (deliveries.length === 0) return;
       const given = new Set(deliveries);
-      const oldest = unacknowledged.findIndex((delivery) => !given.has(delivery));
-      const done = unacknowledged.filter((delivery) => given.has(delivery));
-      unacknowledged = unacknowledged.filter((delivery) => !given.has(delivery));
+      const done: ConsumeMessage[] = [];
+      const left: ConsumeMessage[] = [];
+      let together = 0;
+      for (const delivery of unacknowledged) {
+        (given.has(delivery) ? done : left).push(delivery);
+        if (left.length === 0) together += 1;
+      }
+      unacknowledged = left;
       countBytes(-done.reduce((sum, { content }) => sum + content.length, 0));
-      const together = oldest === -1 ? done.length : oldest;
       const last = done[together - 1];
       if (last) channel.ack(last, true);
       for (const delivery of done.slice(together)) channel.ack(delivery);

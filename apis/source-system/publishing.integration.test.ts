@@ -1,7 +1,7 @@
-import { connect } from 'amqplib';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { eventually } from '../../test/harness/eventually.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
+import { withChannel } from '../../test/harness/vhosts.ts';
 import { createRunLease, LeaseLostError } from './lease.ts';
 import { send, startSourceUnderTest } from './source.fixture.ts';
 
@@ -263,12 +263,11 @@ describe('a run of a source', () => {
     const source = await startSourceUnderTest();
     await source.insert(1);
     await source.run();
-    const connection = await connect(source.rabbitmqUrl);
-    const channel = await connection.createChannel();
-    await channel.assertQueue('copies');
-    await channel.bindQueue('copies', 'orders', 'order');
-    await channel.deleteQueue('primary_queue');
-    await connection.close();
+    await withChannel(source.rabbitmqUrl, async (channel) => {
+      await channel.assertQueue('copies');
+      await channel.bindQueue('copies', 'orders', 'order');
+      await channel.deleteQueue('primary_queue');
+    });
     await source.insert(2);
     await source.run();
     expect(await source.queued()).toBe(2);

@@ -77,7 +77,10 @@ async function newRowsOf(client: PoolClient, attempts: readonly Attempt[], began
     ...FIRST_ATTEMPT,
     due_at: [
       'timestamptz',
-      (attempt) => (attempt.outcome.state === 'waiting' ? now + (dueIn(attempt, began) ?? 0) : undefined),
+      (attempt) => {
+        const delay = dueIn(attempt, began);
+        return delay === undefined ? undefined : now + delay;
+      },
     ],
     died_at: ['timestamptz', ({ outcome }) => (outcome.state === 'dead' ? now : undefined)],
   });
