@@ -45,7 +45,7 @@ export interface PipelineContext extends FollowUpContext, HandlerOptions {
 
 /** Groups of attempts in progress. A group waits for the disk three times: in the destination database, the attempt log and the broker. */
 const GROUPS_AT_ONCE = 5;
-/** Transactions in progress. Lanes share five connections, so a lane whose table is locked must leave some to the others. */
+/** Transactions in progress. Lanes share five connections, so a single lane whose table is locked leaves two to the others. */
 const COMMITS_AT_ONCE = 3;
 /**
  * Milliseconds. A message that waits longer for its handler to start returns to the queue, because the broker takes back deliveries that are

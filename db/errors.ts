@@ -12,7 +12,6 @@ const CODES = {
   restrict_violation: '23001',
   serialization_failure: '40001',
   undefined_column: '42703',
-  undefined_function: '42883',
   unique_violation: '23505',
 };
 

@@ -1,7 +1,9 @@
 import { randomUUID } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { openEndput } from '../../test/harness/databases.ts';
+import { eventually } from '../../test/harness/eventually.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';
 import { createPool } from '../pool.ts';
 import type { Attempt, KeptMessage } from '../../messages/message.ts';
@@ -99,6 +101,23 @@ test.each([
   const ids = settlements.map(({ messageId }) => messageId);
   const rows = await readMessages(pool, ids);
   expect(ids.map((id) => rows.get(id)?.body())).toEqual(bodies);
+});
+
+test('a body keeps its bytes in a database whose encoding would change a character', async () => {
+  const japanese = new URL(url);
+  const name = `${japanese.pathname.slice(1)}_jp`;
+  japanese.pathname = name;
+  await pool.query(`create database ${name} template template0 encoding 'EUC_JP' locale_provider libc locale 'C'`);
+  const other = createPool(japanese.href, { name: 'test', logger });
+  onTestFinished(async () => {
+    await other.end();
+    await eventually(() => pool.query(`drop database ${name}`));
+  });
+  await other.query(`create schema ingestion; ${await readFile(new URL('schema.sql', import.meta.url), 'utf8')}`);
+  const body = Buffer.from('{"a": "¦"}');
+  const letter = dead({ body });
+  await settle(other, [letter]);
+  expect((await readMessages(other, [letter.messageId])).get(letter.messageId)?.body()).toEqual(body);
 });
 
 test('of a group, only the messages that had not moved on are settled', async () => {

@@ -21,8 +21,12 @@ const columnsWith = (body: string) => `
 
 /** Columns of `messages m` and `message_bodies b`. They are read with `rowMode: 'array'`, which is much cheaper than an object for each row. */
 export const MESSAGE_COLUMNS = columnsWith(`null, encode(b.body, 'escape')`);
-/** The same without the cost of escaping. The statement fails if a body is not text that the database can represent. */
-const TEXT_COLUMNS = columnsWith(`convert_from(b.body, 'UTF8'), null`);
+/** The conversion to another encoding and back could change characters. */
+const IS_UTF8 = `(select getdatabaseencoding() = 'UTF8')`;
+/** The same columns without the cost of escaping. The statement fails if a body has a NUL or is not UTF-8. */
+const TEXT_COLUMNS = columnsWith(
+  `case when ${IS_UTF8} then convert_from(b.body, 'UTF8') end, case when not ${IS_UTF8} then encode(b.body, 'escape') end`,
+);
 
 /** A row with `MESSAGE_COLUMNS`. */
 export type MessageColumns = Parameters<ReturnType<typeof messageReader>>;
@@ -123,8 +127,7 @@ export async function readMessages(pool: Pool, messageIds: readonly string[]): P
   const rows = await withClient(pool, (client, isBroken) =>
     read(client, 'read_messages', TEXT_COLUMNS)
       .catch((error: unknown) => {
-        // The function is undefined if the encoding of the database has no conversion from UTF-8.
-        if (!isDatabaseError(error, 'data_exception', 'undefined_function')) throw error;
+        if (!isDatabaseError(error, 'data_exception')) throw error;
         return read(client, 'read_escaped_messages', MESSAGE_COLUMNS);
       })
       .catch((error: unknown) => {
