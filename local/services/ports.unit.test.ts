@@ -44,7 +44,8 @@ test('a port that another launcher has claimed is not used, even if nothing list
   onTestFinished(() => void other.close());
   await new Promise<void>((resolve) => other.bind({ port: 0, address: '127.0.0.1', exclusive: true }, resolve));
   const { port } = other.address();
-  const { ports, notices } = await choosePorts([wish('redis', port)]);
+  // An outgoing TCP connection of another test may have the same number.
+  const { ports, notices } = await choosePorts([wish('redis', port)], () => Promise.resolve(undefined));
   expect(ports.redis).not.toBe(port);
   expect(notices.join()).toMatch(/is reserved by another system that is starting/);
 });
