@@ -9,7 +9,7 @@ import { withMigrationClient } from './migrate.ts';
  */
 export async function checkStores(endputUrl: string, attemptLog: AttemptLog, logger: Logger): Promise<void> {
   const checks = await Promise.allSettled([
-    withMigrationClient(endputUrl, logger, endputStore(new Map()).findSteps),
+    withMigrationClient(endputUrl, { logger }, endputStore(new Map()).findSteps),
     attemptLog.check(),
   ]);
   for (const check of checks) if (check.status === 'rejected' && check.reason instanceof CodedError) throw check.reason;

@@ -22,7 +22,9 @@ export interface StoreSteps {
 
 /** Lists the steps that `runMigrations` would run now. Changes nothing. Rejects with a `CodedError` that names the store. */
 export const planMigrations = ({ env, kinds, logger }: MigrateOptions): Promise<StoreSteps[]> =>
-  forEachStore(env, kinds, async (url, { findSteps }) => namesOf(await withMigrationClient(url, logger, findSteps)));
+  forEachStore(env, kinds, async (url, { findSteps }) =>
+    namesOf(await withMigrationClient(url, { logger }, findSteps)),
+  );
 
 /**
  * Runs the migrations of each store that `env` names: the destination with the tables of `kinds`, the attempt log if it is in PostgreSQL,

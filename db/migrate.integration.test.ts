@@ -7,9 +7,11 @@ import { expect, onTestFinished, test } from 'vitest';
 import { newOrder } from '../kinds/new-order/kind.ts';
 import { FORMAT } from '../runtime/format.ts';
 import { createDatabase, createEndput, queryOnce } from '../test/harness/databases.ts';
+import { startTcpProxy, through } from '../test/harness/tcp-proxy.ts';
 import { openAttemptLog } from './attempt-log/open.ts';
 import { checkStores } from './check-stores.ts';
-import { prepareEndput } from './endput/prepare.ts';
+import { endputStore, prepareEndput } from './endput/prepare.ts';
+import { runSteps, type Store } from './migrate.ts';
 
 const logger = pino({ level: 'silent' });
 const noKinds = new Map();
@@ -74,4 +76,22 @@ test('the migrations of a kind of messages change its table once, whether the ta
     await prepareEndput(endput, kinds, logger);
     expect(await queryOnce(endput, 'select ward from new_orders')).toEqual([]);
   }
+});
+
+test('a database that accepts the connection and then stops responding does not block the start', async () => {
+  const url = await newDatabase();
+  const proxy = await startTcpProxy(Number(new URL(url).port));
+  onTestFinished(() => proxy.close());
+  proxy.loseAnswersTo('server_version_num');
+  const running = runSteps(through(proxy, url), endputStore(noKinds), { logger, patience: 500 });
+  await expect(running).rejects.toThrow('the database did not respond for 0.5 s');
+});
+
+test('a step may take longer than other statements', async () => {
+  const url = await newDatabase();
+  const store: Store = {
+    ...endputStore(noKinds),
+    findSteps: (client) => Promise.resolve([[{ name: 'slow', run: () => client.query('select pg_sleep(6)') }]]),
+  };
+  expect(await runSteps(url, store, { logger, patience: 5_000 })).toEqual(['slow']);
 });

@@ -1,4 +1,5 @@
 import { readdir, readFile } from 'node:fs/promises';
+import { Socket } from 'node:net';
 import { join } from 'node:path';
 import pg from 'pg';
 import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
@@ -34,7 +35,12 @@ export interface MigrationOptions {
   onStep?: (name: string) => void;
   /** False with `MIGRATE=off`: rejects with a `CodedError` that names the missing steps instead of running them. */
   migrates?: boolean;
+  /** Milliseconds that the database may take for an answer, except during a step. */
+  patience?: number;
 }
+
+/** Longer than the wait for a lock. */
+const PATIENCE = 35_000;
 
 const MIGRATE_IS_OFF =
   'The database is not up to date, and MIGRATE is off. Run order-ingestion migrate, and this process continues by itself. Missing: ';
@@ -43,34 +49,41 @@ const MIGRATE_IS_OFF =
 export const runSteps = (
   url: string,
   { findSteps, schemaFile }: Store,
-  { logger, onStep = (name) => logger.info(name), migrates = true }: MigrationOptions,
+  { logger, onStep = (name) => logger.info(name), migrates = true, patience = PATIENCE }: MigrationOptions,
 ): Promise<string[]> =>
-  withMigrationClient(url, logger, async (client) => {
+  withMigrationClient(url, { logger, patience }, async (client) => {
     let steps = await findSteps(client);
     if (steps.length > 0) {
       if (!migrates) throw new CodedError('MIGRATIONS_PENDING', MIGRATE_IS_OFF + namesOf(steps).join(', '));
       await takeTurn(client);
       steps = await findSteps(client);
     }
+    // A step may rewrite a large table.
+    socketOf(client).setTimeout(0);
     for (const together of steps) await runTogether(client, together, onStep);
+    socketOf(client).setTimeout(patience);
     await requireColumns(client, schemaFile);
     return namesOf(steps);
   });
 
-/** Runs `use` on a connection for schema changes, and closes it afterwards. */
+/** Runs `use` on a connection for schema changes, and closes it afterwards. Rejects if the database stops responding. */
 export async function withMigrationClient<T>(
   url: string,
-  logger: Logger,
+  { logger, patience = PATIENCE }: Pick<MigrationOptions, 'logger' | 'patience'>,
   use: (client: pg.Client) => Promise<T>,
 ): Promise<T> {
   const client = new pg.Client({
     connectionString: url,
     connectionTimeoutMillis: 5_000,
     application_name: 'migrations',
+    // Detects a broken network during a step. By default, the first probe is sent after two hours.
     keepAlive: true,
+    keepAliveInitialDelayMillis: 10_000,
   });
   client.on('error', (error) => logger.warn({ err: error }, 'the connection that runs migrations was lost'));
   await client.connect();
+  const socket = socketOf(client);
+  socket.setTimeout(patience, () => socket.destroy(new Error(`the database did not respond for ${patience / 1000} s`)));
   try {
     await requireSession(client, url);
     // Statements fail with SQLSTATE 55P03 instead of waiting forever for a process that hangs while it holds a lock.
@@ -79,6 +92,11 @@ export async function withMigrationClient<T>(
   } finally {
     await client.end();
   }
+}
+
+function socketOf({ connection: { stream } }: pg.Client): Socket {
+  if (stream instanceof Socket) return stream;
+  throw new TypeError('the PostgreSQL driver does not use a socket');
 }
 
 /** The lock of node-pg-migrate, with which releases before 1.1.0 migrated. */

@@ -53,7 +53,7 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
   return {
     store: 'postgres',
     async check() {
-      await withMigrationClient(url, logger, findSteps);
+      await withMigrationClient(url, { logger }, findSteps);
     },
     async prepare() {
       await whenThere(() => runSteps(url, LOG_STORE, { logger, migrates }));

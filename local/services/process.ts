@@ -114,6 +114,8 @@ export function startProcess(command: Command) {
 }
 export type ServiceProcess = ReturnType<typeof startProcess>;
 
+const NO_ANSWER = 'it did not answer';
+
 /** Waits until `isReady` resolves with true; an error means "not yet". Throws if the service exits or `deadline` ms pass. */
 export async function untilReady(
   service: ServiceProcess,
@@ -122,10 +124,11 @@ export async function untilReady(
   onReason?: (reason: string) => void,
 ): Promise<void> {
   const giveUpAt = Date.now() + deadline;
-  for (let reason = 'it did not answer'; ;) {
+  for (let reason = NO_ANSWER; ;) {
     if (service.hasExited()) throw new ProcessError(service.name, await service.exited, service.lastLines());
     try {
       if (await isReady()) return;
+      reason = NO_ANSWER;
     } catch (error) {
       reason = error instanceof Error ? error.message : String(error);
       onReason?.(reason);
