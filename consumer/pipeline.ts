@@ -1,5 +1,5 @@
 import { insertAllWaiting } from '../db/endput/messages.ts';
-import type { Pool } from '../db/pool.ts';
+import { CONNECTIONS, type Pool } from '../db/pool.ts';
 import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
 import { nextStep } from '../messages/steps.ts';
@@ -45,8 +45,8 @@ export interface PipelineContext extends FollowUpContext, HandlerOptions {
 
 /** Groups of attempts in progress. A group waits for the disk three times: in the destination database, the attempt log and the broker. */
 const GROUPS_AT_ONCE = 5;
-/** Transactions in progress. Lanes share five connections, so a single lane whose table is locked leaves two to the others. */
-const COMMITS_AT_ONCE = 3;
+/** Transactions in progress. Lanes share a pool, and a single lane whose table is locked has to leave two connections to the others. */
+const COMMITS_AT_ONCE = CONNECTIONS - 2;
 /**
  * Milliseconds. A message that waits longer for its handler to start returns to the queue, because the broker takes back deliveries that are
  * unacknowledged for too long, and counts that as a crash of the consumer.

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { openEndput } from '../test/harness/databases.ts';
 import { bulkOf } from './bulk.ts';
 import { rowsOf, withClient } from './pool.ts';
+import { runTogether } from './together.ts';
 
 const { pool } = await openEndput();
 await pool.query(
@@ -43,7 +44,9 @@ async function expectUnchanged(things: Thing[]) {
   }));
   expect(await rowsOf(pool, `${select} from ${THINGS.unnest()}`, THINGS.values(things))).toEqual(expected);
   await pool.query('delete from things');
-  expect(await withClient(pool, (client) => THINGS.copy(client, 'things', things))).toBe(things.length);
+  expect(await withClient(pool, (client) => runTogether(client, [THINGS.copy('things', things)]))).toEqual([
+    things.length,
+  ]);
   expect(await rowsOf(pool, `${select} from things order by place`)).toEqual(expected);
 }
 
@@ -56,8 +59,8 @@ test('rows of several megabytes arrive unchanged', () =>
 test('a connection can be used again after a COPY that the server refused before reading its data', () =>
   withClient(pool, async (client) => {
     const things = [{ name: 'a'.repeat(1_000_000) }];
-    await expect(THINGS.copy(client, 'missing', things)).rejects.toThrow('"missing" does not exist');
-    expect(await THINGS.copy(client, 'things', things)).toBe(1);
+    await expect(runTogether(client, [THINGS.copy('missing', things)])).rejects.toThrow('"missing" does not exist');
+    expect(await runTogether(client, [THINGS.copy('things', things)])).toEqual([1]);
   }));
 
 test.each([

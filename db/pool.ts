@@ -16,6 +16,9 @@ export interface PoolOptions {
   prepare?: (client: pg.ClientBase) => unknown;
 }
 
+/** The default size of a pool. */
+export const CONNECTIONS = 5;
+
 /** Queries time out, so a server that hangs is handled like one that refuses connections. */
 export function createPool(url: string, options: PoolOptions): pg.Pool {
   const { statementTimeout } = options;
@@ -28,7 +31,7 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
     connectionString: url,
     onConnect: prepare,
     application_name: options.name,
-    max: options.max ?? 5,
+    max: options.max ?? CONNECTIONS,
     connectionTimeoutMillis: 5_000,
     query_timeout: options.queryTimeout ?? 30_000,
     keepAlive: true,
@@ -52,41 +55,46 @@ export const rowsOf = async <Row extends pg.QueryResultRow>(
 export const hasRow = async (client: pg.Pool | pg.ClientBase, text: string, values?: unknown[]): Promise<boolean> =>
   (await client.query(text, values)).rowCount !== 0;
 
-/** Runs `use` on a dedicated connection, which is discarded if it breaks or `isBroken` is called. */
+/** Runs `use` on a dedicated connection. If it rejects, the connection may be busy, so it is closed unless `keep` was called. */
 export async function withClient<T>(
   pool: pg.Pool,
-  use: (client: pg.PoolClient, isBroken: () => void) => Promise<T>,
+  use: (client: pg.PoolClient, keep: () => void) => Promise<T>,
 ): Promise<T> {
   const client = await pool.connect();
-  let broken = false;
-  const isBroken = () => void (broken = true);
+  const state = { isKept: false, isBroken: false };
+  const onError = () => void (state.isBroken = true);
   // The server may close the connection between two statements. Without a listener, the error would end the process.
-  client.on('error', isBroken);
+  client.on('error', onError);
   try {
-    return await use(client, isBroken);
+    const result = await use(client, () => void (state.isKept = true));
+    state.isKept = true;
+    return result;
   } finally {
-    client.off('error', isBroken);
-    client.release(broken);
+    client.off('error', onError);
+    client.release(state.isBroken || !state.isKept);
   }
 }
 
 /** Commits when `work` resolves and rolls back when it rejects. */
 export const inTransaction = <T>(pool: pg.Pool, work: (client: pg.PoolClient) => Promise<T>): Promise<T> =>
-  withClient(pool, (client, isBroken) => transactionOn(client, () => work(client), isBroken));
+  withClient(pool, (client, keep) => transactionOn(client, () => work(client), keep));
 
-/** The same on a connection of the caller. Calls `isBroken` if the rollback fails too. */
-export async function transactionOn<T>(
+/** The same on a connection of the caller. */
+export const transactionOn = <T>(client: pg.ClientBase, work: () => Promise<T>, onRollback?: () => void): Promise<T> =>
+  commitAfter(client, () => client.query('begin').then(work), onRollback);
+
+/** The same for `work` that begins the transaction itself. Calls `onRollback` if a rollback has succeeded. */
+export async function commitAfter<T>(
   client: pg.ClientBase,
   work: () => Promise<T>,
-  isBroken: () => void = () => undefined,
+  onRollback?: () => void,
 ): Promise<T> {
   try {
-    await client.query('begin');
     const result = await work();
     await client.query('commit');
     return result;
   } catch (error) {
-    await client.query('rollback').catch(isBroken);
+    await client.query('rollback').then(onRollback, () => undefined);
     throw error;
   }
 }

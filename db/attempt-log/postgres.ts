@@ -10,6 +10,7 @@ import { findOwnSteps } from '../own-schema.ts';
 import { isDatabaseError, refusalOf } from '../errors.ts';
 import { bulkOf } from '../bulk.ts';
 import { createPool, inTransaction, isolateRefused, type Pool, rowsOf, takesLock, withClient } from '../pool.ts';
+import { runTogether } from '../together.ts';
 import { type AttemptLog, AttemptLogUnavailableError, type Entry, toEntries, withDates } from './attempt-log.ts';
 
 const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
@@ -126,14 +127,12 @@ const refusalOfRecords = (error: unknown) => (error instanceof RangeError ? erro
 async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
   // A record without a duration is usually written for the second time, so COPY would fail.
   if (rows.some(({ record }) => record.duration_ms === undefined)) return insertMissing(pool, rows);
-  const isDone = await withClient(pool, async (client, isBroken) => {
+  const isDone = await withClient(pool, async (client) => {
     try {
-      await ATTEMPTS.copy(client, 'ingestion_log.attempts', rows);
+      await runTogether(client, [ATTEMPTS.copy('ingestion_log.attempts', rows)]);
       return true;
     } catch (error) {
       if (isDatabaseError(error, 'unique_violation')) return false;
-      // After a timeout, the connection is still busy.
-      isBroken();
       throw error;
     }
   });

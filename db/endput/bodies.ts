@@ -1,6 +1,7 @@
 import type { Attempt, Message } from '../../messages/message.ts';
 import { bulkOf } from '../bulk.ts';
 import type { Pool, PoolClient } from '../pool.ts';
+import type { Statement } from '../together.ts';
 
 /** Table `message_bodies` stores the data for the next attempt of a message, because tickets contain only IDs. */
 
@@ -12,10 +13,9 @@ const BODIES = bulkOf<WithBody>({
   body: ['bytea', ({ body }) => body() ?? Buffer.alloc(0)],
 });
 
-/** Rejects with a unique violation if one of the messages already has a body. */
-export async function copyBodies(client: PoolClient, messages: readonly WithBody[]): Promise<void> {
-  if (messages.length > 0) await BODIES.copy(client, 'ingestion.message_bodies', messages);
-}
+/** Fails with a unique violation if one of the messages already has a body. */
+export const copyBodies = (messages: readonly WithBody[]): Statement =>
+  BODIES.copy('ingestion.message_bodies', messages);
 
 const writeBodies =
   (name: string, onConflict: string) =>

@@ -1,6 +1,5 @@
 import type { Row } from '../../messages/kind.ts';
-import { copyIn } from '../bulk.ts';
-import { type PoolClient, rowsOf } from '../pool.ts';
+import type { Statement } from '../together.ts';
 
 /** For fewer rows, checking the table takes longer than COPY saves. */
 export const FEWEST_COPIED = 50;
@@ -11,42 +10,40 @@ export interface NewRow {
   row: Row;
 }
 
-/**
- * Inserts rows into a user's table with COPY, and resolves with their number. Resolves with undefined and writes nothing if COPY would not
- * be faster than an insert from JSON, or if its result could differ.
- */
-export async function copyRows(
-  client: PoolClient,
-  table: string,
-  columns: readonly string[],
-  rows: readonly NewRow[],
-): Promise<number | undefined> {
-  if (rows.length < FEWEST_COPIED) return undefined;
-  const names = rows[0]?.messageId === undefined ? columns : ['message_id', ...columns];
-  const text = (await isPlainTable(client, table, names)) ? linesOf(columns, rows) : undefined;
-  if (text === undefined) return undefined;
-  return copyIn(client, `copy ${table} (${names.join(', ')}) from stdin`, Buffer.from(text));
+/** Rows for a user's table. */
+export interface NewRows {
+  table: string;
+  columns: readonly string[];
+  rows: readonly NewRow[];
 }
 
+const namesOf = ({ columns, rows }: NewRows) =>
+  rows[0]?.messageId === undefined ? columns : ['message_id', ...columns];
+
 /**
- * COPY ignores rules, refuses views and row-level security, and overrides identity columns. It also parses a string for a JSON column, which
- * an insert stores as a JSON string. The answer is not cached, because the table can change at any time.
+ * Finds one row if COPY has the same result in this table as an insert from JSON. COPY ignores rules, refuses views and row-level security,
+ * and overrides identity columns. It also parses a string for a JSON column, which an insert stores as a JSON string. Do not cache the
+ * answer, because the table can change at any time.
  */
-async function isPlainTable(client: PoolClient, table: string, columns: readonly string[]): Promise<boolean> {
-  const [plain] = await rowsOf<{ columns: number }>(client, {
-    name: 'count_plain_columns',
-    text: `
-      select count(*)::int as columns
-        from pg_class c join pg_attribute a on a.attrelid = c.oid join pg_type t on t.oid = a.atttypid
-       where c.oid = to_regclass($1) and c.relkind in ('r', 'p') and not c.relhasrules and not c.relrowsecurity
-         and a.attname = any ($2::name[]) and a.attidentity <> 'a' and a.attgenerated = ''
-         and t.typtype in ('b', 'e') and t.typcategory <> 'A' and t.typname not in ('json', 'jsonb')`,
-    values: [table, columns],
-  });
-  return plain?.columns === columns.length;
+export const findPlainTable = (rows: NewRows): Statement => ({
+  name: 'find_plain_table',
+  text: `
+    select from pg_class c join pg_attribute a on a.attrelid = c.oid join pg_type t on t.oid = a.atttypid
+     where c.oid = to_regclass($1) and c.relkind in ('r', 'p') and not c.relhasrules and not c.relrowsecurity
+       and a.attname = any (string_to_array($2, ',')::name[]) and a.attidentity <> 'a' and a.attgenerated = ''
+       and t.typtype in ('b', 'e') and t.typcategory <> 'A' and t.typname not in ('json', 'jsonb')
+    having count(*) = $3`,
+  values: [rows.table, namesOf(rows).join(), String(namesOf(rows).length)],
+});
+
+/** Inserts rows into a plain table. Undefined if COPY could store one of the values differently than an insert from JSON. */
+export function copyRows(rows: NewRows): Statement | undefined {
+  const lines = linesOf(rows);
+  if (lines === undefined) return undefined;
+  return { text: `copy ${rows.table} (${namesOf(rows).join(', ')}) from stdin`, data: Buffer.from(lines) };
 }
 
-function linesOf(columns: readonly string[], rows: readonly NewRow[]): string | undefined {
+function linesOf({ columns, rows }: NewRows): string | undefined {
   let text = '';
   for (const { messageId, row } of rows) {
     let line = messageId;

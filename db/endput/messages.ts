@@ -116,24 +116,17 @@ const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });
 
 export async function readMessages(pool: Pool, messageIds: readonly string[]): Promise<Map<string, KeptMessage>> {
   if (messageIds.length === 0) return new Map();
-  const read = (client: PoolClient, name: string, columns: string) =>
-    rowsOf<MessageColumns>(client, {
-      name,
-      rowMode: 'array',
-      text: `select ${columns} from ingestion.messages m ${joinBodies()} where m.message_id = any ($1::uuid[])`,
-      values: IDS.values(messageIds),
-    });
-  // `pool.query` would close the connection after any error.
-  const rows = await withClient(pool, (client, isBroken) =>
-    read(client, 'read_messages', TEXT_COLUMNS)
-      .catch((error: unknown) => {
-        if (!isDatabaseError(error, 'data_exception')) throw error;
-        return read(client, 'read_escaped_messages', MESSAGE_COLUMNS);
-      })
-      .catch((error: unknown) => {
-        isBroken();
-        throw error;
-      }),
+  const values = IDS.values(messageIds);
+  const read = (client: PoolClient, name: string, columns: string) => {
+    const text = `select ${columns} from ingestion.messages m ${joinBodies()} where m.message_id = any ($1::uuid[])`;
+    return rowsOf<MessageColumns>(client, { name, rowMode: 'array', text, values });
+  };
+  // `pool.query` would close the connection before the second read.
+  const rows = await withClient(pool, (client) =>
+    read(client, 'read_messages', TEXT_COLUMNS).catch((error: unknown) => {
+      if (!isDatabaseError(error, 'data_exception')) throw error;
+      return read(client, 'read_escaped_messages', MESSAGE_COLUMNS);
+    }),
   );
   const messageOf = messageReader();
   const messages = new Map<string, KeptMessage>();

@@ -43,16 +43,11 @@ export const withSessionLock = <T>(
   key: string,
   use: (client: PoolClient) => Promise<T>,
 ): Promise<T | undefined> =>
-  withClient(pool, async (client, isBroken) => {
-    try {
-      const text = 'select pg_try_advisory_lock(hashtextextended($1, 0)) as locked';
-      if (!(await rowsOf<{ locked: boolean }>(client, text, [key]))[0]?.locked) return undefined;
-      const result = await use(client);
-      await client.query('select pg_advisory_unlock(hashtextextended($1, 0))', [key]);
-      return result;
-    } catch (error) {
-      // Closing the connection releases the lock in any case.
-      isBroken();
-      throw error;
-    }
+  // After an error, closing the connection releases the lock.
+  withClient(pool, async (client) => {
+    const text = 'select pg_try_advisory_lock(hashtextextended($1, 0)) as locked';
+    if (!(await rowsOf<{ locked: boolean }>(client, text, [key]))[0]?.locked) return undefined;
+    const result = await use(client);
+    await client.query('select pg_advisory_unlock(hashtextextended($1, 0))', [key]);
+    return result;
   });

@@ -4,9 +4,10 @@ import type { AnyKind } from '../../messages/kind.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { openEndput } from '../../test/harness/databases.ts';
 import { withClient } from '../pool.ts';
+import { runTogether } from '../together.ts';
 import { FEWEST_COPIED } from './copy-rows.ts';
 import { probeEndput } from './prepare.ts';
-import { storeRows } from './rows.ts';
+import { planRows } from './rows.ts';
 
 const { pool } = await openEndput();
 const ID = '0190a5b4-6a0e-4c3e-9d1f-2b7c3f1e4a55';
@@ -17,7 +18,11 @@ const stored = (kind: AnyKind, key: Record<string, string>, data: object) =>
   attemptOf(key, { state: 'stored', kind, row: { ...key, ...data } });
 const deleted = (kind: AnyKind, key: Record<string, string>) =>
   attemptOf(key, { state: 'deleted', kind, deletion: { isFollowed: true, key } });
-const store = (...attempts: Attempt[]) => withClient(pool, (client) => storeRows(client, attempts));
+const store = (...attempts: Attempt[]) =>
+  withClient(pool, async (client) => {
+    const plan = planRows(attempts);
+    await plan.store(client, await runTogether(client, plan.checks));
+  });
 
 test('copies keep the values of generated keys, of JSON, and of a column called message_id', async () => {
   await pool.query(

@@ -4,7 +4,8 @@ import type { AnyKind, Row } from '../../messages/kind.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { isDatabaseError, RowLeftOutError } from '../errors.ts';
 import type { PoolClient } from '../pool.ts';
-import { copyRows, type NewRow } from './copy-rows.ts';
+import { runTogether, type Statement } from '../together.ts';
+import { copyRows, FEWEST_COPIED, findPlainTable, type NewRow, type NewRows } from './copy-rows.ts';
 
 type TableOfKind = Pick<AnyKind, 'name' | 'table' | 'columns' | 'hasNoMessageId' | 'isCopy'>;
 
@@ -23,11 +24,30 @@ interface Write {
 }
 const BY_MESSAGE_ID = ['message_id'];
 
-/**
- * Writes the rows of attempts that succeeded, and deletes those whose source rows were deleted, if the source asks for that. Rejects with a
- * `RowLeftOutError` if a rule or trigger suppressed one.
- */
-export async function storeRows(client: PoolClient, attempts: readonly Attempt[]): Promise<void> {
+export interface RowsPlan {
+  /** Statements that find out into which tables the rows can be copied. They change nothing. */
+  checks: Statement[];
+  /** `found` are the counts of `checks`. Without them, nothing is copied. Rejects with a `RowLeftOutError` if a rule or trigger suppressed a row. */
+  store: (client: PoolClient, found?: readonly number[]) => Promise<void>;
+}
+
+/** Plans to write the rows of attempts that succeeded, and to delete those whose source rows were deleted, if the source asks for that. */
+export function planRows(attempts: readonly Attempt[]): RowsPlan {
+  const writes = writesOf(attempts);
+  const large = writes.filter(({ how, rows }) => how === 'insert' && rows.length >= FEWEST_COPIED);
+  return {
+    checks: large.map((write) => findPlainTable(newRowsOf(write))),
+    async store(client, found = []) {
+      const plain = large.filter((_, index) => found[index] === 1);
+      for (const write of writes)
+        await writeRows(client, write, plain.includes(write) ? copyRows(newRowsOf(write)) : undefined);
+    },
+  };
+}
+
+const newRowsOf = ({ kind, rows }: Write): NewRows => ({ table: tableOf(kind), columns: kind.columns, rows });
+
+function writesOf(attempts: readonly Attempt[]): Write[] {
   const writes: Write[] = [];
   const add = (message: Message, kind: AnyKind, how: Write['how'], key: Write['key'], row: Row, messageId?: string) => {
     const write = writes.find(
@@ -52,12 +72,12 @@ export async function storeRows(client: PoolClient, attempts: readonly Attempt[]
     }
   }
   // A source publishes each table after those that its foreign keys refer to.
-  for (const write of writes.sort((a, b) => a.version - b.version)) await writeRows(client, write);
+  return writes.sort((a, b) => a.version - b.version);
 }
 
-async function writeRows(client: PoolClient, { kind, how, key, rows }: Write): Promise<void> {
+async function writeRows(client: PoolClient, { kind, how, key, rows }: Write, copy?: Statement): Promise<void> {
   const { text, isExact } = STATEMENTS[how](kind, key, rows[0]?.row ?? {});
-  let count = how === 'insert' ? await copyRows(client, tableOf(kind), kind.columns, rows) : undefined;
+  let [count] = copy ? await runTogether(client, [copy]) : [];
   if (count === undefined) {
     // PostgreSQL cuts the name of a statement after 63 bytes, so it cannot consist of the names of a table and its key.
     const query = { name: hash('md5', text), text, values: [`[${rows.map(jsonOf).join(',')}]`] };
@@ -80,11 +100,11 @@ function jsonOf({ messageId, row }: NewRow): string {
 }
 
 /** A statement that gets its rows as a JSON array. `isExact`: it has to write each of them. */
-interface Statement {
+interface FromJson {
   text: string;
   isExact: boolean;
 }
-const STATEMENTS: Record<Write['how'], (kind: AnyKind, key: Write['key'], row: Row) => Statement> = {
+const STATEMENTS: Record<Write['how'], (kind: AnyKind, key: Write['key'], row: Row) => FromJson> = {
   insert: (kind) => ({ text: insertRows(kind), isExact: true }),
   replace: replaceRows,
   delete: (kind, key) => ({
@@ -112,7 +132,7 @@ const isSameRow = (kind: AnyKind, key: readonly string[]): string =>
   key.map((name) => `t.${quoted(kind, name)} = s.${quoted(kind, name)}`).join(' and ');
 
 /** Updates rows that exist and inserts the others. Unlike an upsert, MERGE needs no unique index. */
-function replaceRows(kind: AnyKind, key: readonly string[], row: Row): Statement {
+function replaceRows(kind: AnyKind, key: readonly string[], row: Row): FromJson {
   const own = kind.isCopy ? Object.keys(row) : kind.columns;
   const names = kind.hasNoMessageId ? own : ['message_id', ...own];
   const columns = names.map((name) => quoted(kind, name));

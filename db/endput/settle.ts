@@ -1,12 +1,12 @@
-import type { QueryConfig } from 'pg';
 import { causeKey } from '../../messages/cause.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { bulkOf, type Columns, columnsVia } from '../bulk.ts';
 import { isDatabaseError } from '../errors.ts';
-import { inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
+import { commitAfter, type Pool, type PoolClient, rowsOf, withClient } from '../pool.ts';
+import { runTogether, type Statement } from '../together.ts';
 import { copyBodies, keepBodies, keepProgress } from './bodies.ts';
 import { ARRIVED, byMessageId } from './messages.ts';
-import { storeRows } from './rows.ts';
+import { planRows } from './rows.ts';
 
 /**
  * Settles attempts of different messages in one transaction. Resolves with the attempts whose messages it moved. Another process had already
@@ -14,31 +14,54 @@ import { storeRows } from './rows.ts';
  */
 export async function settle(pool: Pool, attempts: readonly Attempt[]): Promise<Attempt[]> {
   const sorted = attempts.toSorted((a, b) => byMessageId(a.message, b.message));
+  const settleBy = (way: Way) => {
+    const began = Date.now();
+    return withClient(pool, (client, keep) => commitAfter(client, () => write(client, sorted, way, began), keep));
+  };
   try {
-    return await settleWith(copyMessages, pool, sorted);
+    return await settleBy('copy');
   } catch (error) {
     if (!isDatabaseError(error, 'unique_violation')) throw error;
     // Another process may have inserted one of the new messages.
-    return settleWith(insertMessages, pool, sorted);
+    return settleBy('insert');
   }
 }
 
-/** Writes the outcomes of attempts, and resolves with those that took effect. `began` is the time just before the transaction. */
-type Write = (client: PoolClient, attempts: Attempt[], began: number) => Promise<Attempt[]>;
+/** How new messages are written. COPY is faster, but fails with a unique violation if one of them exists. */
+type Way = 'copy' | 'insert';
 
-function settleWith(insertNew: Write, pool: Pool, attempts: readonly Attempt[]): Promise<Attempt[]> {
+/**
+ * Begins a transaction, writes the outcomes of attempts, and resolves with those that took effect. `began` is the time just before. Statements
+ * share a round trip where they can, because PostgreSQL is idle until the consumer has time to read an answer.
+ */
+async function write(client: PoolClient, sorted: readonly Attempt[], way: Way, began: number): Promise<Attempt[]> {
   // To avoid deadlocks, every process writes new messages first.
-  const first = attempts.filter(({ message }) => message.state === 'new');
-  const others = attempts.filter(({ message }) => message.state !== 'new');
-  const began = Date.now();
-  return inTransaction(pool, async (client) => {
-    const inserted = first.length > 0 ? await insertNew(client, first, began) : [];
-    const settled = others.length > 0 ? inserted.concat(await updateMessages(client, others, began)) : inserted;
-    await keepProgress(client, settled);
-    await storeRows(client, settled);
-    return settled;
-  });
+  const first = sorted.filter(isFirst);
+  const others = sorted.filter((attempt) => !isFirst(attempt));
+  const attempts = [...first, ...others];
+  const unfinished = unfinishedOf(first);
+  const moves: Statement[] = [];
+  if (first.length > 0) {
+    const rows = newRowsOf(unfinished.length > 0 ? await timeOf(client) : NaN, began);
+    moves.push(way === 'copy' ? rows.copy('ingestion.messages', first) : insertMessages(rows, first));
+  }
+  if (others.length > 0) moves.push(updateMessages(others, began));
+  const bodies = way === 'copy' && unfinished.length > 0 ? [copyBodies(unfinished)] : [];
+  const plan = planRows(attempts);
+  const [, ...counts] = await runTogether(client, [{ text: 'begin' }, ...moves, ...plan.checks, ...bodies]);
+
+  const moved = counts.splice(0, moves.length).reduce((sum, count) => sum + count, 0);
+  const settled = moved === attempts.length ? attempts : await findMoved(client, attempts);
+  if (way === 'insert') await keepBodies(client, unfinishedOf(settled.filter(isFirst)));
+  await keepProgress(client, settled);
+  await (settled === attempts ? plan.store(client, counts) : planRows(settled).store(client));
+  return settled;
 }
+
+const isFirst = ({ message }: Attempt) => message.state === 'new';
+
+const timeOf = async (client: PoolClient): Promise<number> =>
+  Number((await rowsOf<{ now: Date }>(client, 'select now()'))[0]?.now);
 
 const OUTCOME: Columns<Attempt> = {
   state: ['text', ({ outcome }) => outcome.state],
@@ -69,10 +92,8 @@ function dueIn({ outcome, endedAt }: Attempt, began: number): number | undefined
   return elapsed > 0 && elapsed < Math.min(delay, MOST_ELAPSED) ? delay - elapsed : delay;
 }
 
-/** The rows of new messages. Their times follow the clock of the database. */
-async function newRowsOf(client: PoolClient, attempts: readonly Attempt[], began: number) {
-  const [clock] = attempts.some(isUnfinished) ? await rowsOf<{ now: Date }>(client, 'select now()') : [];
-  const now = Number(clock?.now);
+/** The rows of new messages. `now` is the time of the database, which only messages that wait or are dead need. */
+function newRowsOf(now: number, began: number) {
   return bulkOf<Attempt>({
     ...FIRST_ATTEMPT,
     due_at: [
@@ -90,18 +111,9 @@ const isUnfinished = ({ outcome }: Attempt) => outcome.state === 'waiting' || ou
 /** The next delivery of these messages is a ticket, which does not contain the body. */
 const unfinishedOf = (attempts: readonly Attempt[]) => attempts.filter(isUnfinished).map(({ message }) => message);
 
-/** Rejects with a unique violation if one of the messages exists. */
-const copyMessages: Write = async (client, attempts, began) => {
-  await (await newRowsOf(client, attempts, began)).copy(client, 'ingestion.messages', attempts);
-  await copyBodies(client, unfinishedOf(attempts));
-  return attempts;
-};
-
-const insertMessages: Write = async (client, attempts, began) => {
-  const rows = await newRowsOf(client, attempts, began);
-  const moved = await movedBy(client, attempts, {
-    name: 'insert_messages',
-    text: `
+const insertMessages = (rows: ReturnType<typeof newRowsOf>, attempts: readonly Attempt[]): Statement => ({
+  name: 'insert_messages',
+  text: `
       insert into ingestion.messages as m (${rows.names}) select * from ${rows.unnest()}
       on conflict (message_id) do update
          set state = excluded.state, attempt = 1, deaths = 0, revision = m.revision + 1, changed_at = now(),
@@ -109,11 +121,8 @@ const insertMessages: Write = async (client, attempts, began) => {
              error_message = excluded.error_message, cause_key = excluded.cause_key, title = excluded.title
        where m.state = 'waiting' and m.cycle = 0 and m.attempt = 0 and m.version is not distinct from excluded.version
          and m.content is not distinct from excluded.content`,
-    values: rows.values(attempts),
-  });
-  await keepBodies(client, unfinishedOf(moved));
-  return moved;
-};
+  values: rows.values(attempts),
+});
 
 const POSITION: Columns<Attempt> = {
   message_id: ['uuid', ({ message }) => message.messageId],
@@ -123,9 +132,9 @@ const POSITION: Columns<Attempt> = {
   attempt: ['int4', ({ message }) => message.attempt],
 };
 
-const updateMessages: Write = (client, attempts, began) => {
+function updateMessages(attempts: readonly Attempt[], began: number): Statement {
   const rows = bulkOf<Attempt>({ ...POSITION, delay: ['int8', (attempt) => dueIn(attempt, began)], ...OUTCOME });
-  return movedBy(client, attempts, {
+  return {
     name: 'update_messages',
     text: `
       update ingestion.messages m
@@ -135,12 +144,11 @@ const updateMessages: Write = (client, attempts, began) => {
         from (select * from ${rows.unnest()} order by message_id) i
        where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and m.attempt = i.attempt`,
     values: rows.values(attempts),
-  });
-};
+  };
+}
 
-/** Runs a statement on `messages`. It nearly always moves all messages, so it does not return their IDs. */
-async function movedBy(client: PoolClient, attempts: Attempt[], statement: QueryConfig): Promise<Attempt[]> {
-  if ((await client.query(statement)).rowCount === attempts.length) return attempts;
+/** The statements nearly always move all messages, so they do not return their IDs. */
+async function findMoved(client: PoolClient, attempts: readonly Attempt[]): Promise<Attempt[]> {
   const moved = await rowsOf<{ message_id: string }>(
     client,
     // Finds the rows that this transaction has written. Its ID alone is not enough, because IDs wrap around.

@@ -1,0 +1,64 @@
+import type pg from 'pg';
+
+/** A statement of which only the number of rows matters. */
+export interface Statement {
+  /** A statement with a name is planned once for each connection. Do not use the same name with `client.query`. */
+  name?: string;
+  text: string;
+  values?: (string | Buffer)[];
+  /** The input of `copy ... from stdin`. */
+  data?: Buffer;
+}
+
+/** The names of the statements that each connection has prepared. */
+const preparedOn = new WeakMap<pg.ClientBase, Set<string>>();
+
+/**
+ * Runs statements in one round trip, and resolves with the number of rows that each has changed or found. If one fails, the server skips
+ * the others, so nothing runs after a failed `begin`. The driver's pipeline mode would run them, and it does not support COPY. The package
+ * `pg-copy-streams` throws an uncaught error if the server answers after a timeout.
+ */
+export async function runTogether(client: pg.ClientBase, statements: readonly Statement[]): Promise<number[]> {
+  const prepared = preparedOn.get(client) ?? new Set();
+  const counts: number[] = [];
+  await new Promise<void>((resolve, reject) => {
+    const query = {
+      // The driver replaces this function, to start and stop its timeout.
+      callback: (error?: Error) => (error ? reject(error) : resolve()),
+      submit: (connection: pg.Connection) => {
+        connection.stream.cork();
+        for (const statement of statements) send(connection as CopyConnection, statement, prepared);
+        connection.sync();
+        connection.stream.uncork();
+      },
+      handleCopyInResponse: () => undefined,
+      handleDataRow: () => undefined,
+      handleCommandComplete: ({ text }: { text: string }) => void counts.push(Number(/\d+$/.exec(text)?.[0] ?? 0)),
+      handleReadyForQuery: () => query.callback(),
+      handleError: (error: Error) => query.callback(error),
+    };
+    client.query(query);
+  });
+  for (const { name } of statements) if (name !== undefined) prepared.add(name);
+  preparedOn.set(client, prepared);
+  return counts;
+}
+
+function send(connection: CopyConnection, statement: Statement, prepared: ReadonlySet<string>): void {
+  const { name = '', text, values = [], data } = statement;
+  if (!prepared.has(name)) {
+    // A round trip that failed may have prepared it.
+    if (name !== '') connection.close({ type: 'S', name }, true);
+    connection.parse({ name, text, types: [] }, true);
+  }
+  connection.bind({ statement: name, values }, true);
+  connection.execute({}, true);
+  if (data === undefined) return;
+  connection.sendCopyFromChunk(data);
+  connection.endCopyFrom();
+}
+
+interface CopyConnection extends pg.Connection {
+  sendCopyFromChunk: (data: Buffer) => void;
+  endCopyFrom: () => void;
+}
