@@ -91,7 +91,7 @@ test('a step may take longer than other statements', async () => {
   const url = await newDatabase();
   const store: Store = {
     ...endputStore(noKinds),
-    findSteps: (client) => Promise.resolve([[{ name: 'slow', run: () => client.query('select pg_sleep(6)') }]]),
+    findSteps: (client) => Promise.resolve([[{ name: 'slow', run: () => client.query('select pg_sleep(11)') }]]),
   };
-  expect(await runSteps(url, store, { logger, patience: 5_000 })).toEqual(['slow']);
+  expect(await runSteps(url, store, { logger, patience: 10_000 })).toEqual(['slow']);
 });

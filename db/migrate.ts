@@ -60,8 +60,11 @@ export const runSteps = (
     }
     // A step may rewrite a large table.
     socketOf(client).setTimeout(0);
-    for (const together of steps) await runTogether(client, together, onStep);
-    socketOf(client).setTimeout(patience);
+    try {
+      for (const together of steps) await runAsOne(client, together, onStep);
+    } finally {
+      socketOf(client).setTimeout(patience);
+    }
     await requireColumns(client, schemaFile);
     return namesOf(steps);
   });
@@ -114,7 +117,7 @@ async function takeTurn(client: pg.Client): Promise<void> {
   }
 }
 
-async function runTogether(
+async function runAsOne(
   client: pg.Client,
   steps: readonly Step[],
   onStep: (name: string) => void,
@@ -132,7 +135,7 @@ async function runTogether(
     if (!isDatabaseError(error)) throw error;
     // Processes that use the tables may lock them in another order.
     if (isDatabaseError(error, 'deadlock_detected') && attempts > 1)
-      return runTogether(client, steps, onStep, attempts - 1);
+      return runAsOne(client, steps, onStep, attempts - 1);
     const { name = '', grant } = current ?? {};
     const remedy =
       isDatabaseError(error, 'insufficient_privilege') && grant ? `. An administrator can allow it: ${grant}` : '';
