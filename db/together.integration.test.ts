@@ -5,7 +5,7 @@ import { pgbouncer, startPgbouncer } from '../test/harness/pgbouncer.ts';
 import { rowsOf, withClient } from './pool.ts';
 import { runTogether, type Statement } from './together.ts';
 
-const { pool } = await openEndput();
+const { pool, url } = await openEndput();
 const CREATE = 'drop table if exists numbers; create table numbers (n int primary key)';
 beforeEach(() => pool.query(CREATE));
 
@@ -67,3 +67,19 @@ test('a violation that is found only at the commit is reported', () =>
     await expect(runTogether(client, [insert(1), insert(2)])).rejects.toMatchObject({ code: '23505' });
     expect(await numbersOf(client)).toEqual([]);
   }));
+
+test('an answer that arrives after the timeout does not disturb the next statement', async () => {
+  const client = new pg.Client({ connectionString: url, query_timeout: 100 });
+  await client.connect();
+  onTestFinished(() => client.end());
+  await expect(runTogether(client, [{ text: 'select pg_sleep(1)' }, copy(1)])).rejects.toThrow('timeout');
+  const patient = { text: 'select n from numbers', query_timeout: 60_000 };
+  expect(await rowsOf(client, patient)).toEqual([{ n: 1 }]);
+});
+
+test('if the connection is lost halfway, it rejects and nothing is written', async () => {
+  const ending = { text: 'select pg_terminate_backend(pg_backend_pid())' };
+  const running = withClient(pool, (client) => runTogether(client, [insert(1), ending, copy(2)]));
+  await expect(running).rejects.toThrow(/terminat|ECONNRESET/i);
+  expect(await withClient(pool, numbersOf)).toEqual([]);
+});

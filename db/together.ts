@@ -14,9 +14,11 @@ export interface Statement {
 const preparedOn = new WeakMap<pg.ClientBase, Set<string>>();
 
 /**
- * Runs statements in one round trip, and resolves with the number of rows that each has changed or found. If one fails, the server skips
- * the others, so nothing runs after a failed `begin`. The driver's pipeline mode would run them, and it does not support COPY. The package
- * `pg-copy-streams` throws an uncaught error if the server answers after a timeout.
+ * Runs statements in one round trip, and resolves with the number of rows that each has changed or found. Without `begin`, they are committed
+ * together. With it, the caller has to commit or roll back. If one fails, the server skips the rest, so nothing runs after a failed `begin`.
+ *
+ * The driver's pipeline mode would run the rest, and it does not support COPY. The package `pg-copy-streams` throws an uncaught error if the
+ * server answers after a timeout.
  */
 export async function runTogether(client: pg.ClientBase, statements: readonly Statement[]): Promise<number[]> {
   const prepared = preparedOn.get(client) ?? new Set();
@@ -27,9 +29,12 @@ export async function runTogether(client: pg.ClientBase, statements: readonly St
       callback: (error?: Error) => (error ? reject(error) : resolve()),
       submit: (connection: pg.Connection) => {
         connection.stream.cork();
-        for (const statement of statements) send(connection as CopyConnection, statement, prepared);
-        connection.sync();
-        connection.stream.uncork();
+        try {
+          for (const statement of statements) send(connection as CopyConnection, statement, prepared);
+          connection.sync();
+        } finally {
+          connection.stream.uncork();
+        }
       },
       handleCopyInResponse: () => undefined,
       handleDataRow: () => undefined,

@@ -130,6 +130,15 @@ test('of a group, only the messages that had not moved on are settled', async ()
   expect(settled).toEqual([fresh, next]);
 });
 
+test('a new message gets its row although a retry in the same group had moved on', async () => {
+  const ahead = waiting();
+  const again = waiting({ messageId: ahead.messageId, at: { cycle: 0, attempt: 1 } });
+  for (const attempt of [ahead, again]) await settle(pool, [attempt]);
+  const fresh = stored();
+  expect(await settle(pool, [again, fresh])).toEqual([fresh]);
+  expect((await pool.query('select from orders where message_id = $1', [fresh.messageId])).rowCount).toBe(1);
+});
+
 test('an error may contain the characters that separate values', async () => {
   const why = 'a\tb\\c\\N\r\n\\.\nd';
   const settlement = dead({ why, title: why });

@@ -27,7 +27,7 @@ const BY_MESSAGE_ID = ['message_id'];
 export interface RowsPlan {
   /** Statements that find out into which tables the rows can be copied. They change nothing. */
   checks: Statement[];
-  /** `found` are the counts of `checks`. Without them, nothing is copied. Rejects with a `RowLeftOutError` if a rule or trigger suppressed a row. */
+  /** `found` are the counts of `checks`. Without them, all rows are inserted from JSON. Rejects with a `RowLeftOutError` if a rule or trigger suppressed a row. */
   store: (client: PoolClient, found?: readonly number[]) => Promise<void>;
 }
 

@@ -1,3 +1,4 @@
+import type { QueryResult } from 'pg';
 import { causeKey } from '../../messages/cause.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { bulkOf, type Columns, columnsVia } from '../bulk.ts';
@@ -40,15 +41,18 @@ async function write(client: PoolClient, sorted: readonly Attempt[], way: Way, b
   const others = sorted.filter((attempt) => !isFirst(attempt));
   const attempts = [...first, ...others];
   const unfinished = unfinishedOf(first);
+  // COPY cannot compute due times, so they need a round trip of their own.
+  const now = unfinished.length > 0 ? await beginWithTime(client) : undefined;
   const moves: Statement[] = [];
   if (first.length > 0) {
-    const rows = newRowsOf(unfinished.length > 0 ? await timeOf(client) : NaN, began);
+    const rows = newRowsOf(now ?? NaN, began);
     moves.push(way === 'copy' ? rows.copy('ingestion.messages', first) : insertMessages(rows, first));
   }
   if (others.length > 0) moves.push(updateMessages(others, began));
   const bodies = way === 'copy' && unfinished.length > 0 ? [copyBodies(unfinished)] : [];
   const plan = planRows(attempts);
-  const [, ...counts] = await runTogether(client, [{ text: 'begin' }, ...moves, ...plan.checks, ...bodies]);
+  const begin = now === undefined ? [{ text: 'begin' }] : [];
+  const counts = (await runTogether(client, [...begin, ...moves, ...plan.checks, ...bodies])).slice(begin.length);
 
   const moved = counts.splice(0, moves.length).reduce((sum, count) => sum + count, 0);
   const settled = moved === attempts.length ? attempts : await findMoved(client, attempts);
@@ -60,8 +64,10 @@ async function write(client: PoolClient, sorted: readonly Attempt[], way: Way, b
 
 const isFirst = ({ message }: Attempt) => message.state === 'new';
 
-const timeOf = async (client: PoolClient): Promise<number> =>
-  Number((await rowsOf<{ now: Date }>(client, 'select now()'))[0]?.now);
+async function beginWithTime(client: PoolClient): Promise<number> {
+  const [, clock] = (await client.query('begin; select now()')) as unknown as QueryResult<{ now: Date }>[];
+  return Number(clock?.rows[0]?.now);
+}
 
 const OUTCOME: Columns<Attempt> = {
   state: ['text', ({ outcome }) => outcome.state],
