@@ -4,6 +4,7 @@ import type { TProperties } from 'typebox';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { listSourceApis } from '../apis/storefront/configuration.ts';
+import { CONNECTIONS } from '../db/pool.ts';
 import demonstration from '../ingestion.config.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { servicesInDocker } from '../local/layout.ts';
@@ -154,9 +155,8 @@ function placesOf(...programs: string[]): string[] {
 
 /** Returns the maximum number of connections that the pools of a program open. */
 function connectionsOf(path: string): number {
-  const preset = /options\.max \?\? (\d+)/.exec(read('db/pool.ts'))?.[1];
   const pools = [...read(path).matchAll(/= create\w*Pool\([^]*?\);$/gm)].map(([made]) =>
-    Number(/\bmax: (\d+)/.exec(made)?.[1] ?? preset),
+    Number(/\bmax: (\d+)/.exec(made)?.[1] ?? CONNECTIONS),
   );
   return pools.reduce((sum, connections) => sum + connections, 0);
 }
