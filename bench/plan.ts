@@ -110,6 +110,8 @@ function allOf({ kind, size, rounds }: BenchOptions, transports: readonly string
     ];
   // 20 with the default size.
   const seconds = Math.ceil(size / 5_000);
+  // Short enough that records expire during the run on a fast machine, too.
+  const ttl = Math.ceil(seconds / 4);
   return [
     ceiling,
     backlog('backlog', size),
@@ -133,8 +135,8 @@ function allOf({ kind, size, rounds }: BenchOptions, transports: readonly string
     measure(
       'expiry',
       size * 4,
-      { arrival: 'flowing', ttl: seconds },
-      `like flow, but runs longer than the attempt log's TTL of ${seconds} s`,
+      { arrival: 'flowing', ttl },
+      `like flow, but runs longer than the attempt log's TTL of ${ttl} s`,
     ),
   ];
 }
