@@ -1,13 +1,16 @@
 import { expect, test } from 'vitest';
 import { traceparentOf } from '../messages/body.ts';
-import type { Message, Outcome } from '../messages/message.ts';
+import { type Message, newMessage, type Outcome } from '../messages/message.ts';
 import type { Span, SpanOptions } from '../runtime/tracing.ts';
 import { createTraces } from './traces.ts';
 
-const MESSAGE: Message = {
-  ...{ messageId: '01a1fe7f-7e03-8887-9a9f-c31986955353', kind: 'order', source: 'system_1', cycle: 0, attempt: 0 },
-  ...{ traceparent: undefined, body: () => undefined, content: undefined, progress: undefined, state: 'new' },
-};
+const MESSAGE = newMessage({
+  messageId: '01a1fe7f-7e03-8887-9a9f-c31986955353',
+  kind: 'order',
+  source: 'system_1',
+  traceparent: undefined,
+  body: () => undefined,
+});
 const TRACE = '01a1fe7f7e0388879a9fc31986955353';
 const SENDER = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`;
 const failure = { kind: 'transient', message: 'no connection' } as const;

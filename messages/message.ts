@@ -92,7 +92,7 @@ export interface Attempt {
 }
 
 /** A message that has no row yet. */
-export const newMessage = (arrived: Arrived, content: Content): Message => messageFrom(arrived, content) as Message;
+export const newMessage = (arrived: Arrived, content?: Content): Message => messageFrom(arrived, content) as Message;
 
 // Copied field by field: spreading the object takes several microseconds per message.
 const messageFrom = (arrived: Arrived, content: Content | undefined) =>

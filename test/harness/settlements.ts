@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Attempt, DeadLetterReason, Outcome } from '../../messages/message.ts';
+import { type Attempt, type DeadLetterReason, type Message, newMessage, type Outcome } from '../../messages/message.ts';
 import { order, orderRow } from '../../messages/order/kind.ts';
 import type { Order } from '../../messages/order/message.ts';
 import { orderMessage } from './deliveries.ts';
@@ -12,21 +12,17 @@ interface Given {
   body?: Buffer;
 }
 
-const attemptOf = (
-  outcome: Outcome,
-  { messageId = randomUUID(), source = 'system_1', at, body }: Given,
-): Attempt & { messageId: string } => ({
-  messageId,
-  message: {
-    ...{ messageId, kind: 'order', source, traceparent: undefined, content: undefined, progress: undefined },
-    ...(at ?? { cycle: 0, attempt: 0 }),
-    body: () => body ?? Buffer.from(JSON.stringify({ message_id: messageId })),
-    ...(at ? { state: 'waiting', dueAt: new Date(), settledAt: new Date(), error: undefined } : { state: 'new' }),
-  },
-  outcome,
-  endedAt: new Date(),
-  durationMs: 1,
-});
+function messageOf({ messageId = randomUUID(), source = 'system_1', at, body }: Given): Message {
+  const bodyOf = () => body ?? Buffer.from(JSON.stringify({ message_id: messageId }));
+  const message = newMessage({ messageId, kind: 'order', source, traceparent: undefined, body: bodyOf });
+  if (at === undefined) return message;
+  return { ...message, ...at, state: 'waiting', dueAt: new Date(), settledAt: new Date(), reason: undefined };
+}
+
+function attemptOf(outcome: Outcome, given: Given): Attempt & { messageId: string } {
+  const message = messageOf(given);
+  return { messageId: message.messageId, message, outcome, endedAt: new Date(), durationMs: 1 };
+}
 
 /** A successful attempt, with the order's row. */
 export function stored({ order: fields = {}, ...given }: Given & { order?: Partial<Order> } = {}) {
