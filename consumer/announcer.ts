@@ -1,18 +1,10 @@
 import type { AttemptOutcome } from '../messages/attempt-record.ts';
-import {
-  announcements,
-  logPublications,
-  readRecords,
-  textsByOutcome,
-  type WrittenRecords,
-} from '../rabbitmq/attempt-records.ts';
+import { announcements, logPublications, readRecords, textsByOutcome } from '../rabbitmq/attempt-records.ts';
 import { type Publication, RefusedError, UnroutableError } from '../rabbitmq/publisher.ts';
 import { inTime } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
+import type { RecordListener } from './events.ts';
 import type { ConsumerMetrics } from './metrics.ts';
-
-/** Resolves when the broker has confirmed all of them. */
-export type Publish = (publications: Publication[]) => Promise<void>;
 
 /** Milliseconds without announcements of an outcome after no queue was bound for it, and after a listener's queue hung. */
 const SILENCE = 500;
@@ -23,10 +15,10 @@ const WARNING_INTERVAL = 10_000;
 const PATIENCE = 2_000;
 
 /**
- * Returns a function that announces attempts on the exchange `attempts`, from which the feed and the Kafka relay get them. `ttl` is how long
+ * Returns the listener that announces attempts on the exchange `attempts`, from which the feed and the Kafka relay get them. `ttl` is how long
  * the attempt log keeps a record, in milliseconds.
  */
-export function createAnnouncer(options: { ttl: number; logger: Logger; metrics: ConsumerMetrics }) {
+export function createAnnouncer(options: { ttl: number; logger: Logger; metrics: ConsumerMetrics }): RecordListener {
   const { logger, metrics } = options;
   /** Outcomes that are currently not announced. `isMissed` is true if a listener misses them. */
   const silences = new Map<string, { until: number; isMissed: boolean }>();
@@ -45,7 +37,7 @@ export function createAnnouncer(options: { ttl: number; logger: Logger; metrics:
    * broker's work per attempt. A listener whose queue is full or hangs misses attempts and delays nothing. Rejects with the
    * error of `publish` if the broker itself fails.
    */
-  const announce = async (all: WrittenRecords, publish: Publish): Promise<void> => {
+  return async (all, publish) => {
     const tell = async (announcement: Publication): Promise<void> => {
       const { routingKey: outcome, body } = announcement;
       const miss = (why: string) => {
@@ -81,6 +73,4 @@ export function createAnnouncer(options: { ttl: number; logger: Logger; metrics:
     };
     await Promise.all([...textsByOutcome(all)].map(tellOutcome));
   };
-
-  return announce;
 }

@@ -1,15 +1,24 @@
+import type { AttemptRecord } from '../messages/attempt-record.ts';
 import type { DeadAttempt, Listener } from '../messages/listener.ts';
 import type { Attempt } from '../messages/message.ts';
+import { written, type WrittenRecords } from '../rabbitmq/attempt-records.ts';
+import type { Publication } from '../rabbitmq/publisher.ts';
 import type { Logger } from '../runtime/logger.ts';
 
 /** Minimum milliseconds between two log lines about the same listener and event. */
 const ERROR_INTERVAL = 10_000;
 
+/** Resolves when the broker has confirmed all of them. */
+export type Publish = (publications: Publication[]) => Promise<void>;
+
 /**
- * Returns a function for each event, which passes it to all listeners and never throws. The attempt log and the feed get their records from
- * `recorder.ts` instead, which is awaited, because a message must not move on before its last attempt is on record.
+ * A listener that the consumer waits for, because a message must not move on before its last attempt is on record. After a crash, it gets
+ * the records again that it may have missed. If it rejects, their deliveries are not acknowledged.
  */
-export function createEvents(listeners: readonly Listener[], logger: Logger) {
+export type RecordListener = (records: WrittenRecords, publish: Publish) => Promise<void>;
+
+/** Returns a function for each event, which passes it to all listeners. Only `record` can fail. It goes to the `awaited` ones. */
+export function createEvents(listeners: readonly Listener[], logger: Logger, awaited: readonly RecordListener[] = []) {
   function emitterOf<Event extends keyof Listener>(event: Event) {
     type Subject = Parameters<Required<Listener>[Event]>[0];
     const calls = listeners.flatMap((listener) => {
@@ -29,6 +38,11 @@ export function createEvents(listeners: readonly Listener[], logger: Logger) {
     settled(attempts: readonly Attempt[]): void {
       if (attempts.length > 0) settled(attempts);
       for (const attempt of attempts) if (attempt.outcome.state === 'dead') dead(attempt as DeadAttempt);
+    },
+    async record(records: readonly AttemptRecord[], publish: Publish): Promise<void> {
+      if (records.length === 0) return;
+      const all = written(records);
+      await Promise.all(awaited.map((listen) => listen(all, publish)));
     },
   };
 }

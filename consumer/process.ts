@@ -8,6 +8,7 @@ import { ConfigurationError } from '../runtime/configuration.ts';
 import { allocateYoung, keepHeapSmall, optimizeQuickly, runProcess, startHealthServer } from '../runtime/lifecycle.ts';
 import { createLogger } from '../runtime/logger.ts';
 import { openTracing } from '../runtime/tracing.ts';
+import { createAnnouncer } from './announcer.ts';
 import { type ConsumerSetup, setUpConsumer } from './configuration.ts';
 import { createEvents } from './events.ts';
 import { createAttemptsLog } from './log.ts';
@@ -75,10 +76,11 @@ async function run(setup: ConsumerSetup, env: NodeJS.ProcessEnv): Promise<void> 
     const recorder = createRecorder({ attemptLog, ttl, rabbitmq, logger, metrics });
     const recording = recorder.run(stop.signal);
     const consuming = consumeWhilePossible({
-      ...{ ...setup, pool, recorder, metrics, logger },
+      ...{ ...setup, pool, metrics, logger },
       events: createEvents(
         [metricsListener(metrics), log, createTraces(tracing, (kind) => laneQueue(lanes.of(kind))), ...setup.listeners],
         logger,
+        [createAnnouncer({ ttl, logger, metrics }), recorder.listener],
       ),
       stop: stop.signal,
       cutOff: cutOff.signal,

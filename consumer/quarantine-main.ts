@@ -1,7 +1,8 @@
 import { createEndputPool } from '../db/endput/pool.ts';
 import { rowsOf } from '../db/pool.ts';
+import type { Listener } from '../messages/listener.ts';
 import { outcomeOf } from '../messages/record.ts';
-import { logPublications, written } from '../rabbitmq/attempt-records.ts';
+import { logPublications } from '../rabbitmq/attempt-records.ts';
 import { openConnection } from '../rabbitmq/connection.ts';
 import { createSubscription } from '../rabbitmq/subscription.ts';
 import { quarantineQueue } from '../rabbitmq/topology.ts';
@@ -48,14 +49,24 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
     closers.push('subscription', () => subscription.close());
 
     const ttl = configuration.attemptLogTtl;
-    const announce = createAnnouncer({ ttl, logger, metrics: createConsumerMetrics() });
     const publish = broker.publisherFor(stop.signal);
     const log = createAttemptsLog(logger);
     closers.push('log of attempts', log.close);
+    const reporter: Listener = {
+      settled: (attempts) => {
+        for (const { outcome } of attempts)
+          tell({ outcome: outcomeOf(outcome), reason: outcome.state === 'dead' ? outcome.reason : undefined });
+      },
+    };
+    const events = createEvents([log, createTraces(tracing, () => queue), reporter, ...setup.listeners], logger, [
+      createAnnouncer({ ttl, logger, metrics: createConsumerMetrics() }),
+      // The consumer writes the records to the attempt log.
+      (records) => publish(logPublications(records, ttl)),
+    ]);
     let idle = setTimeout(end, IDLE);
     closers.push('idle timer', () => clearTimeout(idle));
     await emptyQuarantine({
-      ...{ ...setup, pool, publish, transport: broker.transport, cutOff: stop.signal, ttl },
+      ...{ ...setup, pool, events, publish, transport: broker.transport, cutOff: stop.signal, ttl },
       lane: { name: lane },
       subscription: {
         ...subscription,
@@ -67,12 +78,7 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
           return deliveries;
         },
       },
-      // The consumer writes the records to the attempt log.
-      record: async (records) => {
-        if (records.length === 0) return;
-        const all = written(records);
-        await Promise.all([announce(all, publish), publish(logPublications(all, ttl))]);
-      },
+      record: (records) => events.record(records, publish),
       hold: createOutageHold({
         limit: configuration.outageHold,
         cutOff: stop.signal,
@@ -82,20 +88,6 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
       timeout: configuration.handlerTimeout,
       query: (text, values) => rowsOf(pool, text, [...values]),
       isAnswering: () => Promise.resolve(true),
-      events: createEvents(
-        [
-          log,
-          createTraces(tracing, () => queue),
-          {
-            settled: (attempts) => {
-              for (const { outcome } of attempts)
-                tell({ outcome: outcomeOf(outcome), reason: outcome.state === 'dead' ? outcome.reason : undefined });
-            },
-          },
-          ...setup.listeners,
-        ],
-        logger,
-      ),
     });
   } catch (error) {
     logger.warn({ err: error }, 'the quarantine could not be emptied, the consumer tries again');

@@ -11,6 +11,8 @@ import { createPublisher, type Publication } from '../rabbitmq/publisher.ts';
 import { ATTEMPT_LOG_QUEUE, ATTEMPTS_EXCHANGE, consumerTopology } from '../rabbitmq/topology.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { createVhost, installedBroker, messagesIn, publishByHand, withChannel } from '../test/harness/vhosts.ts';
+import { createAnnouncer } from './announcer.ts';
+import { createEvents } from './events.ts';
 import { createConsumerMetrics } from './metrics.ts';
 import { createRecorder } from './recorder.ts';
 
@@ -47,7 +49,7 @@ function fakeLog() {
 const someRecord = () =>
   recordOf({ messageId: randomUUID(), cycle: 0, attempt: 1, state: 'stored', settledAt: new Date() } as KeptMessage, 5);
 
-/** A recorder on its own virtual host. It does not write queued records before `run` is called. */
+/** A recorder and an announcer on their own virtual host. Queued records are not written before `run` is called. */
 async function openRecorder() {
   const { managementUrl, ...broker } = installedBroker();
   const vhost = await createVhost({ ...broker, managementUrl });
@@ -63,6 +65,7 @@ async function openRecorder() {
       QUEUE_MEMBERS: 1,
     }),
   });
+  const events = createEvents([], logger, [createAnnouncer({ ttl: 3_600_000, logger, metrics }), recorder.listener]);
   await declareTopology(
     connection,
     consumerTopology(connection.major, { ttlDelays: [], delayedExchange: false }),
@@ -98,7 +101,7 @@ async function openRecorder() {
       const record = someRecord();
       recorded.push(attemptKey(record));
       const before = queued;
-      await recorder.record([record], publish);
+      await events.record([record], publish);
       return queued > before;
     },
     run: () => (running = recorder.run(stop.signal)),

@@ -1,7 +1,7 @@
 import type { ConsumeMessage } from 'amqplib';
 import { type AttemptLog, AttemptLogUnavailableError } from '../db/attempt-log/attempt-log.ts';
 import type { AttemptRecord } from '../messages/attempt-record.ts';
-import { logPublications, readRecords, written, type WrittenRecords } from '../rabbitmq/attempt-records.ts';
+import { logPublications, readRecords, type WrittenRecords } from '../rabbitmq/attempt-records.ts';
 import { openConnection } from '../rabbitmq/connection.ts';
 import { declareTopology, type Replication } from '../rabbitmq/declare.ts';
 import { createSubscription, type Subscription } from '../rabbitmq/subscription.ts';
@@ -9,7 +9,7 @@ import { ATTEMPT_LOG_QUEUE, consumerTopology } from '../rabbitmq/topology.ts';
 import { inTime } from '../runtime/abort.ts';
 import { keepRunning, retry } from '../runtime/keep-running.ts';
 import type { Logger } from '../runtime/logger.ts';
-import { createAnnouncer, type Publish } from './announcer.ts';
+import type { Publish } from './events.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 
 /** Queued messages that are written to the log together, and the most that may be unacknowledged. */
@@ -35,7 +35,6 @@ export function createRecorder(options: {
   metrics: ConsumerMetrics;
 }) {
   const { attemptLog, rabbitmq, logger, metrics } = options;
-  const announce = createAnnouncer(options);
   /** Records go through the queue until this time. */
   let awayUntil = 0;
   let isPrepared = false;
@@ -114,19 +113,11 @@ export function createRecorder(options: {
   };
 
   return {
-    /**
-     * Records attempts and announces them on the exchange `attempts`. Resolves when the records are durable, either in the
-     * log or in the queue. Rejects with the error of `publish`.
-     */
-    async record(records: readonly AttemptRecord[], publish: Publish): Promise<void> {
-      if (records.length === 0) return;
-      const all = written(records);
-      const keep = async () => {
-        if (await isWritten(all)) return;
-        awayUntil = Math.max(awayUntil, Date.now() + DETOUR);
-        await publish(logPublications(all, options.ttl));
-      };
-      await Promise.all([announce(all, publish), keep()]);
+    /** Resolves when the records are durable, either in the log or in the queue. Rejects with the error of `publish`. */
+    listener: async (records: WrittenRecords, publish: Publish): Promise<void> => {
+      if (await isWritten(records)) return;
+      awayUntil = Math.max(awayUntil, Date.now() + DETOUR);
+      await publish(logPublications(records, options.ttl));
     },
     /** Prepares the log and writes queued records to it until `stop` is aborted. Never rejects. */
     run: (stop: AbortSignal): Promise<void> =>
@@ -151,5 +142,3 @@ function withoutContent(record: AttemptRecord): AttemptRecord {
   delete bare.title;
   return bare;
 }
-
-export type Recorder = ReturnType<typeof createRecorder>;
