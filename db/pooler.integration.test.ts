@@ -1,6 +1,11 @@
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import pg from 'pg';
 import { pino } from 'pino';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { createDatabase } from '../test/harness/databases.ts';
 import { pgbouncer, startPgbouncer } from '../test/harness/pgbouncer.ts';
+import { requireSession } from './pooler.ts';
 import { migrateSource } from './source/store.ts';
 
 const logger = pino({ level: 'silent' });
@@ -18,3 +23,24 @@ test.skipIf(pgbouncer === undefined)(
     }
   },
 );
+
+test('the check ends even if a pooler never closes the second connection', async () => {
+  const { url, drop } = await createDatabase();
+  const { hostname, port } = new URL(url);
+  const pooler = createServer({ allowHalfOpen: true }, (socket) => {
+    onTestFinished(() => void socket.destroy());
+    socket.pipe(connect(Number(port), hostname)).pipe(socket, { end: false });
+  }).listen(0, '127.0.0.1');
+  await once(pooler, 'listening');
+  const client = new pg.Client(url);
+  await client.connect();
+  onTestFinished(async () => {
+    pooler.close();
+    await client.end();
+    await drop();
+  });
+  // Poolers report a process ID that they made up.
+  Object.assign(client, { processID: -1 });
+  const pooled = Object.assign(new URL(url), { port: String((pooler.address() as AddressInfo).port) });
+  expect(await requireSession(client, pooled.href)).toBe(true);
+}, 20_000);

@@ -1,4 +1,5 @@
 import pg from 'pg';
+import { inTime } from '../runtime/abort.ts';
 import { CodedError } from '../runtime/logger.ts';
 
 const REFUSED =
@@ -7,6 +8,8 @@ const REFUSED =
 
 /** Each round repeats the test, in case other clients of the pooler interfered. */
 const ROUNDS = 3;
+/** Milliseconds for each step of the second connection. */
+const PATIENCE = 5_000;
 
 /**
  * Rejects if a pooler such as PgBouncer shares the server session of this connection. Resolves with true if there is a pooler that does
@@ -19,7 +22,7 @@ export async function requireSession(client: pg.Client, url: string): Promise<bo
   // The server reports this process ID when a connection is opened. Poolers report a number that they made up.
   if (own === (client as unknown as { processID: number | null }).processID) return false;
 
-  const other = new pg.Client({ connectionString: url, connectionTimeoutMillis: 5_000, query_timeout: 5_000 });
+  const other = new pg.Client({ connectionString: url, connectionTimeoutMillis: PATIENCE, query_timeout: PATIENCE });
   other.on('error', () => undefined);
   try {
     await other.connect();
@@ -30,7 +33,8 @@ export async function requireSession(client: pg.Client, url: string): Promise<bo
     }
     return true;
   } finally {
-    await other.end().catch(() => undefined);
+    await inTime(other.end(), PATIENCE).catch(() => undefined);
+    other.connection.stream.destroy();
   }
 }
 
