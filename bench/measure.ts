@@ -105,6 +105,7 @@ async function measureJob(system: System, { arrival, transport, ttl, ...job }: J
   expectFigures({ stored: orders - dead, dead, waiting: 0, attempts }, await readBooks(endput));
   expectFigures({ succeeded: orders - dead, dead, refused: 0 }, logged);
   if (dead === 0) expectFigures({ attempts: orders }, logged);
+  const seconds = (loggedAt - before.at) / 1_000;
   const tenths = tenthsOf(way);
   const lateness = isFed ? await readLateness(attemptLog) : undefined;
   if (lateness && ttl === undefined) expectFigures({ retries: attempts - orders }, lateness);
@@ -119,9 +120,9 @@ async function measureJob(system: System, { arrival, transport, ttl, ...job }: J
     ...(lateness && { lateness }),
     consumerPeakMegabytes: Math.max(...way.map(({ megabytes }) => megabytes)),
     ...(tenths && { tenths }),
-    seconds: (loggedAt - before.at) / 1_000,
+    seconds,
     ...cpuBetween(cpuBefore, cpuAfter, settled.done - before.done),
-    ...(await checkLogRows(attemptLog, attempts, ttl)),
+    ...(await checkLogRows(attemptLog, attempts, seconds, ttl)),
   };
 }
 
@@ -205,14 +206,18 @@ async function readLateness(attemptLogUrl: string) {
   return lateness;
 }
 
-/** Expects every attempt in the log, unless the run outlasts the log's TTL (in seconds). */
-async function checkLogRows(log: string, attempts: number, ttl?: number): Promise<{ note?: string }> {
+/** Expects every attempt in the log. With a TTL (in seconds), it expects that records have expired if the run took much longer. */
+async function checkLogRows(log: string, attempts: number, seconds: number, ttl?: number): Promise<{ note?: string }> {
   const count = async () => {
     const [found] = await queryOnce<{ rows: number }>(log, 'select count(*)::int as rows from attempts');
     return found?.rows ?? 0;
   };
-  if (ttl !== undefined)
-    return { note: `TTL ${ttl} s: ${inWords(attempts - (await count()))} records expired during the run` };
+  if (ttl !== undefined) {
+    const expired = attempts - (await count());
+    if (expired === 0 && seconds > 2 * (ttl + 1))
+      throw new Error(`no attempt record expired in ${Math.round(seconds)} s, although the TTL is ${ttl} s`);
+    return { note: `TTL ${ttl} s: ${inWords(expired)} records expired during the run` };
+  }
   // Consumers count a record that was written twice as two, so some records may still be in flight.
   await eventually(async () => expectFigures({ logged: attempts }, { logged: await count() }), 10_000);
   return {};

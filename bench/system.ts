@@ -100,7 +100,7 @@ export async function openSystem(services: Services, settings: Record<string, st
   const processes: ServiceProcess[] = [];
   const checkAlive = async () => {
     const dead = [...processes, ...services.all].find((child) => child.hasExited());
-    if (dead) throw new Error(`${dead.name} ${await dead.exited}:\n${tail(dead)}`);
+    if (dead) throw new Error(`${dead.name} ${await dead.exited}:\n${dead.lastLines()}`);
   };
   const start = async (program: Program): Promise<OurServer> => {
     const server = await startServer(inRun(program));
