@@ -1,7 +1,7 @@
 import type { Lanes } from '../messages/lanes.ts';
 import { type BrokerConnection, openConnection } from '../rabbitmq/connection.ts';
 import { declareTopology, offersDelayedExchange } from '../rabbitmq/declare.ts';
-import { createPublisher, PROBE, type Publication } from '../rabbitmq/publisher.ts';
+import { createPublisher, PROBE, type Publish } from '../rabbitmq/publisher.ts';
 import { chooseRetryTransport, type RetryTransport } from '../rabbitmq/tickets.ts';
 import { consumerTopology } from '../rabbitmq/topology.ts';
 import type { Closers } from '../runtime/lifecycle.ts';
@@ -17,7 +17,7 @@ export interface Broker {
   publishing: BrokerConnection;
   transport: RetryTransport;
   /** Resolves when the broker has confirmed all of them. Gives up when `cutOff` is aborted. */
-  publisherFor(cutOff: AbortSignal): (publications: Publication[]) => Promise<void>;
+  publisherFor(cutOff: AbortSignal): Publish;
 }
 
 /**

@@ -2,14 +2,11 @@ import type { AttemptRecord } from '../messages/attempt-record.ts';
 import type { DeadAttempt, Listener } from '../messages/listener.ts';
 import type { Attempt } from '../messages/message.ts';
 import { written, type WrittenRecords } from '../rabbitmq/attempt-records.ts';
-import type { Publication } from '../rabbitmq/publisher.ts';
+import type { Publish } from '../rabbitmq/publisher.ts';
 import type { Logger } from '../runtime/logger.ts';
 
 /** Minimum milliseconds between two log lines about the same listener and event. */
 const ERROR_INTERVAL = 10_000;
-
-/** Resolves when the broker has confirmed all of them. */
-export type Publish = (publications: Publication[]) => Promise<void>;
 
 /**
  * A listener that the consumer waits for, because a message must not move on before its last attempt is on record. After a crash, it gets
@@ -18,7 +15,7 @@ export type Publish = (publications: Publication[]) => Promise<void>;
 export type RecordListener = (records: WrittenRecords, publish: Publish) => Promise<void>;
 
 /** Returns a function for each event, which passes it to all listeners. Only `record` can fail. It goes to the `awaited` ones. */
-export function createEvents(listeners: readonly Listener[], logger: Logger, awaited: readonly RecordListener[] = []) {
+export function createEvents(listeners: readonly Listener[], logger: Logger, awaited: readonly RecordListener[]) {
   function emitterOf<Event extends keyof Listener>(event: Event) {
     type Subject = Parameters<Required<Listener>[Event]>[0];
     const calls = listeners.flatMap((listener) => {

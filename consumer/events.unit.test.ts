@@ -14,7 +14,7 @@ test('listeners that throw or reject are logged once, and the others still get e
     },
     dead: () => Promise.reject(new Error('rejected')),
   };
-  const events = createEvents([broken, { dead: (attempt) => seen.push(attempt) }], logger);
+  const events = createEvents([broken, { dead: (attempt) => seen.push(attempt) }], logger, []);
   const letters = [dead(), dead()];
   for (const letter of letters) events.settled([stored(), letter]);
   await new Promise(setImmediate);

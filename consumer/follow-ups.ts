@@ -5,7 +5,7 @@ import type { Kinds } from '../messages/kind.ts';
 import type { Lanes } from '../messages/lanes.ts';
 import { type Attempt, type KeptMessage, messageAfter } from '../messages/message.ts';
 import { deadLetter } from '../rabbitmq/publications.ts';
-import type { Publication } from '../rabbitmq/publisher.ts';
+import type { Publication, Publish } from '../rabbitmq/publisher.ts';
 import { ticketsFor, type RetryTransport } from '../rabbitmq/tickets.ts';
 import type { Trust } from './deliveries.ts';
 
@@ -17,8 +17,7 @@ export interface FollowUpContext {
   maxAttemptsOf: (kind: string) => number;
   /** Logs attempts. Resolves when the records are durable. */
   record: (records: readonly AttemptRecord[]) => Promise<void>;
-  /** Resolves when the broker has confirmed all of them. */
-  publish: (publications: Publication[]) => Promise<void>;
+  publish: Publish;
 }
 
 /** Publishes what follows from attempts that this process has settled. */

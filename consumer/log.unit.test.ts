@@ -11,7 +11,7 @@ test('each dead letter is logged as a warning with its reason, and all attempts 
   const metrics = createConsumerMetrics();
   const log = createAttemptsLog(logger);
   const letter = dead({ at: { cycle: 0, attempt: 4 } });
-  createEvents([log, metricsListener(metrics)], logger).settled([stored(), waiting(), letter]);
+  createEvents([log, metricsListener(metrics)], logger, []).settled([stored(), waiting(), letter]);
   log.close();
   log.close();
   const { messageId: message_id } = letter;

@@ -111,7 +111,7 @@ function startPipeline({
     onHold: (hold) => did.push(hold ? `hold for ${hold.service}` : 'go on'),
     onSettled: () => (settledGroups += 1),
     ...{ trust: TRUST, ttl: 3_600_000 },
-    events: createEvents([metricsListener(metrics), { settled: ({ length }) => settled.push(length) }], logger),
+    events: createEvents([metricsListener(metrics), { settled: ({ length }) => settled.push(length) }], logger, []),
   });
   return {
     ...{ did, taken, settled, recording, published, ended: running },

@@ -2,7 +2,7 @@ import type { ConsumeMessage } from 'amqplib';
 import { claimedMessageId, parsedOf } from '../messages/body.ts';
 import type { Lane } from '../messages/lanes.ts';
 import { HEADERS, readCount, readTraceparent } from '../rabbitmq/headers.ts';
-import type { Publication } from '../rabbitmq/publisher.ts';
+import type { Publication, Publish } from '../rabbitmq/publisher.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
 import { TICKET_TYPE } from '../rabbitmq/tickets.ts';
 import { laneQueue, quarantineQueue } from '../rabbitmq/topology.ts';
@@ -30,7 +30,7 @@ const isSuspect = ({ properties: { headers } }: ConsumeMessage): boolean =>
  */
 export function withoutSuspects(
   subscription: Pick<Subscription, 'next' | 'acknowledge' | 'fail'>,
-  publish: (publications: Publication[]) => Promise<void>,
+  publish: Publish,
   onMoved: (deliveries: number) => void,
   quarantine: Quarantine,
 ): Pick<Subscription, 'next' | 'acknowledge' | 'fail'> {
@@ -58,7 +58,7 @@ export function withoutSuspects(
  */
 export async function spareFromSuspicion(
   subscription: Pick<Subscription, 'cancel' | 'acknowledge'>,
-  publish: (publications: Publication[]) => Promise<void>,
+  publish: Publish,
   quarantine: Quarantine,
 ): Promise<void> {
   const isNext = (delivery: ConsumeMessage) =>

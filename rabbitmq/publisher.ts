@@ -31,6 +31,9 @@ export interface Publication {
   expiration?: number;
 }
 
+/** Resolves when the broker has confirmed all of them. */
+export type Publish = (publications: Publication[]) => Promise<void>;
+
 /** Timeout in milliseconds for messages that are published after the shutdown deadline. */
 const LAST_WORDS = 1_000;
 /** Milliseconds within which an intact connection answers. */

@@ -1,5 +1,5 @@
 import { HEADERS } from '../../rabbitmq/headers.ts';
-import type { Publication } from '../../rabbitmq/publisher.ts';
+import type { Publication, Publish } from '../../rabbitmq/publisher.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import type { Tracing } from '../../runtime/tracing.ts';
 
@@ -11,7 +11,7 @@ import type { Tracing } from '../../runtime/tracing.ts';
 export async function publishTraced(
   { tracing, runId }: { tracing?: Tracing | undefined; runId: string },
   publications: Publication[],
-  publish: (publications: Publication[]) => Promise<void>,
+  publish: Publish,
 ): Promise<void> {
   if (!tracing) return publish(publications);
   const traced = publications.map((publication) => {

@@ -172,7 +172,7 @@ export function createFakeBroker(pool: Pool, { isPatient = false } = {}) {
       batchWait: 0,
       batchSize: createBatchSize(20, () => undefined),
       cutOff: cutOff.signal,
-      events: createEvents([], logger),
+      events: createEvents([], logger, []),
       onGate: () => undefined,
       onHold: () => undefined,
       onSettled: () => undefined,
