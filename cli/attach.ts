@@ -53,6 +53,7 @@ async function onDatabase(url: string, use: (client: pg.Client) => Promise<void>
     import('../runtime/configuration.ts'),
     import('../runtime/logger.ts'),
   ]);
+  const { closeClient } = await import('../db/pooler.ts');
   const fault = faultOfUrls(url, 'postgres(ql)?');
   if (fault !== undefined) throw new ConfigurationError(`The URL of the database ${fault}`);
   const client = new driver.Client({
@@ -67,6 +68,6 @@ async function onDatabase(url: string, use: (client: pg.Client) => Promise<void>
   try {
     await use(client);
   } finally {
-    await client.end();
+    await closeClient(client);
   }
 }

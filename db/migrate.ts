@@ -6,7 +6,7 @@ import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
 import { CodedError, type Logger, reasonOf } from '../runtime/logger.ts';
 import { isDatabaseError } from './errors.ts';
 import { hasRow, rowsOf, transactionOn } from './pool.ts';
-import { requireSession } from './pooler.ts';
+import { closeClient, requireSession } from './pooler.ts';
 
 /** Something that a database still lacks, such as `migration 0002_format`. */
 export interface Step {
@@ -93,7 +93,7 @@ export async function withMigrationClient<T>(
     await client.query(`set lock_timeout to '30s'`);
     return await use(client);
   } finally {
-    await client.end();
+    await closeClient(client);
   }
 }
 

@@ -8,7 +8,7 @@ const REFUSED =
 
 /** Each round repeats the test, in case other clients of the pooler interfered. */
 const ROUNDS = 3;
-/** Milliseconds for each step of the second connection. */
+/** Milliseconds for each step of the second connection, and for closing a connection. */
 const PATIENCE = 5_000;
 
 /**
@@ -33,9 +33,14 @@ export async function requireSession(client: pg.Client, url: string): Promise<bo
     }
     return true;
   } finally {
-    await inTime(other.end(), PATIENCE).catch(() => undefined);
-    other.connection.stream.destroy();
+    await closeClient(other);
   }
+}
+
+/** Closes a connection, even if a pooler or a broken network never closes the other end. Never rejects. */
+export async function closeClient(client: pg.Client): Promise<void> {
+  await inTime(client.end(), PATIENCE).catch(() => undefined);
+  client.connection.stream.destroy();
 }
 
 const sessionOf = async (client: pg.Client): Promise<number | undefined> =>

@@ -1,7 +1,7 @@
 import pg from 'pg';
 import { namesOf, requireColumns, type Steps, type Store } from '../db/migrate.ts';
 import { rowsOf } from '../db/pool.ts';
-import { requireSession } from '../db/pooler.ts';
+import { closeClient, requireSession } from '../db/pooler.ts';
 import { CodedError, reasonOf } from '../runtime/logger.ts';
 import { checkClock } from './clock.ts';
 import { explainConnectionError, type Target, targetOf } from './connection-errors.ts';
@@ -38,7 +38,7 @@ export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, data
     await client.connect();
   } catch (error) {
     report.problem('connection', explainConnectionError(error, target));
-    await client.end().catch(() => undefined);
+    await closeClient(client);
     return;
   }
   try {
@@ -57,7 +57,7 @@ export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, data
     if (remedy === undefined && !(error instanceof CodedError)) throw error;
     report.problem('migrations', remedy === undefined ? reasonOf(error) : `${reasonOf(error)}: ${remedy}`);
   } finally {
-    await client.end().catch(() => undefined);
+    await closeClient(client);
   }
 }
 
