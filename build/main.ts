@@ -1,5 +1,6 @@
 import { readdir, rm } from 'node:fs/promises';
 import { join, relative } from 'node:path';
+import { UNFINISHED } from '../runtime/replace-file.ts';
 import { buildPrograms, DIST } from './build.ts';
 import { buildTypes } from './types.ts';
 
@@ -7,4 +8,6 @@ import { buildTypes } from './types.ts';
 const built = new Set((await Promise.all([buildPrograms(), buildTypes()])).flat());
 const files = (await readdir(DIST, { recursive: true, withFileTypes: true })).filter((entry) => entry.isFile());
 const paths = files.map(({ parentPath, name }) => join(parentPath, name));
-await Promise.all(paths.filter((path) => !built.has(relative(DIST, path))).map((path) => rm(path)));
+// Another build may be running.
+const outdated = paths.filter((path) => !built.has(relative(DIST, path)) && !path.endsWith(UNFINISHED));
+await Promise.all(outdated.map((path) => rm(path, { force: true })));
