@@ -65,8 +65,8 @@ export class Unavailable extends StacklessError {
 export const LONGEST_DELAY = 2 ** 32 - 1;
 
 function millisecondsOf(delay: string): number {
-  if (/^\s*\d+\s*$/.test(delay)) return Number(delay) * 1_000;
-  const time = /^[A-Z][a-z]{2}, /.test(delay) ? Date.parse(delay) : NaN;
+  if (/^\s*\d+(\.\d+)?\s*$/.test(delay)) return Math.round(Number(delay) * 1_000);
+  const time = /^[A-Z][a-z]{2,8}, /.test(delay) ? Date.parse(delay) : NaN;
   return Number.isNaN(time) ? parseDuration(delay) : Math.max(0, time - Date.now());
 }
 
@@ -84,9 +84,14 @@ const withCode = <Thrown extends Error & { code: string }>(
 ): Thrown | undefined =>
   thrown instanceof Error && 'code' in thrown && thrown.code === code ? (thrown as Thrown) : undefined;
 
-/** The service that the handler reported as unavailable. */
-export const unavailableService = (thrown: unknown): string | undefined =>
-  withCode<Unavailable>(thrown, 'UNAVAILABLE')?.service;
+/** The service that the handler reported as unavailable, in a form that the destination can store. */
+export function unavailableService(thrown: unknown): string | undefined {
+  const error = withCode<Unavailable>(thrown, 'UNAVAILABLE');
+  // Errors of other libraries can have the same code.
+  if (!error || !('service' in error)) return undefined;
+  const service: unknown = error.service;
+  return (typeof service === 'string' && storableText(service)) || 'a service';
+}
 
 /** The delay in milliseconds that the handler asked for. */
 export const requestedDelay = (thrown: unknown): number | undefined =>

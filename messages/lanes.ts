@@ -1,4 +1,4 @@
-import { ConfigurationError } from '../runtime/configuration.ts';
+import { ConfigurationError, faultOfOptions } from '../runtime/configuration.ts';
 import type { AnyKind, Kinds, LaneOptions } from './kind.ts';
 
 /** A queue of its own for some kinds of messages, so that they do not hold up others. */
@@ -21,6 +21,8 @@ export interface Lanes {
   all: ReadonlyMap<string, Lane>;
   /** Returns the name of the lane of a kind. */
   of: (kind: string) => string;
+  /** Returns the names of the kinds that use a lane. */
+  kindsIn: (lane: string) => string[];
 }
 
 const MILLISECONDS: Record<string, number> = { s: 1_000, m: 60_000, h: 3_600_000 };
@@ -36,7 +38,7 @@ export function lanesOf(kinds: Kinds): Lanes {
     const name = names.size === 0 ? (options.name ?? PRIMARY_LANE) : laneNameOf(kind);
     names.set(kind.name, name);
     const known = all.get(name) ?? { name, concurrency: Infinity, rate: undefined };
-    const fault = faultOf(options) ?? faultOfShared(known, options);
+    const fault = faultOfShape(kind) ?? faultOf(options) ?? faultOfShared(known, options);
     if (fault !== undefined) faults.push(`kind "${kind.name}": ${fault}`);
     all.set(name, {
       name,
@@ -45,19 +47,26 @@ export function lanesOf(kinds: Kinds): Lanes {
     });
   }
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
-  return { all, of: (kind) => names.get(kind) ?? PRIMARY_LANE };
+  return {
+    all,
+    of: (kind) => names.get(kind) ?? PRIMARY_LANE,
+    kindsIn: (lane) => [...names].flatMap(([kind, name]) => (name === lane ? kind : [])),
+  };
 }
 
 /** The lane of a kind, unless it is the first one of its project. */
 export const laneNameOf = (kind: Pick<AnyKind, 'name' | 'lane'>): string => optionsOf(kind).name ?? kind.name;
 
-const optionsOf = ({ lane = {} }: Pick<AnyKind, 'lane'>): LaneOptions =>
-  typeof lane === 'string' ? { name: lane } : lane;
+const optionsOf = ({ lane }: Pick<AnyKind, 'lane'>): LaneOptions =>
+  typeof lane === 'string' ? { name: lane } : (lane ?? {});
 
 function rateOf(text: string | undefined): Rate | undefined {
   const [, starts, unit = ''] = /^([1-9]\d{0,6})\/([smh])$/.exec(text ?? '') ?? [];
   return starts === undefined ? undefined : { starts: Number(starts), milliseconds: MILLISECONDS[unit] ?? 1_000 };
 }
+
+const faultOfShape = ({ lane }: AnyKind): string | undefined =>
+  typeof lane === 'string' ? undefined : faultOfOptions('lane', lane, ['name', 'concurrency', 'rate']);
 
 function faultOf({ name, concurrency, rate }: LaneOptions): string | undefined {
   if (name !== undefined && !NAME.test(name))

@@ -32,6 +32,14 @@ test.each([
   expect(lanesOf(kindsOf(kind('order', { rate }))).all.get('primary')?.rate).toEqual(expected);
 });
 
+test.each([
+  [{ concurency: 2 }, 'kind "a": lane.concurency is not an option. Use name, concurrency, rate'],
+  [5, 'kind "a": lane must be an object with some of these properties: name, concurrency, rate'],
+  [null, 'kind "a": lane must be an object'],
+])('lane %o is rejected instead of running without limits', (lane, message) => {
+  expect(() => lanesOf(kindsOf(kind('a', lane as LaneOptions)))).toThrow(message);
+});
+
 test('all mistakes are reported at once', () => {
   const kinds = kindsOf(
     kind('a', { concurrency: 0 }),

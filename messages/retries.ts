@@ -1,4 +1,4 @@
-import { ConfigurationError, parseDurations } from '../runtime/configuration.ts';
+import { ConfigurationError, faultOfOptions, parseDurations } from '../runtime/configuration.ts';
 import { LONGEST_DELAY } from './failure.ts';
 import type { Kinds, RetryOptions } from './kind.ts';
 import { NOT_YET_DELAY } from './steps.ts';
@@ -22,8 +22,8 @@ export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) =>
   const faults: string[] = [];
   const policies = new Map<string, RetryPolicy>();
   for (const { name, retries } of kinds.values()) {
-    if (!retries) continue;
-    const fault = faultOf(retries);
+    if (retries === undefined) continue;
+    const fault = faultOfOptions('retries', retries, ['attempts', 'delays', 'jitter']) ?? faultOf(retries);
     if (fault !== undefined) faults.push(`kind "${name}": ${fault}`);
     else
       policies.set(name, {
@@ -35,6 +35,10 @@ export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) =>
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
   return (kind) => policies.get(kind) ?? preset;
 }
+
+/** The number of attempts that a message of a kind gets. `preset` is `MAX_ATTEMPTS`. */
+export const attemptsOf = (kinds: Kinds, kind: string, preset: number): number =>
+  kinds.get(kind)?.retries?.attempts ?? preset;
 
 function faultOf({ attempts, delays, jitter }: RetryOptions): string | undefined {
   if (attempts !== undefined && !(Number.isInteger(attempts) && attempts >= 1 && attempts <= 100))

@@ -33,6 +33,8 @@ test('jitter varies a delay in both directions', () => {
 
 test.each<[RetryOptions, string]>([
   [{ attempts: 0 }, 'kind "order": retries.attempts must be an integer from 1 to 100'],
+  [{ attempt: 1 } as RetryOptions, 'kind "order": retries.attempt is not an option. Use attempts, delays, jitter'],
+  [3 as RetryOptions, 'kind "order": retries must be an object'],
   [{ jitter: 20 }, 'kind "order": retries.jitter must be a number from 0 to 1'],
   [{ delays: [] }, 'retries.delays must be a list of durations'],
   [{ delays: ['10'] }, 'retries.delays must be durations such as 500ms, 10s, 5m or 2h, and not ["10"]'],
@@ -46,5 +48,7 @@ test('RetryLater takes a duration or the value of a Retry-After header', () => {
   expect(new RetryLater('120').delay).toBe(120_000);
   expect(new RetryLater(new Date(Date.now() + 60_000).toUTCString()).delay).toBeGreaterThan(58_000);
   expect(new RetryLater(new Date(0).toUTCString()).delay).toBe(0);
+  expect(new RetryLater('1.5').delay).toBe(1_500);
+  expect(new RetryLater('Sunday, 06-Nov-94 08:49:37 GMT').delay).toBe(0);
   expect(() => new RetryLater('soon')).toThrow('"soon" is not a duration');
 });

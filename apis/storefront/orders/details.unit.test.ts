@@ -111,3 +111,9 @@ test('an invalid body does not break the details', () => {
   for (const body of ['', 'null', '[]', '{"order":5}', '{"order":{"id":"x","product":7}}', '\u0000'])
     expect(details({ message: message(1, 5, { body: () => Buffer.from(body) }) })).toBeDefined();
 });
+
+test('the number of attempts is that of the kind, if it has a retry policy', () => {
+  const kinds = kindsOf({ ...order, retries: { attempts: 3 } });
+  expect(details({ kinds, message: message(3, 1) })?.max_attempts).toBe(3);
+  expect(details({ message: message(3, 1) })?.max_attempts).toBe(5);
+});
