@@ -2,9 +2,11 @@ import type { Lane, Rate } from '../messages/lanes.ts';
 import { backoffDelay } from '../runtime/abort.ts';
 
 /** Milliseconds between attempts to reach a service that is unavailable. */
-const PROBES = { shortest: 1_000, longest: 30_000 };
+export const PROBES = { shortest: 1_000, longest: 30_000 };
 /** With this many handlers at a time, a lane without a limit has recovered from a hold. */
 const RECOVERED = 1_000;
+/** Milliseconds for which a lane starts handlers in one turn of the event loop. Handlers that use the CPU would otherwise stall all lanes. */
+const TIME_SLICE = 20;
 
 /** Why a lane starts no handlers. */
 export interface Hold {
@@ -37,6 +39,8 @@ export function createGate<Item>(options: {
   let isClosed = false;
   let isStarting = false;
   let rateTimer: NodeJS.Timeout | undefined;
+  let slice: { endsAt: number; isOver: boolean; next: NodeJS.Immediate } | undefined;
+  let fullSince: number | undefined;
   let held:
     { failures: number; isDue: boolean; probe: Item | undefined; timer: NodeJS.Timeout | undefined } | undefined;
   /** The handlers that have found a service unavailable during this hold. */
@@ -46,6 +50,9 @@ export function createGate<Item>(options: {
   const mayStart = (): boolean => {
     if (isPaused || isClosed || waiting.length === 0) return false;
     if (held ? !held.isDue : running >= allowed) return false;
+    slice ??= { endsAt: performance.now() + TIME_SLICE, isOver: false, next: setImmediate(nextSlice) };
+    slice.isOver = performance.now() > slice.endsAt;
+    if (slice.isOver) return false;
     const milliseconds = waitForRate?.() ?? 0;
     if (milliseconds > 0) {
       clearTimeout(rateTimer);
@@ -64,6 +71,12 @@ export function createGate<Item>(options: {
       options.start(item);
     }
     isStarting = false;
+    fullSince = waiting.length > 0 || running >= concurrency ? (fullSince ?? performance.now()) : undefined;
+  };
+  const nextSlice = (): void => {
+    const wasCutShort = slice?.isOver;
+    slice = undefined;
+    if (wasCutShort) startNext();
   };
   const probeLater = (hold: NonNullable<typeof held>): void => {
     hold.failures += 1;
@@ -123,10 +136,13 @@ export function createGate<Item>(options: {
     /** Starts nothing more. */
     close(): void {
       isClosed = true;
+      clearImmediate(slice?.next);
       clearTimeout(rateTimer);
       clearTimeout(held?.timer);
     },
     running: () => running,
+    /** Milliseconds since a message could last start at once. */
+    fullFor: (): number => (fullSince === undefined ? 0 : performance.now() - fullSince),
   };
 }
 export type Gate<Item> = ReturnType<typeof createGate<Item>>;

@@ -41,6 +41,46 @@ test('thousands of handlers that end at once do not overflow the stack', () => {
   expect(ended).toBe(50_000);
 });
 
+test('handlers that use the CPU leave time for other lanes, and all of them start', async () => {
+  vi.useFakeTimers({ toFake: ['performance'] });
+  let started = 0;
+  const gate = createGate<number>({
+    lane: { concurrency: Infinity, rate: undefined },
+    start: () => {
+      started += 1;
+      vi.advanceTimersByTime(15);
+    },
+    onHold: () => undefined,
+  });
+  gate.add(upTo(3));
+  gate.add(upTo(2));
+  for (const expected of [2, 4, 5]) {
+    expect(started).toBe(expected);
+    await new Promise(setImmediate);
+  }
+});
+
+test('a lane that waits for its rate does not keep the event loop busy', () => {
+  const { gate } = openGate({ rate: { starts: 1, milliseconds: 1_000 } });
+  gate.add(upTo(2));
+  vi.advanceTimersToNextTimer().advanceTimersToNextTimer();
+  expect(gate.running()).toBe(2);
+});
+
+test('a lane is full as long as no further message could start', () => {
+  const { gate } = openGate({ concurrency: 2 });
+  gate.add([1]);
+  vi.advanceTimersByTime(1_000);
+  expect(gate.fullFor()).toBe(0);
+  gate.add([2, 3]);
+  vi.advanceTimersByTime(1_000);
+  gate.ended(1);
+  vi.advanceTimersByTime(1_000);
+  expect(gate.fullFor()).toBe(2_000);
+  gate.ended(2);
+  expect(gate.fullFor()).toBe(0);
+});
+
 test('no more than its rate start in any period', () => {
   const { gate, started } = openGate({ rate: { starts: 3, milliseconds: 1_000 } });
   gate.add(upTo(2));

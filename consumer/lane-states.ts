@@ -1,7 +1,7 @@
-import { readPausedLanes, reportHolds } from '../db/endput/lanes.ts';
+import { readPausedLanes, reportBacklogs, reportHolds } from '../db/endput/lanes.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Message } from '../messages/message.ts';
-import { pause } from '../runtime/abort.ts';
+import { inTime, pause } from '../runtime/abort.ts';
 import { CONSUMER } from '../messages/record.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { Gate, Hold } from './gate.ts';
@@ -10,8 +10,10 @@ import type { ConsumerMetrics } from './metrics.ts';
 /** Milliseconds between two looks at the lanes that operators have paused, and between two confirmations of a hold. */
 const INTERVAL = 1_000;
 const CONFIRM = 20_000;
+/** Milliseconds for which a lane has to be full before the sweeper is notified. It allows for shorter waits anyway. */
+const BACKLOG = 3_000;
 
-/** Connects the lanes of this consumer with the desk: pauses them, and reports which of them are held. */
+/** Connects the lanes of this consumer with the desk: pauses them, and reports which of them are held or have a backlog. */
 export async function openLaneStates(
   served: readonly string[],
   { pool, metrics, logger }: { pool: Pool; metrics: ConsumerMetrics; logger: Logger },
@@ -50,6 +52,8 @@ export async function openLaneStates(
       logger.info({ lane }, isPaused ? 'the lane was paused at the desk' : 'the lane was resumed at the desk');
       gate?.pause(isPaused);
     }
+    const full = served.filter((lane) => (gates.get(lane)?.fullFor() ?? 0) > BACKLOG);
+    if (full.length > 0) await reportBacklogs(pool, full);
   };
 
   // Otherwise, a paused lane would run for a moment whenever a consumer starts or reconnects.
@@ -81,6 +85,8 @@ export async function openLaneStates(
         await exchange().catch((err: unknown) => logger.debug({ err }, 'the states of lanes could not be exchanged'));
         await pause(INTERVAL, stop);
       }
+      // If this fails, the holds expire.
+      if (holds.size > 0 || hasChanged) await inTime(reportHolds(pool, CONSUMER, []), INTERVAL).catch(() => undefined);
     },
   };
 }

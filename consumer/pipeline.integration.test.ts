@@ -338,6 +338,23 @@ test('a service that is unavailable holds the lane and spends no attempt', async
   expect(rows).toEqual([]);
 });
 
+test('a message that finds its service unavailable twice makes room for those in the queue', async () => {
+  const pipeline = startPipeline({
+    isConfirming: true,
+    handle: () => {
+      throw new Unavailable('the provider');
+    },
+  });
+  const message = orderMessage({ order: { product: 'a' } });
+  pipeline.deliver(deliveryOf(message));
+  await eventually(() => expect(pipeline.did).toEqual(['run a', 'hold for the provider', 'run a', 'acknowledge a']));
+  const tickets = pipeline.published.map(({ body }) => JSON.parse(body.toString()) as unknown);
+  expect(tickets).toEqual([[{ id: message.message_id, cycle: 0, attempt: 0 }]]);
+  await pool.query('delete from messages where message_id = $1', [message.message_id]);
+  pipeline.close();
+  await pipeline.ended;
+});
+
 test('a message that returns to its queue keeps its newer version, although another consumer has stored an older one', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());

@@ -79,6 +79,8 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   /** Not a `Set`: its outgrown tables refer to each other, which keeps deleted entries alive until the next full garbage collection. */
   let commits: readonly Promise<void>[] = [];
   let isDue = false;
+  /** Messages that have found their service unavailable. */
+  const refused = new WeakSet<Message>();
 
   async function judgeAndStart(messages: readonly Named[]): Promise<void> {
     const { run, finish, early, news, stale, unknown } = await examine(messages, context);
@@ -141,6 +143,9 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     if (end === undefined) return;
     if ('unavailable' in end) {
       gate.unavailable(message, end.unavailable);
+      // The service may refuse only the messages in hand. They would keep all others in the queue.
+      if (refused.has(message)) activities.run(sendAgain(gate.takeBack(new Set([message]))));
+      refused.add(message);
       return;
     }
     events.ended(end);
@@ -197,6 +202,9 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     endBatch();
   }
 
+  /** Running handlers do not count toward the prefetch limit while the lane allows more of them. */
+  const inProgress = () => inHand.size() - (gate.running() < lane.concurrency ? gate.running() : 0);
+
   let waitedBefore: ReadonlySet<Message> = new Set();
   const returning = setInterval(() => {
     const old = gate.takeBack(waitedBefore);
@@ -207,7 +215,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   try {
     for (;;) {
       await activities.until(() => !isCareful() || (groups === 0 && finished.length === 0));
-      const raw = await subscription.next(batchSize.limit(), given.batchWait, inHand.size);
+      const raw = await subscription.next(batchSize.limit(), given.batchWait, inProgress);
       if (raw.length === 0) break;
       await judgeAndStart(inHand.take(raw.map((delivery) => readDelivery(delivery, kinds, given.trust.sources))));
     }

@@ -4,10 +4,12 @@ import { insertAllWaiting } from '../db/endput/messages.ts';
 import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
 import { ticketsNow } from '../rabbitmq/tickets.ts';
+import { backoffDelay, pause } from '../runtime/abort.ts';
 import { retry } from '../runtime/keep-running.ts';
 import { type Delivery, type Member, readDelivery } from './deliveries.ts';
 import { examine } from './examine.ts';
 import { type FollowUpContext, followUpAttempts, followUpMessages } from './follow-ups.ts';
+import { PROBES } from './gate.ts';
 import { attemptOf, createHandlers, type HandlerOptions } from './handlers.ts';
 import { createInHand } from './in-hand.ts';
 import { takeOver } from './news.ts';
@@ -31,8 +33,17 @@ type QuarantineContext = FollowUpContext &
  */
 export async function emptyQuarantine(context: QuarantineContext): Promise<void> {
   const { subscription, kinds, publish, cutOff, trust } = context;
-  const runHandler = createHandlers(context);
+  const handlers = createHandlers(context);
+  /** How many handlers in a row have found a service unavailable. */
+  let refusals = 0;
+  const runHandler: RunHandler = async (message) => {
+    const end = await handlers(message);
+    refusals = end && 'unavailable' in end ? refusals + 1 : 0;
+    return end;
+  };
   for (;;) {
+    // Each suspect is a probe, so they keep the intervals of a lane that is held.
+    if (refusals > 0) await pause(backoffDelay(refusals, PROBES), cutOff);
     const [raw] = await subscription.next(1, 0);
     if (raw === undefined) return;
     const delivery = readDelivery(originalOf(raw, trust), kinds, trust.sources);

@@ -22,6 +22,8 @@ interface SweeperContext extends FollowUpContext {
   publishing: BrokerConnection;
   interval: number;
   overdue: number;
+  /** Replaces `overdue` in lanes whose messages wait for their turn in a consumer, where the depth of the queue does not show them. */
+  overdueInBacklog: number;
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
   stop: AbortSignal;
@@ -36,7 +38,7 @@ interface SweeperContext extends FollowUpContext {
  * never rejects.
  */
 export async function runSweeper(context: SweeperContext): Promise<void> {
-  const { pool, overdue, stop, logger, metrics } = context;
+  const { pool, stop, logger } = context;
   const kept = Math.min(LONGEST_KEPT, context.ttl);
   const cleanupInterval = Math.max(CLEANUP_INTERVAL, kept);
   let forgetAt = Date.now() + cleanupInterval;
@@ -44,16 +46,11 @@ export async function runSweeper(context: SweeperContext): Promise<void> {
     await pause(context.interval, stop);
     if (stop.aborted) return;
     try {
-      for (let swept = MOST_NAMED; swept === MOST_NAMED;) {
-        const except = await findSlowKinds(context);
-        if (except === undefined) break;
-        swept = await sweepOverdue(pool, { overdue, limit: MOST_NAMED, except }, async (messages) => {
-          await context.record(recordsOf(messages, context));
-          await context.publish(ticketsOf(messages, context));
-        });
-        if (swept === 0) break;
-        metrics.swept.inc(swept);
-        logger.warn({ messages: swept }, 'published new tickets for overdue messages');
+      for (let swept = MOST_NAMED; swept >= MOST_NAMED;) {
+        const late = await findLateKinds(context);
+        if (late === undefined) break;
+        swept = await sweep(context, context.overdue, [...late.explained, ...late.inBacklog]);
+        if (late.inBacklog.length > 0) swept += await sweep(context, context.overdueInBacklog, late.explained);
       }
       if (Date.now() >= forgetAt) {
         forgetAt = Date.now() + cleanupInterval;
@@ -65,18 +62,36 @@ export async function runSweeper(context: SweeperContext): Promise<void> {
   }
 }
 
+/** Resolves with the number of messages that got a new ticket. */
+async function sweep(context: SweeperContext, overdue: number, except: readonly string[]): Promise<number> {
+  const swept = await sweepOverdue(context.pool, { overdue, limit: MOST_NAMED, except }, async (messages) => {
+    await context.record(recordsOf(messages, context));
+    await context.publish(ticketsOf(messages, context));
+  });
+  context.metrics.swept.inc(swept);
+  if (swept > 0) context.logger.warn({ messages: swept }, 'published new tickets for overdue messages');
+  return swept;
+}
+
 /**
- * Kinds of messages that are late because their lane is paused or held, or has a backlog or suspects: another ticket would let a consumer run
- * a message that waits in the quarantine. Undefined if the primary lane has suspects, because they can be of any kind.
+ * Finds the kinds of messages that have a reason to be late. A second ticket would let two consumers run the same attempt. Undefined if the
+ * primary lane has suspects, because they can be of any kind.
  */
-async function findSlowKinds({ pool, publishing, kinds, lanes }: SweeperContext): Promise<string[] | undefined> {
-  const waiting = (await readLanes(pool)).flatMap(({ name, pausedAt, service }) => (pausedAt || service ? name : []));
-  const slow = new Set(waiting);
+async function findLateKinds({ pool, publishing, kinds, lanes, overdue }: SweeperContext) {
+  /** Their lane is paused or held, has a long queue or suspects, or belongs to consumers with another config. */
+  const explained: string[] = [];
+  const inBacklog: string[] = [];
   for (const lane of lanes.all.keys()) {
     const depth = (await readQueueDepth(publishing, laneQueue(lane))) ?? Infinity;
     const hasSuspects = (await readQueueDepth(publishing, quarantineQueue(lane))) !== 0;
     if (hasSuspects && lane === PRIMARY_LANE) return undefined;
-    if (hasSuspects || depth >= BACKLOG_THAT_EXPLAINS) slow.add(lane);
+    if (hasSuspects || depth >= BACKLOG_THAT_EXPLAINS) explained.push(...lanes.kindsIn(lane));
   }
-  return [...kinds.keys()].filter((kind) => slow.has(lanes.of(kind)));
+  for (const { name, pausedAt, service, sinceBacklog, kinds: registered } of await readLanes(pool)) {
+    if (!lanes.all.has(name)) explained.push(...registered.filter((kind) => !kinds.has(kind)));
+    else if (pausedAt || service) explained.push(...lanes.kindsIn(name));
+    // The last message of a backlog still has to run.
+    else if (sinceBacklog !== null && sinceBacklog < overdue) inBacklog.push(...lanes.kindsIn(name));
+  }
+  return { explained, inBacklog };
 }

@@ -34,12 +34,11 @@ function readKept({ messageId, kind, body, asciiBody, version }: Message, kinds:
   try {
     const parsed = parseBody(kept);
     const claimed = fieldsOf(parsed).message_id === messageId ? messageId : claimedMessageId(parsed);
-    // It was unreadable when it arrived, so its ID is the hash of its bytes. Storing it under that ID could store the order twice.
-    if (claimed !== undefined && claimed !== messageId) {
-      return { unreadable: `its message_id is ${claimed}: edit it, or have its source publish it again` };
-    }
     if (claimed === undefined) return { unreadable: 'message_id is missing or not a UUID in lower case' };
-    return readContent(kind, parsed, kinds, version !== undefined);
+    const content = readContent(kind, parsed, kinds, version !== undefined);
+    if (claimed === messageId || 'unreadable' in content) return content;
+    // It was unreadable when it arrived, so its ID is the hash of its bytes. Storing it under that ID could store the order twice.
+    return { unreadable: `its message_id is ${claimed}: edit it, or have its source publish it again` };
   } catch (error) {
     return { unreadable: textOf(error) };
   }

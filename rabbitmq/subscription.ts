@@ -152,7 +152,7 @@ export async function createSubscription(
      * ms after the first one. Returns fewer if their bodies are large, and an empty list once the subscription is closed.
      * Rejects with a `BrokerUnavailableError` if its channel closed.
      *
-     * `inProgress` returns how many of the messages that were taken are not done. One slow message keeps its whole delivery unacknowledged, so a
+     * `inProgress` returns how many of the messages that were taken count toward `most`. One slow message keeps its whole delivery unacknowledged, so a
      * few of them can use up the prefetch limit. In that case, more deliveries are fetched.
      */
     async next(limit: number, patience: number, inProgress = () => most): Promise<ConsumeMessage[]> {

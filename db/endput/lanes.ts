@@ -12,20 +12,26 @@ export interface LaneState {
   /** The service for which a consumer waits, and since when. */
   service: string | null;
   since: Date | null;
+  /** The kinds of messages that use the lane, according to the consumer that registered it last. */
+  kinds: string[];
+  /** Milliseconds since a consumer last reported a backlog. */
+  sinceBacklog: number | null;
 }
 
 /** Remembers the lanes whose queues exist. Lanes that no kind of message uses any more stay, because their queues may contain messages. */
-export async function registerLanes(pool: Pool, names: readonly string[]): Promise<void> {
+export async function registerLanes(pool: Pool, lanes: readonly Pick<LaneState, 'name' | 'kinds'>[]): Promise<void> {
   await pool.query(
-    'insert into ingestion.lanes (name) select * from unnest($1::text[]) order by 1 on conflict do nothing',
-    [names],
+    `insert into ingestion.lanes (name, kinds) select * from json_to_recordset($1) as l (name text, kinds text[]) order by name
+     on conflict (name) do update set kinds = excluded.kinds`,
+    [JSON.stringify(lanes)],
   );
 }
 
 export const readLanes = (client: Pool | PoolClient): Promise<LaneState[]> =>
   rowsOf(
     client,
-    `select l.name, l.paused_at as "pausedAt", l.paused_by as "pausedBy", h.service, h.since
+    `select l.name, l.paused_at as "pausedAt", l.paused_by as "pausedBy", h.service, h.since, l.kinds,
+            date_part('epoch', now() - l.backlog_at) * 1000 as "sinceBacklog"
        from ingestion.lanes l left join lateral (
               select * from (${CURRENT_HOLDS}) h where h.lane = l.name order by since limit 1) h on true
       order by l.name`,
@@ -53,6 +59,15 @@ export const pauseLane = (
       await writeAudit(client, { actor, action: isPaused ? 'pause_lane' : 'resume_lane', detail: { lane: name } });
     return (await readLanes(client)).find((lane) => lane.name === name);
   });
+
+/** Notes that messages in these lanes are waiting for their turn. */
+export async function reportBacklogs(pool: Pool, names: readonly string[]): Promise<void> {
+  await pool.query(
+    `update ingestion.lanes set backlog_at = now()
+      where name in (select name from ingestion.lanes where name = any ($1::text[]) for update skip locked)`,
+    [names],
+  );
+}
 
 /** Replaces the holds of a consumer. */
 export async function reportHolds(

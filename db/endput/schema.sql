@@ -69,7 +69,8 @@ CREATE TABLE ingestion.lane_holds (
 );
 
 CREATE TABLE ingestion.lanes (
-  name text NOT NULL, paused_at timestamp with time zone, paused_by text,
+  name text NOT NULL, paused_at timestamp with time zone, paused_by text, kinds text[] NOT NULL DEFAULT '{}'::text[],
+  backlog_at timestamp with time zone,
   CONSTRAINT lanes_pkey PRIMARY KEY (name)
 );
 

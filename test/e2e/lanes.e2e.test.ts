@@ -35,7 +35,11 @@ beforeAll(async () => {
 });
 const startCaller = () => {
   const { port } = server.address() as AddressInfo;
-  return system.startConsumer({ HANDLER_TIMEOUT: '5m', CALLED_URL: `http://127.0.0.1:${port}` }, true, MAIN);
+  return system.startConsumer(
+    { HANDLER_TIMEOUT: '5m', STOP_TIMEOUT: '5s', CALLED_URL: `http://127.0.0.1:${port}` },
+    true,
+    MAIN,
+  );
 };
 afterAll(async () => {
   server.close();
@@ -44,11 +48,18 @@ afterAll(async () => {
 });
 
 /** Publishes messages of a kind to their lane. */
-const publish = (kind: string, count: number, routingKey = `lane_${kind}`) =>
+const publish = (kind: string, count: number, routingKey = `lane_${kind}`, headers = {}) =>
   withChannel(system.urls.rabbitmq, async (channel) => {
     for (let n = 0; n < count; n += 1) {
-      const body = { message_id: idOfName(`${kind} ${routingKey} ${n}`), data: { text: `${kind} ${n}` } };
-      channel.publish('orders', routingKey, Buffer.from(JSON.stringify(body)), { type: kind, persistent: true });
+      const body = {
+        message_id: idOfName(JSON.stringify([kind, routingKey, headers, n])),
+        data: { text: `${kind} ${n}` },
+      };
+      channel.publish('orders', routingKey, Buffer.from(JSON.stringify(body)), {
+        type: kind,
+        persistent: true,
+        headers,
+      });
     }
     await channel.waitForConfirms();
   });
@@ -88,6 +99,37 @@ test('a message that hangs in each list does not hold up later lists of the same
     await channel.waitForConfirms();
   });
   await eventually(async () => expect(await countOf('mixed')).toBe(lists * 50 - 15));
+});
+
+test('a lane that stays full is reported to the sweepers', async () => {
+  await eventually(async () =>
+    expect(await system.endput('select name from ingestion.lanes where backlog_at is not null')).toContainEqual({
+      name: 'hang',
+    }),
+  );
+});
+
+test('messages that hang do not use up the prefetch limit of a lane with a low rate', async () => {
+  await withChannel(system.urls.rabbitmq, async (channel) => {
+    for (const [n, text] of ['hang', 'hang', 'hang', 'quick'].entries()) {
+      const body = { message_id: idOfName(`hourly ${n}`), data: { text } };
+      channel.publish('orders', 'lane_hourly', Buffer.from(JSON.stringify(body)), { type: 'hourly' });
+    }
+    await channel.waitForConfirms();
+  });
+  await eventually(async () => expect(await countOf('hourly')).toBe(1));
+});
+
+test('an invalid message that is passed on to its lane dies with the name of the field', async () => {
+  await withChannel(system.urls.rabbitmq, async (channel) => {
+    const body = { message_id: idOfName('invalid'), data: { text: 5 } };
+    channel.publish('orders', 'order', Buffer.from(JSON.stringify(body)), { type: 'note' });
+    await channel.waitForConfirms();
+  });
+  const errors = "select error_message from ingestion.messages where kind = 'note' and state = 'dead'";
+  await eventually(async () =>
+    expect(await system.endput(errors)).toEqual([{ error_message: 'data.text must be string' }]),
+  );
 });
 
 test('a retry waits as long as its handler asked for, and a listener sees every event', async () => {
@@ -189,9 +231,32 @@ test('while a service is unavailable, its messages wait without an attempt, and 
   expect(consumer.hasExited()).toBe(false);
 });
 
-test('a lane that no kind of message uses any more is emptied, even if its queue had been deleted', async () => {
-  await system.endput("insert into ingestion.lanes (name) values ('retired')");
-  await startCaller();
+test('suspects do not call a service that is unavailable in quick succession', async () => {
+  Object.assign(service, { status: 503, calls: [] });
+  const stored = await countOf('call');
+  await publish('call', 20, 'lane_call', { suspect: 1 });
+  await eventually(() => expect(service.calls.length).toBeGreaterThanOrEqual(4));
+  // The quarantine and the lane each make one call before they wait.
+  expect((service.calls[3] ?? 0) - (service.calls[0] ?? 0)).toBeGreaterThan(700);
+  service.status = 200;
+  await eventually(async () => expect(await countOf('call')).toBe(stored + 20), 60_000);
+  await eventually(async () => expect(await system.endput('select from ingestion.lane_holds')).toEqual([]));
+});
+
+test('a consumer that stops withdraws its holds', async () => {
+  service.status = 503;
+  await publish('call', 1, 'order');
+  await eventually(async () => expect(await system.endput('select from ingestion.lane_holds')).toHaveLength(1));
+  await consumer.stop();
+  expect(await system.endput('select from ingestion.lane_holds')).toEqual([]);
+  service.status = 200;
+});
+
+test('a lane that its kinds have left is emptied, even if its queue had been deleted, but not that of an unknown kind', async () => {
+  await system.endput("insert into ingestion.lanes (name, kinds) values ('retired', '{note}'), ('newer', '{newer}')");
+  const consuming = (await startCaller()).logLines().find((line) => line.includes('"consuming"'));
+  expect(consuming).toContain('"retired"');
+  expect(consuming).not.toContain('"newer"');
   const stored = await countOf('note');
   await withChannel(system.urls.rabbitmq, async (channel) => {
     const body = { message_id: idOfName('left over'), data: { text: 'left over' } };

@@ -33,12 +33,14 @@ const hang = defineKind({ ...definition, name: 'hang', handle: () => new Promise
 const note = defineKind({ ...definition, name: 'note', handle: ({ text }) => ({ text }) });
 
 /** Never ends if its text says so. */
-const mixed = defineKind({
+const mixedDefinition = {
   ...definition,
-  name: 'mixed',
-  lane: { concurrency: 20 },
-  handle: ({ text }) => (text === 'hang' ? new Promise<never>(() => undefined) : { text }),
-});
+  handle: ({ text }: { text: string }) => (text === 'hang' ? new Promise<never>(() => undefined) : { text }),
+};
+const mixed = defineKind({ ...mixedDefinition, name: 'mixed', lane: { concurrency: 20 } });
+
+/** Like `mixed`, with a rate that allows only one message ahead. */
+const hourly = defineKind({ ...mixedDefinition, name: 'hourly', lane: { rate: '100/h' } });
 
 /** Fails every attempt, and asks for a delay that its policy does not have. */
 const limited = defineKind({
@@ -60,4 +62,4 @@ const listener: Listener = {
   dead: ({ message }) => print('dead', message),
 };
 
-await runConsumer(process.env, kindsOf(order, call, hang, note, mixed, limited), [listener]);
+await runConsumer(process.env, kindsOf(order, call, hang, note, mixed, hourly, limited), [listener]);

@@ -15,7 +15,10 @@ async function setUp() {
   const desk = await createDesk({}, (app, services) =>
     registerLanes(app, { ...services, lanes: lanesOf(services.kinds), queues }),
   );
-  await declareLanes(desk.pool, ['primary', 'purchase', 'retired']);
+  await declareLanes(
+    desk.pool,
+    ['primary', 'purchase', 'retired'].map((name) => ({ name, kinds: [] })),
+  );
   const { token } = await desk.logIn('operator');
   return {
     ...desk,

@@ -14,7 +14,7 @@ export const Lane = named('Lane', {
   name: Type.String(),
   kinds: Type.Array(Type.String(), {
     description:
-      'The kinds of messages in this lane. Empty if none uses it any more. What is left in its queue is still processed.',
+      'The kinds of messages in this lane. Empty if none uses it any more. Its queue is still emptied if its kinds have only moved to other lanes.',
   }),
   ready: nullable(
     Type.Integer(),
@@ -49,12 +49,12 @@ const params = Type.Object({ name: Type.String({ description: 'Name of the lane,
 /** How long requests share the same depths, in milliseconds, because reading them takes two requests to the broker for each lane. */
 const SHARED_FOR = 500;
 
-type LaneServices = Pick<Services, 'pool' | 'guard' | 'kinds' | 'lanes'> & {
+type LaneServices = Pick<Services, 'pool' | 'guard' | 'lanes'> & {
   queues: Pick<Services['queues'], 'readyIn' | 'inHandOf'>;
 };
 
 /** `GET /v0/lanes`; `POST /v0/lanes/{name}/pause` and `resume`. */
-export function registerLanes(app: HttpServer, { pool, guard, kinds, lanes, queues }: LaneServices): void {
+export function registerLanes(app: HttpServer, { pool, guard, lanes, queues }: LaneServices): void {
   const readDepths = shareReading(
     async () => {
       const depths = (await readLanes(pool)).map(async ({ name }) => {
@@ -71,7 +71,7 @@ export function registerLanes(app: HttpServer, { pool, guard, kinds, lanes, queu
       const depths = await readDepths();
       return states.map(({ name, pausedAt, pausedBy, service, since }): Static<typeof Lane> => ({
         name,
-        kinds: [...kinds.keys()].filter((kind) => lanes.of(kind) === name),
+        kinds: lanes.kindsIn(name),
         ...(depths.get(name) ?? { ready: null, unacknowledged: null }),
         paused_at: pausedAt?.toISOString() ?? null,
         paused_by: pausedBy,
