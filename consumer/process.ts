@@ -5,7 +5,7 @@ import type { Kinds } from '../messages/kind.ts';
 import type { Listener } from '../messages/listener.ts';
 import { laneQueue } from '../rabbitmq/topology.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { allocateYoung, keepHeapSmall, optimizeQuickly, runProcess, startHealthServer } from '../runtime/lifecycle.ts';
+import { allocateYoung, keepHeapSmall, runProcess, startHealthServer } from '../runtime/lifecycle.ts';
 import { createLogger } from '../runtime/logger.ts';
 import { openTracing } from '../runtime/tracing.ts';
 import { createAnnouncer } from './announcer.ts';
@@ -33,7 +33,6 @@ export async function runConsumer(
 ): Promise<void> {
   keepHeapSmall();
   allocateYoung();
-  optimizeQuickly();
   try {
     const setup = setUpConsumer(env, kinds, listeners);
     const quarantinedLane = process.env[QUARANTINE_VARIABLE];

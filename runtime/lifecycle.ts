@@ -34,6 +34,9 @@ export function createClosers(logger: Logger) {
 }
 export type Closers = ReturnType<typeof createClosers>;
 
+/** Signals of a crash in native code. With a listener, the process would repeat the faulty instruction forever instead of dying. */
+const CRASH_SIGNALS = ['SIGILL', 'SIGTRAP', 'SIGABRT', 'SIGBUS', 'SIGFPE', 'SIGSEGV'] as const;
+
 /**
  * Runs a process until it is stopped. `open` starts everything and registers closers. The first SIGTERM or SIGINT closes them
  * in order. A second signal, an uncaught error, or the end of `stopTimeout` milliseconds ends the process immediately with
@@ -49,7 +52,11 @@ export async function runProcess(
   const closers = createClosers(logger);
   let hasFailed = false;
   const grace = closeWithGrace(
-    { delay: stopTimeout, logger: { error: (message: unknown) => logger.error(String(message)) } },
+    {
+      delay: stopTimeout,
+      skip: [...CRASH_SIGNALS],
+      logger: { error: (message: unknown) => logger.error(String(message)) },
+    },
     async ({ signal, err }) => {
       if (err) {
         // The process is in an unknown state. It exits without closing anything, because an orderly shutdown would prevent the crash
@@ -129,7 +136,8 @@ export async function startHealthServer(options: {
 /**
  * Makes V8 run a full garbage collection whenever the heap has grown by 130 % since the last one. With V8's defaults, the consumer peaked at
  * 250 to 370 MB for 25 MB of live data. With this flag and a young generation of 16 MiB it stays below 200 MB, also when most attempts fail.
- * A lower value costs more CPU. V8 reads the flag at each collection, so it can be set at run time.
+ * A lower value costs more CPU. V8 reads the flag at each collection, so it can be set at run time. Its limits for inlining cannot: changing
+ * one while the optimizer is working aborts the process.
  */
 export const keepHeapSmall = (): void => setFlagsFromString('--heap-growing-percent=130');
 
@@ -138,12 +146,6 @@ export const keepHeapSmall = (): void => setFlagsFromString('--heap-growing-perc
  * moments later, but would keep everything that they refer to alive until the next full collection.
  */
 export const allocateYoung = (): void => setFlagsFromString('--no-allocation-site-pretenuring');
-
-/**
- * Makes V8 inline only small functions, of up to 80 bytes of bytecode instead of 460. Optimized code is then ready sooner, which saves a
- * consumer a tenth of its CPU during the first 20,000 orders. Later on, it makes no measurable difference.
- */
-export const optimizeQuickly = (): void => setFlagsFromString('--max-inlined-bytecode-size=80');
 
 /**
  * Makes V8 optimize a function only after eight times as much work as usual. A source spends most of its time in native code, so optimizing

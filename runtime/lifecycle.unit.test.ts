@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { backoffDelay } from './abort.ts';
@@ -21,6 +22,20 @@ test('everything is closed in reverse order despite errors, and the first error 
   await closers.closeAll();
   expect(closed).toHaveLength(3);
 });
+
+test.each(['SIGSEGV', 'SIGILL'])(
+  '%s ends a process at once, because native code has crashed',
+  (signal) => {
+    const program = `
+    import { pino } from 'pino';
+    import { runProcess } from './runtime/lifecycle.ts';
+    await runProcess(pino(), 1_000, async () => void setInterval(() => undefined, 1_000));
+    process.kill(process.pid, '${signal}');`;
+    const node = [process.execPath, '--import', 'tsx', '--input-type=module', '--eval', program];
+    expect(spawnSync('sh', ['-c', 'ulimit -c 0; exec "$@"', 'sh', ...node], { timeout: 20_000 }).signal).toBe(signal);
+  },
+  30_000,
+);
 
 test('backoff doubles up to its longest delay, minus up to 25% of jitter', () => {
   const range = { shortest: 100, longest: 1_000 };
