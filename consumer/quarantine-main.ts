@@ -33,6 +33,8 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
   const end = () => stop.abort();
   // The consumer sends SIGTERM. If it was killed, the channel to it closes.
   for (const signal of ['SIGTERM', 'SIGINT', 'disconnect']) process.on(signal, end);
+  // The consumer may have died while this process was loading.
+  if (!process.connected) end();
   const tell = (report: Report) => process.connected && process.send?.(report);
   const signs = setInterval(() => tell({}), SIGN_INTERVAL);
   closers.push('signs of life', () => clearInterval(signs));

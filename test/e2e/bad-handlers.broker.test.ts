@@ -77,6 +77,17 @@ async function expectItAloneToDie(product: string): Promise<void> {
 }
 
 function misbehaviour(): void {
+  test('is not run by the process of a quarantine whose consumer is already gone', async () => {
+    await (await system.startTreacherousConsumer()).stop();
+    await withChannel(system.urls.rabbitmq, async (channel) => {
+      channel.sendToQueue('quarantine', Buffer.from(JSON.stringify(message(1, 'Product'))));
+      await channel.waitForConfirms();
+    });
+    const orphan = await system.startTreacherousConsumer({ ORDER_INGESTION_QUARANTINE: 'primary' }, false);
+    await eventually(() => expect(orphan.hasExited()).toBe(true));
+    expect(await system.endput('select from messages')).toEqual([]);
+  });
+
   test('crashes its process in a suspect list dies alone, and the messages of an innocent list are settled together', async () => {
     const consumer = await system.startTreacherousConsumer();
     const listFrom = (first: number) =>
