@@ -76,7 +76,7 @@ const BATCHES_AHEAD = 5;
 /** Seconds for which a lane with a rate keeps messages in hand. */
 const SECONDS_AHEAD = 10;
 
-/** The largest number of messages that a consumer takes from a lane. Those that a lane can only process later stay for other consumers. */
+/** The number of messages that a consumer fetches ahead. Those that a lane can only process later stay for other consumers. */
 export function prefetchOf({ concurrency, rate }: Lane, batchSize: number): number {
   const atRate = rate ? Math.ceil((rate.starts * SECONDS_AHEAD * 1_000) / rate.milliseconds) : Infinity;
   return Math.max(1, Math.min(batchSize * BATCHES_AHEAD, 2 * concurrency, atRate));

@@ -10,7 +10,7 @@ import type { ConsumerMetrics } from './metrics.ts';
 /** Milliseconds between two looks at the lanes that operators have paused, and between two confirmations of a hold. */
 const INTERVAL = 1_000;
 const CONFIRM = 20_000;
-/** Milliseconds for which a lane has to be full before the sweeper is notified. It allows for shorter waits anyway. */
+/** Milliseconds for which a lane has to be full before the sweeper is notified. Shorter waits never make a message overdue. */
 const BACKLOG = 3_000;
 
 /** Connects the lanes of this consumer with the desk: pauses them, and reports which of them are held or have a backlog. */

@@ -338,16 +338,13 @@ test('a service that is unavailable holds the lane and spends no attempt', async
   expect(rows).toEqual([]);
 });
 
-test('a message that finds its service unavailable twice makes room for those in the queue', async () => {
-  const pipeline = startPipeline({
-    isConfirming: true,
-    handle: () => {
-      throw new Unavailable('the provider');
-    },
-  });
+test('messages that find their service unavailable twice make room for those in the queue, except for one', async () => {
+  const pipeline = startPipeline({ isConfirming: true, handle: () => Promise.reject(new Unavailable('the provider')) });
   const message = orderMessage({ order: { product: 'a' } });
-  pipeline.deliver(deliveryOf(message));
-  await eventually(() => expect(pipeline.did).toEqual(['run a', 'hold for the provider', 'run a', 'acknowledge a']));
+  pipeline.deliver(deliveryOf(message), named('b'));
+  const did = ['run a', 'run b', 'hold for the provider', 'run a', 'acknowledge a', 'run b'];
+  await eventually(() => expect(pipeline.did).toEqual(did));
+  expect(pipeline.gate()?.waiting()).toHaveLength(1);
   const tickets = pipeline.published.map(({ body }) => JSON.parse(body.toString()) as unknown);
   expect(tickets).toEqual([[{ id: message.message_id, cycle: 0, attempt: 0 }]]);
   await pool.query('delete from messages where message_id = $1', [message.message_id]);

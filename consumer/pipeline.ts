@@ -143,8 +143,9 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     if (end === undefined) return;
     if ('unavailable' in end) {
       gate.unavailable(message, end.unavailable);
-      // The service may refuse only the messages in hand. They would keep all others in the queue.
-      if (refused.has(message)) activities.run(sendAgain(gate.takeBack(new Set([message]))));
+      // The service may refuse only the messages in hand, which would block those behind them. One has to stay, to end the hold.
+      if (refused.has(message) && gate.waiting().some((other) => other !== message && refused.has(other)))
+        activities.run(sendAgain(gate.takeBack(new Set([message]))));
       refused.add(message);
       return;
     }

@@ -42,8 +42,7 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
     return end;
   };
   for (;;) {
-    // Each suspect is a probe, so they keep the intervals of a lane that is held.
-    if (refusals > 0) await pause(backoffDelay(refusals, PROBES), cutOff);
+    const refusalsBefore = refusals;
     const [raw] = await subscription.next(1, 0);
     if (raw === undefined) return;
     const delivery = readDelivery(originalOf(raw, trust), kinds, trust.sources);
@@ -57,6 +56,8 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
       if (!isDone) return;
     }
     subscription.acknowledge([raw]);
+    // Suspects probe the service, so they use the backoff of a held lane.
+    if (refusals > refusalsBefore) await pause(backoffDelay(refusals, PROBES), cutOff);
   }
 }
 

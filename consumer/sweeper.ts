@@ -49,8 +49,8 @@ export async function runSweeper(context: SweeperContext): Promise<void> {
       for (let swept = MOST_NAMED; swept >= MOST_NAMED;) {
         const late = await findLateKinds(context);
         if (late === undefined) break;
-        swept = await sweep(context, context.overdue, [...late.explained, ...late.inBacklog]);
-        if (late.inBacklog.length > 0) swept += await sweep(context, context.overdueInBacklog, late.explained);
+        swept = await sweep(context, context.overdue, [...late.skipped, ...late.inBacklog]);
+        if (late.inBacklog.length > 0) swept += await sweep(context, context.overdueInBacklog, late.skipped);
       }
       if (Date.now() >= forgetAt) {
         forgetAt = Date.now() + cleanupInterval;
@@ -74,24 +74,24 @@ async function sweep(context: SweeperContext, overdue: number, except: readonly 
 }
 
 /**
- * Finds the kinds of messages that have a reason to be late. A second ticket would let two consumers run the same attempt. Undefined if the
- * primary lane has suspects, because they can be of any kind.
+ * Finds the kinds of messages that have a reason to be late. A second ticket would let two consumers run the same attempt. Resolves with
+ * undefined if the primary lane has suspects, because they can be of any kind.
  */
 async function findLateKinds({ pool, publishing, kinds, lanes, overdue }: SweeperContext) {
   /** Their lane is paused or held, has a long queue or suspects, or belongs to consumers with another config. */
-  const explained: string[] = [];
+  const skipped: string[] = [];
   const inBacklog: string[] = [];
   for (const lane of lanes.all.keys()) {
     const depth = (await readQueueDepth(publishing, laneQueue(lane))) ?? Infinity;
     const hasSuspects = (await readQueueDepth(publishing, quarantineQueue(lane))) !== 0;
     if (hasSuspects && lane === PRIMARY_LANE) return undefined;
-    if (hasSuspects || depth >= BACKLOG_THAT_EXPLAINS) explained.push(...lanes.kindsIn(lane));
+    if (hasSuspects || depth >= BACKLOG_THAT_EXPLAINS) skipped.push(...lanes.kindsIn(lane));
   }
   for (const { name, pausedAt, service, sinceBacklog, kinds: registered } of await readLanes(pool)) {
-    if (!lanes.all.has(name)) explained.push(...registered.filter((kind) => !kinds.has(kind)));
-    else if (pausedAt || service) explained.push(...lanes.kindsIn(name));
+    if (!lanes.all.has(name)) skipped.push(...registered.filter((kind) => !kinds.has(kind)));
+    else if (pausedAt || service) skipped.push(...lanes.kindsIn(name));
     // The last message of a backlog still has to run.
     else if (sinceBacklog !== null && sinceBacklog < overdue) inBacklog.push(...lanes.kindsIn(name));
   }
-  return { explained, inBacklog };
+  return { skipped, inBacklog };
 }
