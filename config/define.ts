@@ -8,6 +8,7 @@ import { ORDER_TYPE } from '../messages/order/message.ts';
 import { policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import type { AttachedTable, SourceTable } from '../messages/source-table.ts';
 import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
+import { suggest, unknownOptions } from '../runtime/options.ts';
 import * as groups from '../runtime/settings.ts';
 
 const SETTINGS = {
@@ -86,25 +87,13 @@ export interface Config {
 
 const OPTIONS = ['kinds', 'sources', 'listeners', 'settings', 'programs', 'compose'];
 
-/** Suggests the most similar name, or else lists all of them. */
-const suggest = (name: string, names: readonly string[], all = `Use ${names.join(', ')}`): string => {
-  const similar = closestMatch(
-    name.toLowerCase(),
-    names.map((one) => one.toLowerCase()),
-    { maxDistance: 3 },
-  );
-  const found = names.find((one) => one.toLowerCase() === similar);
-  return found === undefined ? all : `Did you mean ${found}?`;
-};
-
 /** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
 export function defineConfig(definition: ConfigDefinition): Config {
-  const { sources: given = {}, settings = {}, programs = {}, compose, ...more } = definition;
-  const { kinds: listed = [], listeners = [], ...others } = more;
+  const { kinds: listed = [], sources: given = {}, listeners = [], settings = {}, programs = {}, compose } = definition;
   const sources = Object.fromEntries(Object.entries(given).map(([name, source]) => [name, configured(source)]));
   const kinds = Array.isArray(listed) ? withKindsOfTables(listed, sources) : listed;
   const faults = [
-    ...Object.keys(others).map((name) => `${name} is not an option. ${suggest(name, OPTIONS)}`),
+    ...unknownOptions(definition, OPTIONS),
     ...faultsOfKinds(kinds),
     ...faultsOfSources(sources, kinds),
     ...faultsOfTables(sources),

@@ -77,7 +77,7 @@ async function sweep(context: SweeperContext, overdue: number, except: readonly 
  * Finds the kinds of messages that have a reason to be late. A second ticket would let two consumers run the same attempt. Resolves with
  * undefined if the primary lane has suspects, because they can be of any kind.
  */
-async function findLateKinds({ pool, publishing, kinds, lanes, overdue }: SweeperContext) {
+async function findLateKinds({ pool, publishing, lanes, overdue }: SweeperContext) {
   /** Their lane is paused or held, has a long queue or suspects, or belongs to consumers with another config. */
   const skipped: string[] = [];
   const inBacklog: string[] = [];
@@ -87,8 +87,8 @@ async function findLateKinds({ pool, publishing, kinds, lanes, overdue }: Sweepe
     if (hasSuspects && lane === PRIMARY_LANE) return undefined;
     if (hasSuspects || depth >= BACKLOG_THAT_EXPLAINS) skipped.push(...lanes.kindsIn(lane));
   }
-  for (const { name, pausedAt, service, sinceBacklog, kinds: registered } of await readLanes(pool)) {
-    if (!lanes.all.has(name)) skipped.push(...registered.filter((kind) => !kinds.has(kind)));
+  for (const { name, pausedAt, service, sinceBacklog, kinds } of await readLanes(pool)) {
+    if (!lanes.all.has(name)) skipped.push(...lanes.unknownAmong(kinds));
     else if (pausedAt || service) skipped.push(...lanes.kindsIn(name));
     // The last message of a backlog still has to run.
     else if (sinceBacklog !== null && sinceBacklog < overdue) inBacklog.push(...lanes.kindsIn(name));

@@ -1,7 +1,8 @@
-import { ConfigurationError, faultOfOptions } from '../runtime/configuration.ts';
+import { ConfigurationError } from '../runtime/configuration.ts';
+import { faultOfOptions } from '../runtime/options.ts';
 import type { AnyKind, Kinds, LaneOptions } from './kind.ts';
 
-/** A queue of its own for some kinds of messages, so that they do not hold up others. */
+/** A separate queue for some kinds of messages, so that they do not hold up others. */
 export interface Lane {
   name: string;
   concurrency: number;
@@ -13,7 +14,7 @@ export interface Rate {
   milliseconds: number;
 }
 
-/** The lane of the first kind, and of messages that nobody can read. */
+/** The lane of the first kind, and of unreadable messages. */
 export const PRIMARY_LANE = 'primary';
 
 export interface Lanes {
@@ -23,6 +24,8 @@ export interface Lanes {
   of: (kind: string) => string;
   /** Returns the names of the kinds that use a lane. */
   kindsIn: (lane: string) => string[];
+  /** Returns those of the given kinds that the config lacks. Their lane may belong to consumers with another config. */
+  unknownAmong: (kinds: readonly string[]) => string[];
 }
 
 const MILLISECONDS: Record<string, number> = { s: 1_000, m: 60_000, h: 3_600_000 };
@@ -51,6 +54,7 @@ export function lanesOf(kinds: Kinds): Lanes {
     all,
     of: (kind) => names.get(kind) ?? PRIMARY_LANE,
     kindsIn: (lane) => [...names].flatMap(([kind, name]) => (name === lane ? kind : [])),
+    unknownAmong: (given) => given.filter((kind) => !names.has(kind)),
   };
 }
 

@@ -5,7 +5,7 @@ import { order } from './order/kind.ts';
 
 const kind = (name: string, lane?: string | LaneOptions) => ({ ...order, name, ...(lane !== undefined && { lane }) });
 
-test('the first kind uses the primary lane, and every other kind a lane of its own or the one that it names', () => {
+test('the first kind uses the primary lane, and every other kind a separate lane or the one that it names', () => {
   const { all, of } = lanesOf(
     kindsOf(
       kind('order'),
@@ -33,7 +33,7 @@ test.each([
 });
 
 test.each([
-  [{ concurency: 2 }, 'kind "a": lane.concurency is not an option. Use name, concurrency, rate'],
+  [{ concurency: 2 }, 'kind "a": lane.concurency is not an option. Did you mean concurrency?'],
   [5, 'kind "a": lane must be an object with some of these properties: name, concurrency, rate'],
   [null, 'kind "a": lane must be an object'],
 ])('lane %o is rejected instead of running without limits', (lane, message) => {

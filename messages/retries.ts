@@ -1,4 +1,5 @@
-import { ConfigurationError, faultOfOptions, parseDurations } from '../runtime/configuration.ts';
+import { ConfigurationError, parseDurations } from '../runtime/configuration.ts';
+import { faultOfOptions } from '../runtime/options.ts';
 import { LONGEST_DELAY } from './failure.ts';
 import type { Kinds, RetryOptions } from './kind.ts';
 import { NOT_YET_DELAY } from './steps.ts';
@@ -27,7 +28,7 @@ export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) =>
     if (fault !== undefined) faults.push(`kind "${name}": ${fault}`);
     else
       policies.set(name, {
-        maxAttempts: retries.attempts ?? preset.maxAttempts,
+        maxAttempts: maxAttemptsOf(kinds, name, preset.maxAttempts),
         delays: retries.delays ? parseDurations(retries.delays.join(',')) : preset.delays,
         jitter: retries.jitter ?? preset.jitter,
       });
@@ -37,7 +38,7 @@ export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) =>
 }
 
 /** The number of attempts that a message of a kind gets. `preset` is `MAX_ATTEMPTS`. */
-export const attemptsOf = (kinds: Kinds, kind: string, preset: number): number =>
+export const maxAttemptsOf = (kinds: Kinds, kind: string, preset: number): number =>
   kinds.get(kind)?.retries?.attempts ?? preset;
 
 function faultOf({ attempts, delays, jitter }: RetryOptions): string | undefined {

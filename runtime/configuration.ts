@@ -159,13 +159,3 @@ export function faultOfDuration(text: string, shortest: string, longest: string)
 export function parseDurations(list: string): number[] {
   return list.split(',').map((entry) => parseDuration(entry.trim()));
 }
-
-/** Checks an optional object of options in a config. Node does not check types, and a misspelled limit would have no effect. */
-export function faultOfOptions(name: string, given: unknown, options: readonly string[]): string | undefined {
-  if (given === undefined) return undefined;
-  const all = options.join(', ');
-  if (typeof given !== 'object' || given === null || Array.isArray(given))
-    return `${name} must be an object with some of these properties: ${all}`;
-  const unknown = Object.keys(given).find((option) => !options.includes(option));
-  return unknown === undefined ? undefined : `${name}.${unknown} is not an option. Use ${all}`;
-}

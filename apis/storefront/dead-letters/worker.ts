@@ -18,7 +18,7 @@ import type { PoolClient } from '../../../db/pool.ts';
 import { recordedOf, recordOf } from '../../../messages/record.ts';
 import { claimedSource, parseBody } from '../../../messages/body.ts';
 import { type Lanes, PRIMARY_LANE } from '../../../messages/lanes.ts';
-import { attemptsOf } from '../../../messages/retries.ts';
+import { maxAttemptsOf } from '../../../messages/retries.ts';
 import { logPublications, written } from '../../../rabbitmq/attempt-records.ts';
 import { BrokerUnavailableError } from '../../../rabbitmq/connection.ts';
 import type { Replication } from '../../../rabbitmq/declare.ts';
@@ -144,7 +144,7 @@ function publishedBefore(
   if (isSentAgain(act)) {
     const recent = letters.filter(({ settledAt, attempt }) => attempt > 0 && settledAt.getTime() > Date.now() - ttl);
     const records = recent.map((letter) =>
-      recordOf(letter, attemptsOf(kinds, letter.kind, maxAttempts), recordedOf(letter, kinds)),
+      recordOf(letter, maxAttemptsOf(kinds, letter.kind, maxAttempts), recordedOf(letter, kinds)),
     );
     return records.length === 0 ? [] : logPublications(written(records), ttl);
   }

@@ -8,7 +8,7 @@ import { fieldsOf, parsedOf } from '../../../messages/body.ts';
 import { titleOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
-import { attemptsOf } from '../../../messages/retries.ts';
+import { maxAttemptsOf } from '../../../messages/retries.ts';
 import { inTime } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
@@ -160,7 +160,7 @@ export function orderDetails(known: KnownOfOrder): OrderDetails | undefined {
     next_attempt_at: message?.dueAt?.toISOString() ?? null,
     reason: message?.reason ?? null,
     error: message?.error ?? null,
-    max_attempts: attemptsOf(known.kinds, message?.kind ?? '', known.maxAttempts),
+    max_attempts: maxAttemptsOf(known.kinds, message?.kind ?? '', known.maxAttempts),
     history: historyOf(known, timeline),
     timeline,
   };
