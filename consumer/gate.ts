@@ -44,8 +44,10 @@ export function createGate<Item>(options: {
   let held:
     { failures: number; isDue: boolean; probe: Item | undefined; timer: NodeJS.Timeout | undefined } | undefined;
   /** The handlers that have found a service unavailable during this hold. */
-  const refused = new Set<string>();
-  const needsService = (item: Item) => refused.has(handlerOf(item));
+  const refusedHandlers = new Set<string>();
+  const needsService = (item: Item) => refusedHandlers.has(handlerOf(item));
+  /** The items that have found a service unavailable, and are still waiting or running. */
+  const refusedItems = new Set<Item>();
 
   const mayStart = (): boolean => {
     if (isPaused || isClosed || waiting.length === 0) return false;
@@ -99,27 +101,36 @@ export function createGate<Item>(options: {
     /** The service that its handler needs has answered, or it needs none. */
     ended(item: Item): void {
       running -= 1;
+      refusedItems.delete(item);
       if (held?.probe === item && !needsService(item) && waiting.some(needsService)) {
         // It has not called the service, so the next message probes it.
         [held.probe, held.isDue] = [undefined, true];
       } else if (held?.probe === item) {
         held = undefined;
-        refused.clear();
+        refusedHandlers.clear();
         allowed = Math.min(concurrency, running + 1);
         options.onHold(undefined);
       } else if (!held && allowed < concurrency) allowed = allowed + 1 < RECOVERED ? allowed + 1 : concurrency;
       startNext();
     },
-    /** The message waits behind the others, in case the service only refuses this one. */
-    unavailable(item: Item, service: string): void {
+    /**
+     * The item waits behind the others, in case the service only refuses this one. If it refuses all items in the gate, they would block the
+     * queue. So an item that is refused again is released, and the caller sends it to the end of the queue. One stays, to end the hold.
+     */
+    unavailable(item: Item, service: string): 'kept' | 'released' {
       running -= 1;
-      waiting.push(item);
-      refused.add(handlerOf(item));
+      const isReleased = refusedItems.delete(item) && waiting.some((other) => refusedItems.has(other));
+      if (!isReleased) {
+        waiting.push(item);
+        refusedItems.add(item);
+      }
+      refusedHandlers.add(handlerOf(item));
       if (!held) {
         held = { failures: 0, isDue: false, probe: item, timer: undefined };
         options.onHold({ service, since: new Date() });
       }
       if (held.probe === item) probeLater(held);
+      return isReleased ? 'released' : 'kept';
     },
     pause(shouldPause: boolean): void {
       isPaused = shouldPause;
@@ -131,6 +142,7 @@ export function createGate<Item>(options: {
     takeBack(items: ReadonlySet<Item>): Item[] {
       const taken = waiting.filter((item) => items.has(item));
       if (taken.length > 0) waiting = waiting.filter((item) => !items.has(item));
+      for (const item of taken) refusedItems.delete(item);
       return taken;
     },
     /** Starts nothing more. */

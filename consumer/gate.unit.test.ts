@@ -120,6 +120,17 @@ test('a service that is unavailable is probed by one message at growing interval
   }
 });
 
+test('a message that is refused again is released, unless it is the last one that can end the hold', () => {
+  const { gate, started } = openGate({ concurrency: 2 });
+  gate.add([1, 2]);
+  expect([gate.unavailable(1, 'the provider'), gate.unavailable(2, 'the provider')]).toEqual(['kept', 'kept']);
+  vi.runOnlyPendingTimers();
+  expect(gate.unavailable(1, 'the provider')).toBe('released');
+  vi.runOnlyPendingTimers();
+  expect(gate.unavailable(2, 'the provider')).toBe('kept');
+  expect({ started, waiting: gate.waiting() }).toEqual({ started: [1, 2, 1, 2], waiting: [2] });
+});
+
 test('probes count toward the rate', () => {
   const { gate, started } = openGate({ rate: { starts: 1, milliseconds: 60_000 } });
   gate.add([1]);

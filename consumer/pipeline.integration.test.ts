@@ -1,134 +1,18 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ConsumeMessage } from 'amqplib';
-import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { insertAllWaiting } from '../db/endput/messages.ts';
 import { inTransaction, rowsOf } from '../db/pool.ts';
 import { Unavailable } from '../messages/failure.ts';
-import { kindsOf, type Handler, type Kind } from '../messages/kind.ts';
-import { type Lane, lanesOf } from '../messages/lanes.ts';
-import type { Message } from '../messages/message.ts';
-import { order, orderRow } from '../messages/order/kind.ts';
-import type { OrderMessage } from '../messages/order/message.ts';
-import { retryPolicyOf } from '../messages/retries.ts';
+import { orderRow } from '../messages/order/kind.ts';
 import { BrokerUnavailableError } from '../rabbitmq/connection.ts';
-import type { Publication } from '../rabbitmq/publisher.ts';
-import { chooseRetryTransport } from '../rabbitmq/tickets.ts';
-import { openEndput } from '../test/harness/databases.ts';
 import { deliveryOf, orderMessage } from '../test/harness/deliveries.ts';
 import { TRUST } from '../test/harness/fake-broker.ts';
 import { eventually } from '../test/harness/eventually.ts';
-import { createBatchSize, type BatchSize } from './batch-size.ts';
-import type { Gate } from './gate.ts';
-import { createEvents } from './events.ts';
-import { createConsumerMetrics, metricsListener } from './metrics.ts';
-import { createDecide } from './outcome.ts';
-import { createOutageHold } from './outage-hold.ts';
-import { PATIENCE, type PipelineContext, runPipeline } from './pipeline.ts';
+import { createBatchSize } from './batch-size.ts';
+import { fullBatchSize, pool, startPipeline } from './pipeline.fixture.ts';
+import { PATIENCE } from './pipeline.ts';
 
-const logger = pino({ level: 'silent' });
-const metrics = createConsumerMetrics();
-const never = new AbortController().signal;
-const { pool } = await openEndput();
-
-/** A batch size that has reached its maximum. */
-function fullBatchSize(): BatchSize {
-  const batchSize = createBatchSize(200, () => undefined);
-  while (batchSize.isRising()) batchSize.begin()();
-  return batchSize;
-}
-
-/** Starts the pipeline of a lane. The test controls what the broker delivers, and whether records are confirmed. */
-function startPipeline({
-  handle = orderRow,
-  batchSize = fullBatchSize(),
-  isConfirming = false,
-  lane = {},
-}: { handle?: Handler<OrderMessage>; batchSize?: BatchSize; isConfirming?: boolean; lane?: Partial<Lane> } = {}) {
-  const waiting: ConsumeMessage[] = [];
-  /** Number of deliveries in each group. */
-  const taken: number[] = [];
-  let wake: (() => void) | undefined;
-  let isClosed = false;
-  let ended: Error | undefined;
-  /** The actions of the pipeline, in order. Orders are identified by their product. */
-  const did: string[] = [];
-  const published: Publication[] = [];
-  const subscription: PipelineContext['subscription'] = {
-    async next(limit) {
-      while (waiting.length === 0 && !isClosed && !ended) await new Promise<void>((resolve) => (wake = resolve));
-      if (ended) throw ended;
-      const group = isClosed ? [] : waiting.splice(0, limit);
-      if (group.length > 0) taken.push(group.length);
-      return group;
-    },
-    fail(error) {
-      ended = error;
-      wake?.();
-    },
-    acknowledge(deliveries) {
-      for (const { content } of deliveries) {
-        const orders = [JSON.parse(content.toString())].flat() as Partial<OrderMessage>[];
-        did.push(`acknowledge ${orders.map((one) => one.order?.product ?? 'a ticket').join(', ')}`);
-      }
-    },
-  };
-  const noted: Kind<OrderMessage> = {
-    ...order,
-    handle: (message, context) => {
-      did.push(`run ${message.order.product}`);
-      return handle(message, context);
-    },
-  };
-  let isBlocked = false;
-  let settledGroups = 0;
-  /** Number of attempts in each commit. */
-  const settled: number[] = [];
-  let gate: Gate<Message> | undefined;
-  const recording: { confirm: () => void; refuse: (error: Error) => void }[] = [];
-  const kinds = kindsOf(noted);
-  const lanes = lanesOf(kinds);
-  const running = runPipeline({
-    ...{ subscription, pool, kinds, lanes, batchSize, metrics, logger },
-    lane: { name: 'primary', concurrency: Infinity, rate: undefined, ...lane },
-    decide: createDecide(kinds, () => retryPolicyOf(5, '100ms')),
-    maxAttemptsOf: () => 5,
-    transport: chooseRetryTransport('ttl', [100], { offersDelayedExchange: false, version: '4.3.0' }),
-    hold: createOutageHold({ limit: 1_000, cutOff: never, logger, onOutage: () => undefined }),
-    record: (records) =>
-      records.length === 0 || isConfirming
-        ? Promise.resolve()
-        : new Promise((resolve, reject) => void recording.push({ confirm: resolve, refuse: reject })),
-    publish: (publications) => Promise.resolve(void published.push(...publications)),
-    query: () => Promise.reject(new Error('not used')),
-    isAnswering: () => Promise.resolve(true),
-    isBlocked: () => isBlocked,
-    timeout: 60_000,
-    batchWait: 1,
-    cutOff: never,
-    onGate: (opened) => (gate = opened),
-    onHold: (hold) => did.push(hold ? `hold for ${hold.service}` : 'go on'),
-    onSettled: () => (settledGroups += 1),
-    ...{ trust: TRUST, ttl: 3_600_000 },
-    events: createEvents([metricsListener(metrics), { settled: ({ length }) => settled.push(length) }], logger, []),
-  });
-  return {
-    ...{ did, taken, settled, recording, published, ended: running },
-    settledGroups: () => settledGroups,
-    gate: () => gate,
-    deliver(...deliveries: ConsumeMessage[]) {
-      waiting.push(...deliveries);
-      wake?.();
-    },
-    block: () => (isBlocked = true),
-    endSubscription: (error: Error) => subscription.fail(error),
-    close() {
-      isClosed = true;
-      wake?.();
-    },
-  };
-}
 const named = (product: string, type?: string) => deliveryOf(orderMessage({ order: { product } }), { type });
 const gone = new BrokerUnavailableError('gone');
 

@@ -79,8 +79,6 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   /** Not a `Set`: its outgrown tables refer to each other, which keeps deleted entries alive until the next full garbage collection. */
   let commits: readonly Promise<void>[] = [];
   let isDue = false;
-  /** Messages that have found their service unavailable. */
-  const refused = new WeakSet<Message>();
 
   async function judgeAndStart(messages: readonly Named[]): Promise<void> {
     const { run, finish, early, news, stale, unknown } = await examine(messages, context);
@@ -142,11 +140,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   function onEnd(message: Message, end: End): void {
     if (end === undefined) return;
     if ('unavailable' in end) {
-      gate.unavailable(message, end.unavailable);
-      // The service may refuse only the messages in hand, which would block those behind them. One has to stay, to end the hold.
-      if (refused.has(message) && gate.waiting().some((other) => other !== message && refused.has(other)))
-        activities.run(sendAgain(gate.takeBack(new Set([message]))));
-      refused.add(message);
+      if (gate.unavailable(message, end.unavailable) === 'released') activities.run(sendAgain([message]));
       return;
     }
     events.ended(end);
