@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { pino } from 'pino';
@@ -47,22 +48,33 @@ afterAll(async () => {
   await system.stop();
 });
 
-/** Publishes messages of a kind to their lane. */
-const publish = (kind: string, count: number, routingKey = `lane_${kind}`, headers = {}) =>
-  withChannel(system.urls.rabbitmq, async (channel) => {
-    for (let n = 0; n < count; n += 1) {
-      const body = {
-        message_id: idOfName(JSON.stringify([kind, routingKey, headers, n])),
-        data: { text: `${kind} ${n}` },
-      };
+/** Publishes a message of a kind for each text, by default to the lane of the kind. Resolves with their ids. */
+async function publishTexts(kind: string, texts: unknown[], routingKey = `lane_${kind}`, headers = {}) {
+  const bodies = texts.map((text) => ({ message_id: randomUUID(), data: { text } }));
+  await withChannel(system.urls.rabbitmq, async (channel) => {
+    for (const body of bodies)
       channel.publish('orders', routingKey, Buffer.from(JSON.stringify(body)), {
         type: kind,
         persistent: true,
         headers,
       });
-    }
     await channel.waitForConfirms();
   });
+  return bodies.map(({ message_id }) => message_id);
+}
+const publish = (kind: string, count: number, routingKey?: string, headers?: object) =>
+  publishTexts(
+    kind,
+    Array.from({ length: count }, (_, n) => `${kind} ${n}`),
+    routingKey,
+    headers,
+  );
+const publishSuspect = async (kind: string, text: string) =>
+  (await publishTexts(kind, [text], undefined, { suspect: 1 }))[0];
+const expectState = async (messageId: string | undefined, state: string) =>
+  expect(await system.endput('select state from ingestion.messages where message_id = $1', [messageId])).toEqual([
+    { state },
+  ]);
 const countOf = async (kind: string, state = 'stored') =>
   (await system.endput('select from ingestion.messages where kind = $1 and state = $2', [kind, state])).length;
 
@@ -110,22 +122,12 @@ test('a lane that stays full is reported to the sweepers', async () => {
 });
 
 test('messages that hang do not use up the prefetch limit of a lane with a low rate', async () => {
-  await withChannel(system.urls.rabbitmq, async (channel) => {
-    for (const [n, text] of ['hang', 'hang', 'hang', 'quick'].entries()) {
-      const body = { message_id: idOfName(`hourly ${n}`), data: { text } };
-      channel.publish('orders', 'lane_hourly', Buffer.from(JSON.stringify(body)), { type: 'hourly' });
-    }
-    await channel.waitForConfirms();
-  });
+  await publishTexts('hourly', ['hang', 'hang', 'hang', 'quick']);
   await eventually(async () => expect(await countOf('hourly')).toBe(1));
 });
 
 test('an invalid message that is passed on to its lane dies with the name of the field', async () => {
-  await withChannel(system.urls.rabbitmq, async (channel) => {
-    const body = { message_id: idOfName('invalid'), data: { text: 5 } };
-    channel.publish('orders', 'order', Buffer.from(JSON.stringify(body)), { type: 'note' });
-    await channel.waitForConfirms();
-  });
+  await publishTexts('note', [5], 'order');
   const errors = "select error_message from ingestion.messages where kind = 'note' and state = 'dead'";
   await eventually(async () =>
     expect(await system.endput(errors)).toEqual([{ error_message: 'data.text must be string' }]),
@@ -170,45 +172,29 @@ test('a paused lane keeps its messages, and when it goes on, its backlog holds u
 });
 
 test('a message of a paused lane does not run in the quarantine', async () => {
-  const messageId = idOfName('suspect');
-  const row = () => system.endput('select state from ingestion.messages where message_id = $1', [messageId]);
   await pauseLane(pool, 'note', { isPaused: true, actor: 'ada' });
   await eventually(() => expect(consumer.logLines().findLast((line) => line.includes('desk'))).toContain('paused'));
+  const suspect = await publishSuspect('note', 'suspect');
+  await eventually(() => expectState(suspect, 'waiting'));
+  // A quarantine works in order, so it is done with the first message once this one is stored.
+  const order = orderMessage();
   await withChannel(system.urls.rabbitmq, async (channel) => {
-    const body = Buffer.from(JSON.stringify({ message_id: messageId, data: { text: 'suspect' } }));
-    channel.publish('orders', 'lane_note', body, { type: 'note', headers: { suspect: 1 } });
-    await eventually(async () => expect(await row()).toHaveLength(1));
-    // A quarantine works in order, so it is done with the first message once this one is stored.
-    const order = orderMessage();
     channel.sendToQueue('lane_note', Buffer.from(JSON.stringify(order)), { headers: { suspect: 1 } });
-    await eventually(async () =>
-      expect(await system.endput('select from orders where message_id = $1', [order.message_id])).toHaveLength(1),
-    );
+    await channel.waitForConfirms();
   });
-  expect(await row()).toEqual([{ state: 'waiting' }]);
+  await eventually(() => expectState(order.message_id, 'stored'));
+  await expectState(suspect, 'waiting');
   await pauseLane(pool, 'note', { isPaused: false, actor: 'ada' });
-  await eventually(async () => expect(await row()).toEqual([{ state: 'stored' }]));
+  await eventually(() => expectState(suspect, 'stored'));
 });
 
 test('a suspect that hangs holds up no suspect of another lane', async () => {
-  const isIn = async (state: string, messageId: string) =>
-    expect(await system.endput('select state from ingestion.messages where message_id = $1', [messageId])).toEqual([
-      { state },
-    ]);
-  await withChannel(system.urls.rabbitmq, async (channel) => {
-    const publishSuspect = (kind: string, text: string) => {
-      const messageId = idOfName(`suspect ${text}`);
-      const body = Buffer.from(JSON.stringify({ message_id: messageId, data: { text } }));
-      channel.publish('orders', `lane_${kind}`, body, { type: kind, headers: { suspect: 1 } });
-      return messageId;
-    };
-    const hanging = publishSuspect('mixed', 'hang');
-    // The quarantine creates the row before it starts the handler.
-    await eventually(() => isIn('waiting', hanging));
-    const innocent = publishSuspect('note', 'innocent');
-    await eventually(() => isIn('stored', innocent));
-    await isIn('waiting', hanging);
-  });
+  const hanging = await publishSuspect('mixed', 'hang');
+  // The quarantine creates the row before it starts the handler.
+  await eventually(() => expectState(hanging, 'waiting'));
+  const innocent = await publishSuspect('note', 'innocent');
+  await eventually(() => expectState(innocent, 'stored'));
+  await expectState(hanging, 'waiting');
 });
 
 test('while a service is unavailable, its messages wait without an attempt, and then run within the limits of their lane', async () => {
@@ -258,10 +244,6 @@ test('a lane that its kinds have left is emptied, even if its queue had been del
   expect(consuming).toContain('"retired"');
   expect(consuming).not.toContain('"newer"');
   const stored = await countOf('note');
-  await withChannel(system.urls.rabbitmq, async (channel) => {
-    const body = { message_id: idOfName('left over'), data: { text: 'left over' } };
-    channel.publish('orders', 'lane_retired', Buffer.from(JSON.stringify(body)), { type: 'note', mandatory: true });
-    await channel.waitForConfirms();
-  });
+  await publishTexts('note', ['left over'], 'lane_retired');
   await eventually(async () => expect(await countOf('note')).toBe(stored + 1));
 });
