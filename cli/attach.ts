@@ -48,12 +48,13 @@ export const detach = new Command('detach')
 const print = (text: string) => void process.stdout.write(`${text}\n`);
 
 async function onDatabase(url: string, use: (client: pg.Client) => Promise<void>): Promise<void> {
-  const [{ default: driver }, { ConfigurationError, faultOfUrls }, { reasonOf, withoutPassword }] = await Promise.all([
-    import('pg'),
-    import('../runtime/configuration.ts'),
-    import('../runtime/logger.ts'),
-  ]);
-  const { closeClient } = await import('../db/pooler.ts');
+  const [{ default: driver }, { closeClient }, { ConfigurationError, faultOfUrls }, { reasonOf, withoutPassword }] =
+    await Promise.all([
+      import('pg'),
+      import('../db/pooler.ts'),
+      import('../runtime/configuration.ts'),
+      import('../runtime/logger.ts'),
+    ]);
   const fault = faultOfUrls(url, 'postgres(ql)?');
   if (fault !== undefined) throw new ConfigurationError(`The URL of the database ${fault}`);
   const client = new driver.Client({

@@ -19,7 +19,7 @@ export interface Step {
 /** The steps that a database still needs, in order. Those of an inner list run in one transaction. */
 export type Steps = readonly (readonly Step[])[];
 
-/** A database of ours, or the part of one that is ours. */
+/** One of our databases, or our schema in the database of another application. */
 export interface Store {
   /** Finds the steps without changing anything. Rejects with a `CodedError` if this release cannot use the database. */
   findSteps: (client: pg.Client) => Promise<Steps>;
@@ -43,7 +43,7 @@ export interface MigrationOptions {
 const PATIENCE = 35_000;
 
 const MIGRATE_IS_OFF =
-  'The database is not up to date, and MIGRATE is off. Run order-ingestion migrate, and this process continues by itself. Missing: ';
+  'The database is not up to date, and MIGRATE is off. Run order-ingestion migrate, and this process continues automatically. Missing: ';
 
 /** Runs the steps that a database needs, and resolves with their names. Processes that start together wait for each other. */
 export const runSteps = (

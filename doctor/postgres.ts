@@ -25,7 +25,7 @@ export interface Database {
   whenReady?: (client: pg.Client) => Promise<void>;
 }
 
-/** Checks a database of ours in PostgreSQL. */
+/** Checks one of our databases in PostgreSQL. */
 export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, database: Database): Promise<void> {
   const { setting, url, store, whenReady } = database;
   const target = targetOf(env, setting, url, 5432);
