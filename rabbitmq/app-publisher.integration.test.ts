@@ -86,6 +86,19 @@ test('a message continues the trace of the application', async () => {
   expect(headers).toEqual([expect.objectContaining({ traceparent }), expect.not.objectContaining({ traceparent })]);
 });
 
+test('more messages at once than a connection has channels all go to their lane, once', async () => {
+  await declare();
+  await withChannel(vhost.url, async (channel) => {
+    await channel.assertQueue('lane_reading', { arguments: { 'x-queue-type': 'quorum' } });
+    await channel.bindQueue('lane_reading', 'orders', 'lane_reading');
+  });
+  const publisher = publisherFor(vhost.url);
+  await Promise.all(Array.from({ length: 3_000 }, (_, key) => publisher.send('reading', {}, { key: `${key}` })));
+  expect([await messagesIn(vhost.url, 'lane_reading'), await messagesIn(vhost.url, 'primary_queue')]).toEqual([
+    3_000, 0,
+  ]);
+});
+
 test('sending survives outages, and close waits for it', async () => {
   const proxy = await startTcpProxy(Number(new URL(vhost.url).port));
   onTestFinished(() => proxy.close());

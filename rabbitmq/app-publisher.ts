@@ -1,3 +1,4 @@
+import pLimit from 'p-limit';
 import { BodyError, idOfName, MAX_SYSTEM_LENGTH } from '../messages/body.ts';
 import { writeBody } from '../messages/content.ts';
 import { InvalidMessageError, TransientError } from '../messages/failure.ts';
@@ -45,6 +46,8 @@ export interface Publisher {
 }
 
 const BACKOFF = { shortest: 100, longest: 2_000 };
+/** Unconfirmed messages at a time. Others wait for their turn, because each confirm costs more the more of them there are. */
+const UNCONFIRMED = 500;
 
 /** Publishes messages of your application. Connects when the first one is sent. `url` can list the nodes of a cluster, separated by commas. */
 export function createPublisher(
@@ -59,6 +62,7 @@ export function createPublisher(
     );
   let broker: ReturnType<typeof connect> | undefined;
   const underWay = new Set<Promise<void>>();
+  const inTurn = pLimit(UNCONFIRMED);
   let isClosed = false;
 
   async function publish(publication: Omit<Publication, 'routingKey'>, lane: string): Promise<void> {
@@ -66,9 +70,12 @@ export function createPublisher(
     const { use } = await (broker ??= connect(url, system));
     let reason = 'it does not respond';
     const send = async () => {
-      const sending = use(async ({ publisher, keyFor }) => {
-        const routingKey = await keyFor(lane);
-        await publisher.publishAll([{ ...publication, routingKey }], timeout, stop);
+      const sending = inTurn(() => {
+        stop.throwIfAborted();
+        return use(async ({ publisher, keyFor }) => {
+          const routingKey = await keyFor(lane);
+          await publisher.publishAll([{ ...publication, routingKey }], timeout, stop);
+        });
       });
       // Connecting may take longer than the time that is left.
       await unlessAborted(sending, stop);
@@ -118,13 +125,14 @@ async function connect(url: string, name: string) {
     ]);
   return reconnecting(async () => {
     const connection = await openConnection(url, { heartbeat: 10, name });
-    const known = new Map<string, { key: string; until: number }>();
+    const known = new Map<string, { key: Promise<string>; until: number }>();
     /** The kind may be the first one of its project, or no consumer may have started yet. Then its messages go to `primary_queue`. */
-    const keyFor = async (lane: string): Promise<string> => {
+    const keyFor = (lane: string): Promise<string> => {
       const found = known.get(lane);
       if (found && performance.now() < found.until) return found.key;
-      const exists = (await readQueueDepth(connection, laneQueue(lane))) !== undefined;
-      const key = exists ? laneKey(lane) : ORDER_ROUTING_KEY;
+      const key = readQueueDepth(connection, laneQueue(lane)).then((depth) =>
+        depth === undefined ? ORDER_ROUTING_KEY : laneKey(lane),
+      );
       known.set(lane, { key, until: performance.now() + LANE_KNOWN });
       return key;
     };
