@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { contentOf } from '../messages/content.ts';
 import { failureOf, requestedDelay, TransientError, unavailableService } from '../messages/failure.ts';
-import type { AnyKind, AttemptContext, Kinds, Query, Row } from '../messages/kind.ts';
+import type { AnyKind, AttemptContext, Kinds, Row } from '../messages/kind.ts';
 import type { Attempt, Message, Outcome } from '../messages/message.ts';
 import { isStepDone, nextAttempt, type StepDone } from '../messages/steps.ts';
 import { follow } from '../runtime/abort.ts';
@@ -19,8 +19,8 @@ export interface HandlerOptions {
   /** Interrupts handlers. Their attempts do not count. */
   cutOff: AbortSignal;
   decide: Decide;
-  /** Queries the destination database for a handler. */
-  query: Query;
+  /** Queries the destination database for a handler. A statement that is still waiting for a connection when `signal` aborts never runs. */
+  query: <Result extends object>(text: string, values: readonly unknown[], signal: AbortSignal) => Promise<Result[]>;
   /** Whether the destination database responds. */
   isAnswering: () => Promise<boolean>;
 }
@@ -70,7 +70,7 @@ export function createHandlers(options: HandlerOptions) {
     const run: Run = { message, kind, deadline, startedAt: performance.now(), pendingQueries: 0 };
     const query: AttemptContext['query'] = (text, values) => {
       run.pendingQueries += 1;
-      return options.query<never>(text, values).finally(() => (run.pendingQueries -= 1));
+      return options.query<never>(text, values, deadline.signal).finally(() => (run.pendingQueries -= 1));
     };
     const { messageId, progress, version } = message;
     const attempt = nextAttempt(message, progress);
