@@ -91,7 +91,7 @@ export interface Attempt {
   durationMs: number | undefined;
 }
 
-/** A message that has no row yet. */
+/** A message that has no row yet. Every message begins here, however it arrives. */
 export const newMessage = (arrived: Arrived, content?: Content): Message => messageFrom(arrived, content) as Message;
 
 // Copied field by field: spreading the object takes several microseconds per message.

@@ -1,7 +1,7 @@
 import { hash, randomUUID } from 'node:crypto';
 import type { AnyKind, Query } from '../../messages/kind.ts';
 import { isDatabaseError } from '../errors.ts';
-import type { Message, MessageState } from '../../messages/message.ts';
+import { type Arrived, type MessageState, newMessage } from '../../messages/message.ts';
 import type { Progress } from '../../messages/steps.ts';
 import { inTransaction, LAST_ID, type Pool, rowsOf } from '../pool.ts';
 import { insertWaiting } from './messages.ts';
@@ -11,7 +11,7 @@ import { tableOf } from './rows.ts';
 export interface AcceptedRequest {
   /** Derived from the idempotency key, or from the body. The first message with this key has it as its ID. */
   requestId: string;
-  message: Pick<Message, 'kind' | 'source' | 'traceparent'>;
+  message: Omit<Arrived, 'messageId' | 'body'>;
   /** The body as the client sent it, and as it is processed. */
   requested: (messageId: string) => Buffer;
   completed: (messageId: string) => Buffer;
@@ -49,7 +49,7 @@ export function acceptRequest(
   const requestHash = (messageId: string) => hash('md5', requested(messageId), 'hex');
   return inTransaction(pool, async (client) => {
     const insert = async (messageId: string) => {
-      const arrived = { ...message, messageId, body: () => completed(messageId) };
+      const arrived = newMessage({ ...message, messageId, body: () => completed(messageId) });
       const inserted = await insertWaiting(client, [{ ...arrived, owner, requestHash: requestHash(messageId), title }]);
       return inserted.length > 0;
     };

@@ -92,6 +92,10 @@ export async function findOlder(
 /** The history of a dead letter has its latest updates. Without a limit, a row that is often changed would fill the table. */
 const UPDATES_KEPT = 10;
 
+const REPLACES_ARRIVED = Object.keys(ARRIVED)
+  .flatMap((column) => (column === 'message_id' ? [] : `${column} = i.${column}`))
+  .join(', ');
+
 /** Resolves with the IDs of the messages that have changed. `set` is what changes besides the version. */
 async function changeMessages(client: PoolClient, newer: readonly Newer[], set: string): Promise<string[]> {
   if (newer.length === 0) return [];
@@ -100,8 +104,7 @@ async function changeMessages(client: PoolClient, newer: readonly Newer[], set: 
     text: `
       with changed as (
         update ingestion.messages m
-           set version = i.version, content = i.content, row_key = i.row_key, kind = i.kind, source = i.source,
-               revision = m.revision + 1, changed_at = now()${set}
+           set ${REPLACES_ARRIVED}, revision = m.revision + 1, changed_at = now()${set}
           from (select * from ${NEWER.unnest()} order by message_id) i
          where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and m.attempt = i.attempt
            and coalesce(m.version, 0) = i.known
