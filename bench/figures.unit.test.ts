@@ -16,7 +16,7 @@ import {
 } from './figures.ts';
 import { cpuBetween, metricValue } from './machine.ts';
 import type { BenchResult, ScenarioResult } from './result.ts';
-import { sharesOf } from './system.ts';
+import { partsOf, sharesOf } from './system.ts';
 
 const EMPTY = '<!-- figures -->\n\n<!-- /figures -->';
 const surroundings = {
@@ -188,5 +188,13 @@ it('an odd number of rows is divided among the sources without losing one', () =
   expect(sharesOf(1_001, 0.7)).toEqual([
     { positive_inserts: 351, negative_inserts: 150 },
     { positive_inserts: 350, negative_inserts: 150 },
+  ]);
+});
+
+it('the orders of a source are split into even parts, and none is lost', () => {
+  expect(partsOf({ positive_inserts: 176, negative_inserts: 75 })).toEqual([
+    { positive_inserts: 58, negative_inserts: 25 },
+    { positive_inserts: 59, negative_inserts: 25 },
+    { positive_inserts: 59, negative_inserts: 25 },
   ]);
 });

@@ -80,7 +80,9 @@ export async function timeLoad(system: System, name: string, args: string[], ord
 async function measureJob(system: System, { arrival, transport, ttl, ...job }: Job, orders: number): Promise<Found> {
   const isFed = typeof arrival === 'number';
   const positiveShare = transport === undefined ? 1 : 0.7;
-  const publish = isFed ? () => feed(system, arrival, orders) : await system.startSources(orders, positiveShare);
+  const publish = isFed
+    ? () => feed(system, arrival, orders)
+    : await system.startSources(orders, positiveShare, job.isInterleaved);
   const publishedBefore = arrival === 'backlog' ? await publish() : undefined;
   await system.settleDown();
   const names = ['consumer', 'consumer_2'].slice(0, job.consumers ?? 1);

@@ -114,15 +114,16 @@ export async function openSystem(services: Services, settings: Record<string, st
     checkAlive,
     start,
     /**
-     * Starts both source APIs and inserts orders, of which `positiveShare` succeed. Resolves with a function that publishes
-     * them and resolves with the duration in milliseconds. It rejects after 5 minutes, which is the timeout of `fetch`.
+     * Starts both source APIs and inserts orders. `positiveShare` of them succeed; the others come last unless `isInterleaved`.
+     * Resolves with a function that publishes them and resolves with the duration in milliseconds. That function rejects
+     * after 5 minutes, which is the timeout of `fetch`.
      */
-    async startSources(orders: number, positiveShare: number): Promise<() => Promise<number>> {
+    async startSources(orders: number, positiveShare: number, isInterleaved = false): Promise<() => Promise<number>> {
       const starting = sharesOf(orders, positiveShare).map(async (rows, index) => {
         const name = `system_${index + 1}`;
         const env = { SYSTEM: name, SOURCE_DATABASE_URL: urls.sources[index] };
         const api = await start({ name, main: 'source', env });
-        await call(api, 'POST', '/insert-data', rows);
+        for (const part of isInterleaved ? partsOf(rows) : [rows]) await call(api, 'POST', '/insert-data', part);
         return () => call<{ state: string; published: number }>(api, 'POST', '/process/run?wait=true');
       });
       const publishers = await Promise.all(starting);
@@ -202,5 +203,14 @@ export function sharesOf(orders: number, positiveShare: number) {
   return [Math.ceil(orders / 2), Math.floor(orders / 2)].map((rows) => {
     const positive_inserts = Math.round(rows * positiveShare);
     return { positive_inserts, negative_inserts: rows - positive_inserts };
+  });
+}
+
+/** Splits the orders of a source into parts of about 100, each with the same share of positive ones. */
+export function partsOf({ positive_inserts, negative_inserts }: ReturnType<typeof sharesOf>[number]) {
+  const length = Math.ceil((positive_inserts + negative_inserts) / 100);
+  return Array.from({ length }, (_, part) => {
+    const shareOf = (rows: number) => Math.floor((rows * (part + 1)) / length) - Math.floor((rows * part) / length);
+    return { positive_inserts: shareOf(positive_inserts), negative_inserts: shareOf(negative_inserts) };
   });
 }

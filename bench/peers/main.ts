@@ -63,7 +63,7 @@ await withServices(async (services) => {
     ...[median(name, false, 'cpu'), median(name, true, 'cpu')],
   ]);
   const what =
-    'with failures, 3 of 10 orders never succeed and the others succeed at attempt 1 to 5, with 1 s between attempts';
+    'with failures, 3 of 10 orders, evenly spread, never succeed and the others succeed at attempt 1 to 5, with 1 s between attempts';
   const runsOfEach = values.rounds === '1' ? 'one run each' : `median of ${values.rounds} runs`;
   const of = `${inWords(orders)} orders from two source databases to a third one, every attempt recorded; ${what} (this system: transport ${services.transports.at(-1) ?? 'ttl'}); ${runsOfEach}`;
   const head = ['', 'orders/s, all succeed', 'attempts/s with failures', 'CPU µs per order', 'CPU µs per attempt'];
@@ -75,7 +75,8 @@ process.exit(0);
 
 async function measureUs(services: Services, fails: boolean): Promise<Found> {
   const transport = services.transports.at(-1) ?? 'ttl';
-  const found = await runScenario(services, orders, { arrival: 'flowing', ...(fails && { transport }) });
+  const failures = { transport, isInterleaved: true };
+  const found = await runScenario(services, orders, { arrival: 'flowing', ...(fails && failures) });
   const { attempts = orders, attemptsPerSecond = 0 } = found;
   return { rate: attemptsPerSecond, cpu: (cpuOf(found.cpu) * orders) / attempts };
 }
