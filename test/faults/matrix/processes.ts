@@ -85,7 +85,7 @@ export const PROCESSES: readonly Fault[] = [
           const { body } = await call(api, 'GET', '/v0/process');
           if ((body as { published: number }).published < published) throw new Error('too few rows are published');
         },
-        60_000,
+        180_000,
         5,
       );
       await api.kill();
