@@ -172,16 +172,18 @@ test('dead letters are edited and stored or redriven and die again, and old copi
   }
   await until(pool, await order(pool, { act: 'rebuild' }), { state: 'done', taken: 20 });
   expect(await depthOf('dlq_queue')).toBe(20);
-  expect(await standings()).toEqual(settled);
-  expect(await system.endput('select count(*)::int as n from orders')).toEqual([{ n: 20 + INVALID.count - 1 }]);
+  // If the log was slow, records are still in the queue `attempt_log`, which only a consumer empties.
+  await system.startConsumer();
   // The manually published orders are in no source. The log has the attempts of all cycles.
   const urls = { ...system.urls, sources: system.urls.sources.slice(0, 1) };
   const where = whereabouts({ urls, systemName: system.systemName });
   await eventually(async () => {
     const { deviations, attempts } = await printedBy([...where, ...SETTLED_ONCE]);
-    expect(Object.keys(deviations)).toEqual(['no_source']);
+    expect(Object.keys(deviations), JSON.stringify(deviations.under_way)).toEqual(['no_source']);
     expect(attempts).toMatchObject({ '10': 19, '15': 1 });
   });
+  expect(await standings()).toEqual(settled);
+  expect(await system.endput('select count(*)::int as n from orders')).toEqual([{ n: 20 + INVALID.count - 1 }]);
 });
 
 test('a redrive loses nothing and stores nothing twice, even if storefronts are killed', async () => {
