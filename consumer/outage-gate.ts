@@ -5,7 +5,7 @@ import { reasonOf } from '../runtime/logger.ts';
 import { runSession, type SessionContext } from './session.ts';
 
 /** Size of the first batch of a process. After an outage, batches start smaller. */
-const FIRST_BATCH = 200;
+const FIRST_BATCH = 300;
 
 /**
  * The outage gate. It opens a session only while the destination database accepts writes and the broker responds. Nothing is
