@@ -36,43 +36,48 @@ export function recordOf(
   const { attempt, settledAt, dueAt, error, version } = message;
   const outcome = outcomeOf(message);
   const delay = dueAt ? Math.max(0, dueAt.getTime() - settledAt.getTime()) : 0;
-  const record: AttemptRecord = {
+  // An object that grows field by field takes twice as much memory. The stores leave out undefined fields.
+  const record = {
     message_id: message.messageId,
     cycle: message.cycle,
     processing: {
       processing_attempts: attempt,
       processing_info: infoOf(outcome, attempt, maxAttempts, content.step, delay > 0),
+      processing_times: content.processing_times,
     },
     processed_at: textOfEnd(settledAt.getTime()),
     outcome,
     consumer: CONSUMER,
+    origin: content.origin,
+    order: content.order,
+    error,
+    next_attempt_at: error && dueAt && textOfNextAttempt(settledAt.getTime() + delay),
+    version: version?.number,
+    duration_ms: durationMs === undefined ? undefined : Math.round(durationMs * 1000) / 1000,
   };
   // Spreading `content` would take longer than the rest of this function.
   for (const name in content)
-    fieldsOf(name === 'processing_times' ? record.processing : record)[name] = fieldsOf(content)[name];
-  if (error) {
-    record.error = error;
-    if (dueAt) record.next_attempt_at = textOfNextAttempt(settledAt.getTime() + delay);
-  }
-  if (version) record.version = version.number;
-  if (durationMs !== undefined) record.duration_ms = Math.round(durationMs * 1000) / 1000;
-  return record;
+    if (name !== 'processing_times' && name !== 'origin' && name !== 'order')
+      fieldsOf(record)[name] = fieldsOf(content)[name];
+  return record as AttemptRecord;
 }
 
 const isoTime = (time: number) => new Date(time).toISOString();
 const textOfEnd = rememberingLast(isoTime);
 const textOfNextAttempt = rememberingLast(isoTime);
+const successAt = rememberingLast((attempt: number) => `SUCCESS at the ${attempt} attempt.`);
+const failureAt = rememberingLast((attempt: number) => `It was not successful at the ${attempt} attempt.`);
 
 function infoOf(outcome: AttemptOutcome, attempt: number, maxAttempts: number, step = '', isDelayed = false): string {
   switch (outcome) {
     case 'succeeded':
-      return `SUCCESS at the ${attempt} attempt.`;
+      return successAt(attempt);
     case 'advanced':
       return isDelayed
         ? `Step ${step} is waiting for an outside system.`
         : `Step ${step} finished at the ${attempt} attempt.`;
     case 'retrying':
-      return `It was not successful at the ${attempt} attempt.`;
+      return failureAt(attempt);
     case 'dead':
       return step === ''
         ? `FAIL to process message - sent to DLQ. Attempt: ${attempt}/${maxAttempts}`

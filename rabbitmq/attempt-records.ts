@@ -15,10 +15,27 @@ export interface WrittenRecords {
   texts: readonly string[];
 }
 
-export const written = (records: readonly AttemptRecord[]): WrittenRecords => ({
-  records,
-  texts: records.map((record) => JSON.stringify(record)),
-});
+/** The text of more records would be a large object, and V8 maps new memory for each of those. */
+const WRITTEN_AT_ONCE = 100;
+const MARK = '\0';
+const SEPARATOR = `,${JSON.stringify(MARK)},`;
+
+export function written(records: readonly AttemptRecord[]): WrittenRecords {
+  const texts: string[] = [];
+  for (let from = 0; from < records.length; from += WRITTEN_AT_ONCE)
+    texts.push(...textsOf(records.slice(from, from + WRITTEN_AT_ONCE)));
+  return { records, texts };
+}
+
+/** Writes one list and cuts it at marks between the records. That allocates half as much memory as writing them separately. */
+function textsOf(records: readonly AttemptRecord[]): string[] {
+  const marked: unknown[] = [];
+  for (const record of records) marked.push(record, MARK);
+  marked.pop();
+  const texts = JSON.stringify(marked).slice(1, -1).split(SEPARATOR);
+  // There are more parts if a record contains the separator.
+  return texts.length === records.length ? texts : records.map((record) => JSON.stringify(record));
+}
 
 /** The texts of the records with each outcome. */
 export function textsByOutcome({ records, texts }: WrittenRecords): Map<AttemptOutcome, string[]> {

@@ -64,3 +64,16 @@ test('the record of the largest order fits our max_message_size, although JSON w
 test.each(['{}', '[{}]', 'nonsense', '[{"message_id":"x"}]'])('%s is rejected as a list of attempt records', (body) => {
   expect(() => readRecords(Buffer.from(body))).toThrow();
 });
+
+test.each([0, 1, 100, 101, 250])(
+  'each of %i records gets its own text, even if one contains the separator',
+  (count) => {
+    const settled = { cycle: 0, attempt: 1, state: 'stored', settledAt: new Date() };
+    const records = Array.from({ length: count }, (_, n) =>
+      recordOf({ ...settled, messageId: String(n) } as KeptMessage, 5, {
+        order: { parts: n === 120 ? [{}, '\0', {}] : ['Käse 🧀', ',"\\u0000",'] },
+      }),
+    );
+    expect(written(records).texts).toEqual(records.map((record) => JSON.stringify(record)));
+  },
+);
