@@ -1,4 +1,4 @@
-import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { collectDefaultMetrics, Counter, Gauge, Histogram, type Metric, Registry } from 'prom-client';
 
 /** Creates a registry with the default Node.js metrics. `labels` are added to every metric. */
 export function createMetricsRegistry(labels: Record<string, string> = {}): Registry {
@@ -18,5 +18,45 @@ export const createMeters = (registry: Registry) => {
       new Gauge<Label>({ name, help, labelNames, registers }),
     histogram: <Label extends string = never>(name: string, help: string, buckets: number[], ...labelNames: Label[]) =>
       new Histogram<Label>({ name, help, buckets, labelNames, registers }),
+    /** A histogram without labels, for values of every message. `Histogram` allocates 300 bytes for each value, and this one nothing. */
+    tally: (name: string, help: string, buckets: readonly number[]) => {
+      const tally = new Tally(name, help, buckets);
+      // The registry accepts every object with these members.
+      registry.registerMetric(tally as unknown as Metric);
+      return tally;
+    },
   };
 };
+
+class Tally {
+  readonly type = 'histogram';
+  readonly name: string;
+  private readonly help: string;
+  private readonly buckets: { limit: number; count: number }[];
+  private sum = 0;
+
+  constructor(name: string, help: string, limits: readonly number[]) {
+    this.name = name;
+    this.help = help;
+    this.buckets = [...limits, Infinity].map((limit) => ({ limit, count: 0 }));
+  }
+
+  observe(value: number): void {
+    this.sum += value;
+    for (const bucket of this.buckets) if (value <= bucket.limit) bucket.count += 1;
+  }
+
+  get() {
+    const { name, help, type, buckets, sum } = this;
+    const values = [
+      ...buckets.map(({ limit, count }) => ({
+        metricName: `${name}_bucket`,
+        labels: { le: limit === Infinity ? '+Inf' : limit },
+        value: count,
+      })),
+      { metricName: `${name}_sum`, labels: {}, value: sum },
+      { metricName: `${name}_count`, labels: {}, value: buckets.at(-1)?.count },
+    ];
+    return { name, help, type, aggregator: 'sum', values };
+  }
+}
