@@ -23,7 +23,7 @@ export function bulkOf<Item>(described: Columns<Item>) {
      */
     copy: (table: string, items: readonly Item[]): Statement => ({
       text: `copy ${table} (${names}) from stdin (format binary)`,
-      data: encodeRows(columns, items),
+      data: () => encodeRows(columns, items),
     }),
   };
 }

@@ -11,7 +11,7 @@ beforeEach(() => pool.query(CREATE));
 
 const copy = (...numbers: number[]): Statement => ({
   text: 'copy numbers from stdin',
-  data: Buffer.from(numbers.map((number) => `${number}\n`).join('')),
+  data: () => Buffer.from(numbers.map((number) => `${number}\n`).join('')),
 });
 const insert = (number: number): Statement => ({
   name: 'insert_number',

@@ -6,8 +6,8 @@ export interface Statement {
   name?: string;
   text: string;
   values?: (string | Buffer)[];
-  /** The input of `copy ... from stdin`. */
-  data?: Buffer;
+  /** Returns the input of `copy ... from stdin`. A buffer would stay in memory until the statement is done, and cause full garbage collections. */
+  data?: () => Buffer;
 }
 
 /** The names of the statements that each connection has prepared. */
@@ -23,6 +23,7 @@ const preparedOn = new WeakMap<pg.ClientBase, Set<string>>();
 export async function runTogether(client: pg.ClientBase, statements: readonly Statement[]): Promise<number[]> {
   const prepared = preparedOn.get(client) ?? new Set();
   const counts: number[] = [];
+  const inputs = statements.map(({ data }) => data?.());
   await new Promise<void>((resolve, reject) => {
     const query = {
       // The driver replaces this function, to start and stop its timeout.
@@ -30,7 +31,7 @@ export async function runTogether(client: pg.ClientBase, statements: readonly St
       submit: (connection: pg.Connection) => {
         connection.stream.cork();
         try {
-          for (const statement of statements) send(connection as CopyConnection, statement, prepared);
+          for (const statement of statements) send(connection as CopyConnection, statement, inputs.shift(), prepared);
           connection.sync();
         } finally {
           connection.stream.uncork();
@@ -49,8 +50,13 @@ export async function runTogether(client: pg.ClientBase, statements: readonly St
   return counts;
 }
 
-function send(connection: CopyConnection, statement: Statement, prepared: ReadonlySet<string>): void {
-  const { name = '', text, values = [], data } = statement;
+function send(
+  connection: CopyConnection,
+  statement: Statement,
+  input: Buffer | undefined,
+  prepared: ReadonlySet<string>,
+): void {
+  const { name = '', text, values = [] } = statement;
   if (!prepared.has(name)) {
     // A round trip that failed may have prepared it.
     if (name !== '') connection.close({ type: 'S', name }, true);
@@ -58,12 +64,15 @@ function send(connection: CopyConnection, statement: Statement, prepared: Readon
   }
   connection.bind({ statement: name, values }, true);
   connection.execute({}, true);
-  if (data === undefined) return;
-  connection.sendCopyFromChunk(data);
+  if (input === undefined || !connection.stream.writable) return;
+  // The message CopyData. The driver would copy the input to put this header in front of it.
+  const header = Buffer.from('d\0\0\0\0');
+  header.writeInt32BE(4 + input.length, 1);
+  connection.stream.write(header);
+  connection.stream.write(input);
   connection.endCopyFrom();
 }
 
 interface CopyConnection extends pg.Connection {
-  sendCopyFromChunk: (data: Buffer) => void;
   endCopyFrom: () => void;
 }

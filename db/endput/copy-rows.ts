@@ -40,7 +40,7 @@ export const findPlainTable = (rows: NewRows): Statement => ({
 export function copyRows(rows: NewRows): Statement | undefined {
   const lines = linesOf(rows);
   if (lines === undefined) return undefined;
-  return { text: `copy ${rows.table} (${namesOf(rows).join(', ')}) from stdin`, data: Buffer.from(lines) };
+  return { text: `copy ${rows.table} (${namesOf(rows).join(', ')}) from stdin`, data: () => Buffer.from(lines) };
 }
 
 function linesOf({ columns, rows }: NewRows): string | undefined {
