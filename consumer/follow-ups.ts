@@ -20,8 +20,8 @@ export interface FollowUpContext {
   publish: Publish;
 }
 
-/** Publishes what follows from attempts that this process has settled. */
-export async function followUpAttempts(attempts: readonly Attempt[], context: FollowUpContext): Promise<void> {
+/** Records attempts that this process has settled. Resolves with what follows from them, which the caller has to publish. */
+export function recordAttempts(attempts: readonly Attempt[], context: FollowUpContext): Promise<Publication[]> {
   const after = attempts.map(messageAfter);
   const records = attempts.map(({ message, outcome, durationMs }, index) => {
     const content = recordedAttempt(contentOf(message, context.kinds), message.progress, message);
@@ -31,12 +31,12 @@ export async function followUpAttempts(attempts: readonly Attempt[], context: Fo
     }
     return recordOf(after[index] as KeptMessage, context.maxAttemptsOf(message.kind), content, durationMs);
   });
-  await followUp(records, after, context, Math.max(...attempts.map(({ endedAt }) => endedAt.getTime())));
+  return recordFirst(records, after, context, Math.max(...attempts.map(({ endedAt }) => endedAt.getTime())));
 }
 
 /** Publishes again what follows from the last attempts of messages. The process that ran them may have crashed before. */
 export const followUpMessages = (messages: readonly KeptMessage[], context: FollowUpContext): Promise<void> =>
-  followUp(recordsOf(messages, context), messages, context, Date.now());
+  recordFirst(recordsOf(messages, context), messages, context, Date.now()).then(context.publish);
 
 /** The records of the last attempts. A message that was redriven and has not been attempted since has none. */
 export const recordsOf = (
@@ -51,15 +51,15 @@ export const recordsOf = (
  * Records go first: as soon as a ticket is published, another consumer may run the next attempt, and its result overwrites this one in the
  * message's row. `knownAt` is when the due times were computed: if the clock is set back afterwards, tickets must not wait longer.
  */
-async function followUp(
+async function recordFirst(
   records: readonly AttemptRecord[],
   messages: readonly KeptMessage[],
-  { record, publish, ...context }: FollowUpContext,
+  context: FollowUpContext,
   knownAt: number,
-): Promise<void> {
-  await record(records);
+): Promise<Publication[]> {
+  await context.record(records);
   const tickets = ticketsOf(messages, context, Math.max(knownAt, Date.now()));
-  await publish([...tickets, ...messages.filter(({ state }) => state === 'dead').map(deadLetter)]);
+  return [...tickets, ...messages.filter(({ state }) => state === 'dead').map(deadLetter)];
 }
 
 /** Tickets that bring waiting messages back when they are due. */

@@ -12,7 +12,7 @@ import type { BatchSize } from './batch-size.ts';
 import { readDelivery } from './deliveries.ts';
 import type { Events } from './events.ts';
 import { examine } from './examine.ts';
-import { type FollowUpContext, followUpAttempts, followUpMessages, ticketsOf } from './follow-ups.ts';
+import { type FollowUpContext, followUpMessages, recordAttempts, ticketsOf } from './follow-ups.ts';
 import { createGate, type Gate, type Hold } from './gate.ts';
 import { createHandlers, type End, type HandlerOptions } from './handlers.ts';
 import { createInHand, type Named } from './in-hand.ts';
@@ -175,9 +175,22 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     }
   }
 
-  async function settleGroup(attempts: readonly Attempt[]): Promise<void> {
+  /** Has two parts, so that the messages need not stay in memory while the broker confirms what follows from them. */
+  function settleGroup(attempts: readonly Attempt[]): Promise<void> {
     const endTimer = metrics.batchDuration.startTimer();
     const endBatch = batchSize.begin();
+    return commitAndRecord(attempts).then(async ({ publications, moved, others }) => {
+      await context.publish(publications);
+      done(moved);
+      if (others.length > 0) await judgeAndStart(inHand.again(others));
+      endTimer();
+      context.onSettled();
+      endBatch();
+    });
+  }
+
+  /** `moved` are the IDs of the messages that this process has settled. */
+  async function commitAndRecord(attempts: readonly Attempt[]) {
     const commit = settleAttempts(attempts, context, commits.length > 0 ? Promise.all(commits) : undefined);
     const forget = () => void (commits = commits.filter((other) => other !== ended));
     const ended: Promise<void> = commit.then(forget, forget);
@@ -185,16 +198,11 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     const settled = await commit;
     settleFinished();
     events.settled(settled);
-    await followUpAttempts(settled, context);
-    done(settled.map(({ message }) => message.messageId));
-    if (settled.length < attempts.length) {
-      const moved = new Set(settled.map(({ message }) => message));
-      const others = attempts.flatMap(({ message }) => (moved.has(message) ? [] : message.messageId));
-      await judgeAndStart(inHand.again(others));
-    }
-    endTimer();
-    context.onSettled();
-    endBatch();
+    const publications = await recordAttempts(settled, context);
+    const moved = settled.map(idOfAttempt);
+    if (settled.length === attempts.length) return { publications, moved, others: [] };
+    const ids = new Set(moved);
+    return { publications, moved, others: attempts.map(idOfAttempt).filter((id) => !ids.has(id)) };
   }
 
   /** Running handlers do not count toward the prefetch limit while the lane allows more of them. */
@@ -228,3 +236,4 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 }
 
 const idOf = ({ messageId }: { messageId: string }) => messageId;
+const idOfAttempt = ({ message }: Attempt) => message.messageId;

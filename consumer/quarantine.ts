@@ -8,7 +8,7 @@ import { backoffDelay, pause } from '../runtime/abort.ts';
 import { retry } from '../runtime/keep-running.ts';
 import { type Delivery, type Member, readDelivery } from './deliveries.ts';
 import { examine } from './examine.ts';
-import { type FollowUpContext, followUpAttempts, followUpMessages } from './follow-ups.ts';
+import { type FollowUpContext, followUpMessages, recordAttempts } from './follow-ups.ts';
 import { PROBES } from './gate.ts';
 import { attemptOf, createHandlers, type HandlerOptions } from './handlers.ts';
 import { createInHand } from './in-hand.ts';
@@ -147,7 +147,7 @@ async function processAlone(delivery: Delivery, runHandler: RunHandler, context:
 async function conclude(attempts: readonly Attempt[], context: QuarantineContext): Promise<Attempt[]> {
   const settled = await settleAttempts(attempts, context);
   context.events.settled(settled);
-  await followUpAttempts(settled, context);
+  await context.publish(await recordAttempts(settled, context));
   return settled;
 }
 
