@@ -31,7 +31,7 @@ export async function runConsumer(
   kinds: Kinds,
   listeners: readonly Listener[] = [],
 ): Promise<void> {
-  keepHeapSmall();
+  keepHeapSmall(180);
   allocateYoung();
   try {
     const setup = setUpConsumer(env, kinds, listeners);

@@ -134,12 +134,12 @@ export async function startHealthServer(options: {
 }
 
 /**
- * Makes V8 run a full garbage collection whenever the heap has grown by 130 % since the last one. With V8's defaults, the consumer peaked at
+ * Makes V8 run a full garbage collection whenever the heap has grown by `percent` since the last one. With V8's defaults, the consumer peaked at
  * 250 to 370 MB for 25 MB of live data. With this flag and a young generation of 16 MiB it stays below 200 MB, also when most attempts fail.
  * A lower value costs more CPU. V8 reads the flag at each collection, so it can be set at run time. That is not true of every flag:
  * changing `--max-inlined-bytecode-size` while the optimizer is working aborts the process.
  */
-export const keepHeapSmall = (): void => setFlagsFromString('--heap-growing-percent=130');
+export const keepHeapSmall = (percent = 130): void => setFlagsFromString(`--heap-growing-percent=${percent}`);
 
 /**
  * Turns off pretenuring. Messages in flight survive a minor collection, so V8 would allocate their objects in the old generation. They die
