@@ -23,6 +23,9 @@ export const CONNECTIONS = 5;
 export function createPool(url: string, options: PoolOptions): pg.Pool {
   const { statementTimeout } = options;
   const prepare: PoolOptions['prepare'] = async (client) => {
+    // The pool does not listen to a connection that it has handed out, and an error without a listener would end the process. A listener
+    // that the caller adds comes too late for an error that arrives with the previous response. The caller's next statement fails instead.
+    client.on('error', () => undefined);
     // Sent as a startup parameter, PgBouncer would refuse it.
     if (statementTimeout !== undefined) await client.query(`set statement_timeout to ${statementTimeout}`);
     await options.prepare?.(client);
@@ -61,17 +64,14 @@ export async function withClient<T>(
   use: (client: pg.PoolClient, keep: () => void) => Promise<T>,
 ): Promise<T> {
   const client = await pool.connect();
-  const state = { isKept: false, isBroken: false };
-  const onError = () => void (state.isBroken = true);
-  // The server may close the connection between two statements. Without a listener, the error would end the process.
-  client.on('error', onError);
+  let isKept = false;
   try {
-    const result = await use(client, () => void (state.isKept = true));
-    state.isKept = true;
+    const result = await use(client, () => void (isKept = true));
+    isKept = true;
     return result;
   } finally {
-    client.off('error', onError);
-    client.release(state.isBroken || !state.isKept);
+    // The pool also closes a connection that is broken.
+    client.release(!isKept);
   }
 }
 
