@@ -34,7 +34,8 @@ test('after any kill, purchases are paid at most once, and stock, invoices and t
         expect(status).toBe(202);
         return (body as { message_id: string }).message_id;
       }).catch((cause: unknown) => {
-        throw new Error(`the storefront did not accept a purchase: ${String(cause)}`, { cause });
+        const why = storefront.hasExited() ? `it has exited:\n${storefront.lastLines()}` : String(cause);
+        throw new Error(`the storefront did not accept a purchase: ${why}`, { cause });
       });
     };
     const restart = async (server: { kill: () => Promise<void>; start: () => Promise<void> }) => {
