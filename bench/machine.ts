@@ -34,8 +34,10 @@ interface CpuReading {
 /** Returns undefined without /proc. */
 export async function readCpu(watched: Watched): Promise<CpuReading | undefined> {
   if (process.platform !== 'linux') return undefined;
-  const all = await listProcesses();
-  const used = watched.map(({ name, pid }) => [name, sum(treeOf(pid, all).map(({ cpu = 0 }) => cpu))] as const);
+  // A list misses the time of a child that has exited but is not yet counted for its parent. That is unlikely to happen twice.
+  const lists = [await listProcesses(), await listProcesses()];
+  const cpuOf = (pid?: number) => Math.max(...lists.map((all) => sum(treeOf(pid, all).map(({ cpu = 0 }) => cpu))));
+  const used = watched.map(({ name, pid }) => [name, cpuOf(pid)] as const);
   const own = process.cpuUsage();
   const [line = ''] = (await readFile('/proc/stat', 'utf8')).split('\n', 1);
   // user nice system idle iowait irq softirq steal, in ticks of 10 ms. The guest columns after them are included in user.
