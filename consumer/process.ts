@@ -31,6 +31,7 @@ export async function runConsumer(
   kinds: Kinds,
   listeners: readonly Listener[] = [],
 ): Promise<void> {
+  // Higher than in other processes, because full collections limit the consumer's throughput.
   keepHeapSmall(180);
   allocateYoung();
   try {

@@ -6,7 +6,7 @@ export interface Statement {
   name?: string;
   text: string;
   values?: (string | Buffer)[];
-  /** Returns the input of `copy ... from stdin`. A buffer would stay in memory until the statement is done, and cause full garbage collections. */
+  /** The input of `copy ... from stdin`. It is a function so that the statement does not keep the buffer, which would cause full garbage collections. */
   data?: () => Buffer;
 }
 
