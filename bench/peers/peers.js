@@ -16,6 +16,8 @@ const ATTEMPTS = 5;
 const DELAY = 1_000;
 /** Orders in flight. Enough to write their rows in batches. */
 const AT_ONCE = 500;
+/** The limit of our own consumer. Only Graphile Worker is faster with it. */
+const MORE_AT_ONCE = 3_000;
 
 const quiet = new Logger(() => () => undefined);
 const startBoss = (connectionString) => new PgBoss({ connectionString, schedule: false }).start();
@@ -61,9 +63,9 @@ const PEERS = {
           await add({ identifier: 'order', payload: { ...payload, number: number + 1 }, runAt, maxAttempts: 1 });
         }
       };
-      const localQueue = { size: AT_ONCE, refetchDelay: { durationMs: 100, threshold: 100 } };
+      const localQueue = { size: MORE_AT_ONCE, refetchDelay: { durationMs: 100, threshold: 100 } };
       const batches = { localQueue, completeJobBatchDelay: 0, failJobBatchDelay: 0 };
-      const limits = { concurrentJobs: AT_ONCE, maxPoolSize: 25, pollInterval: 250 };
+      const limits = { concurrentJobs: MORE_AT_ONCE, maxPoolSize: 25, pollInterval: 250 };
       const preset = { worker: { connectionString: endput, ...limits, ...batches } };
       await run({ logger: quiet, noHandleSignals: true, taskList: { order }, preset });
     },
