@@ -1,14 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventually } from '../../harness/eventually.ts';
-import { readMetrics, untilNotReady } from '../consumer-says.ts';
+import { untilNotReady } from '../consumer-says.ts';
 import type { Fault } from '../fault.ts';
 import type { Running } from '../running.ts';
-import { readConfiguration } from '../../../runtime/configuration.ts';
-import { consumerSettings } from '../../../runtime/settings.ts';
-
-/** Batch sizes after an outage and at full speed, see `consumer_batch_limit`. */
-const FIRST_BATCH = 10;
-const FULL_BATCH = readConfiguration(consumerSettings, {}).BATCH_SIZE;
+import { expectGradualRise, FIRST_BATCH, FULL_BATCH, readLimit, type Transaction, watchRise } from './rise.ts';
 
 /** The destination is unavailable. No attempt may be spent, and afterwards the load has to increase gradually. */
 export const OUTAGES: readonly Fault[] = [
@@ -48,7 +43,7 @@ type Outage = Omit<Fault, 'sees' | 'inflict' | 'expect'> & {
 
 /** Creates a fault with an outage. Checks the readiness of the consumers and how their batches grow afterwards. */
 function outage({ takeAway, ...fault }: Outage): Fault {
-  let rise: Promise<void> | undefined;
+  let rise = Promise.resolve<Transaction[]>([]);
   return {
     ...fault,
     sees: 'Orders wait, and no attempt is spent. `/health/ready` reports the outage. Afterwards, batches start at 10 messages and double in size.',
@@ -62,7 +57,7 @@ function outage({ takeAway, ...fault }: Outage): Fault {
       rise.catch(() => undefined);
       await running.servers.endput.start();
     },
-    expect: () => rise,
+    expect: async (running) => expectGradualRise(running, await rise),
   };
 }
 
@@ -77,42 +72,3 @@ const untilAllTake = ({ consumers }: Running, wanted: number): Promise<void> =>
       if (limit !== wanted) throw new Error(`a consumer takes batches of ${limit}, not of ${wanted}`);
     }
   });
-
-/** The current batch size of a consumer. */
-const readLimit = async (consumer: { url: string }) => (await readMetrics(consumer))('consumer_batch_limit');
-
-/** The most groups that a consumer holds during an outage. */
-const HELD = 3;
-
-/** Milliseconds until a consumer has full batches, including its backoff and the start of the destination. */
-const PATIENCE = 120_000;
-
-/**
- * Starts during the outage and resolves when a consumer has full batches again. Expects that the number of messages settled per
- * transaction starts at 10 and doubles. Only the groups that the consumers held during the outage may be larger.
- */
-async function watchRise(running: Running): Promise<void> {
-  const { consumers } = running;
-  const since = new Date();
-  /** The largest number seen for each transaction time. It decreases when a message is settled again. */
-  const settled = new Map<string, number>();
-  for (const until = Date.now() + PATIENCE; Date.now() < until;) {
-    const isFull = (await Promise.all(consumers.map(readLimit))).includes(FULL_BATCH);
-    const seen = await running
-      .endput<{ at: string; n: number }>(
-        'select changed_at::text as at, count(*)::int as n from messages where changed_at > $1 group by 1',
-        [since],
-      )
-      .catch(() => []);
-    for (const { at, n } of seen) settled.set(at, Math.max(n, settled.get(at) ?? 0));
-    if (isFull) {
-      const sizes = [...settled].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, n]) => n);
-      const held = sizes.slice(0, HELD * consumers.length);
-      const later = sizes.slice(held.findLastIndex((size, index) => size > FIRST_BATCH * 2 ** index) + 1);
-      if (later.every((size, index) => size <= FIRST_BATCH * 2 ** index)) return;
-      throw new Error(`batches grew too fast after the outage: ${sizes.join(', ')}`);
-    }
-    await sleep(20);
-  }
-  throw new Error(`no consumer had full batches ${PATIENCE} ms after the outage`);
-}
