@@ -45,7 +45,7 @@ export function encodeArray<Item>([type, valueOf]: Column<Item>, items: readonly
 }
 
 /** PostgreSQL counts microseconds from the year 2000. */
-const EPOCH = Date.UTC(2000, 0);
+export const EPOCH = Date.UTC(2000, 0);
 /** Up to this length, copying the characters of a text is faster than calling the native encoder. */
 const SHORT_TEXT = 24;
 const HYPHEN = '-'.charCodeAt(0);

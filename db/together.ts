@@ -1,6 +1,6 @@
 import type pg from 'pg';
 
-/** A statement of which only the number of rows matters. */
+/** A statement whose result is only its number of rows, unless it has `onData`. */
 export interface Statement {
   /** A statement with a name is planned once for each connection. Do not use the same name with `client.query`. */
   name?: string;
@@ -8,6 +8,8 @@ export interface Statement {
   values?: (string | Buffer)[];
   /** The input of `copy ... from stdin`. It is a function so that the statement does not keep the buffer, which would cause full garbage collections. */
   data?: () => Buffer;
+  /** Receives the output of `copy ... to stdout`, message by message. The driver reuses the memory afterwards. */
+  onData?: (data: Buffer) => void;
 }
 
 /** The names of the statements that each connection has prepared. */
@@ -25,6 +27,7 @@ export async function runTogether(client: pg.ClientBase, statements: readonly St
   const counts: number[] = [];
   const inputs = statements.map(({ data }) => data?.());
   await new Promise<void>((resolve, reject) => {
+    let failure: Error | undefined;
     const query = {
       // The driver replaces this function, to start and stop its timeout.
       callback: (error?: Error) => (error ? reject(error) : resolve()),
@@ -38,9 +41,17 @@ export async function runTogether(client: pg.ClientBase, statements: readonly St
         }
       },
       handleCopyInResponse: () => undefined,
+      handleCopyData: ({ chunk }: { chunk: Buffer }) => {
+        try {
+          statements[counts.length]?.onData?.(chunk);
+        } catch (error) {
+          // Thrown into the driver, it would end the process.
+          failure ??= error as Error;
+        }
+      },
       handleDataRow: () => undefined,
       handleCommandComplete: ({ text }: { text: string }) => void counts.push(Number(/\d+$/.exec(text)?.[0] ?? 0)),
-      handleReadyForQuery: () => query.callback(),
+      handleReadyForQuery: () => query.callback(failure),
       handleError: (error: Error) => query.callback(error),
     };
     client.query(query);

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { pino } from 'pino';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openEndput } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';
@@ -58,66 +58,91 @@ test('an attempt is settled only from the current position of its message, and o
   expect((await pool.query('select from orders where message_id = $1', [messageId])).rowCount).toBe(0);
 });
 
-test('a message is read as it was written, and its body byte for byte', async () => {
-  const bodies = [
-    Buffer.from(Array.from({ length: 256 }, (_, n) => n)),
-    Buffer.of(),
-    Buffer.from('{"a\\\\b": "\\ud83e 🫖"}'),
-  ];
-  const settlements = bodies.map((body) => dead({ body, why: '' }));
-  await settle(pool, settlements);
-  const rows = await readMessages(
-    pool,
-    settlements.map(({ messageId }) => messageId),
-  );
-  expect(settlements.map(({ messageId }) => rows.get(messageId)?.body())).toEqual(bodies);
-  expect(rows.get(settlements[0]?.messageId ?? '')).toMatchObject({
-    kind: 'order',
-    source: 'system_1',
-    reason: 'attempts_exhausted',
-    error: { kind: 'transient', message: '' },
+describe.each([
+  ['few', 1],
+  ['many', 600],
+])('when %s rows are expected', (_, expected) => {
+  const read = (ids: string[], from = pool) => readMessages(from, ids, expected);
+
+  test('a message is read as it was written, and its body byte for byte', async () => {
+    const bodies = [
+      Buffer.from(Array.from({ length: 256 }, (_, n) => n)),
+      Buffer.of(),
+      Buffer.from('{"a\\\\b": "\\ud83e 🫖"}'),
+    ];
+    const settlements = bodies.map((body) => dead({ body, why: '' }));
+    await settle(pool, settlements);
+    const rows = await read(settlements.map(({ messageId }) => messageId));
+    expect(settlements.map(({ messageId }) => rows.get(messageId)?.body())).toEqual(bodies);
+    expect(rows.get(settlements[0]?.messageId ?? '')).toMatchObject({
+      kind: 'order',
+      source: 'system_1',
+      reason: 'attempts_exhausted',
+      error: { kind: 'transient', message: '' },
+    });
+    expect(await read([randomUUID()])).toEqual(new Map());
   });
-  expect(await readMessages(pool, [randomUUID()])).toEqual(new Map());
-});
 
-test('bodies that are text keep their bytes, and only those of ASCII are offered as text', async () => {
-  const texts = ['{"a": "tea"}', '{"a": "\\n"}', '', '{"a": "thé 🫖"}', '\uFEFF{}', '\uFFFD'];
-  const settlements = texts.map((text) => dead({ body: Buffer.from(text) }));
-  await settle(pool, settlements);
-  const ids = settlements.map(({ messageId }) => messageId);
-  const rows = await readMessages(pool, ids);
-  expect(ids.map((id) => rows.get(id)?.body())).toEqual(texts.map((text) => Buffer.from(text)));
-  expect(ids.flatMap((id) => rows.get(id)?.asciiBody ?? [])).toEqual(texts.slice(0, 3));
-});
-
-test.each([
-  ['a NUL', Buffer.from('a\0b')],
-  ['Latin-1', Buffer.from('thé', 'latin1')],
-  ['half of a surrogate pair', Buffer.of(0xed, 0xa0, 0x80)],
-])('a body with %s is read together with others', async (_, odd) => {
-  const bodies = [Buffer.from('{"a": "thé"}'), odd];
-  const settlements = bodies.map((body) => dead({ body }));
-  await settle(pool, settlements);
-  const ids = settlements.map(({ messageId }) => messageId);
-  const rows = await readMessages(pool, ids);
-  expect(ids.map((id) => rows.get(id)?.body())).toEqual(bodies);
-});
-
-test('a body keeps its bytes in a database whose encoding would change a character', async () => {
-  const japanese = new URL(url);
-  const name = `${japanese.pathname.slice(1)}_jp`;
-  japanese.pathname = name;
-  await pool.query(`create database ${name} template template0 encoding 'EUC_JP' locale_provider libc locale 'C'`);
-  const other = createPool(japanese.href, { name: 'test', logger });
-  onTestFinished(async () => {
-    await other.end();
-    await eventually(() => pool.query(`drop database ${name}`));
+  test('bodies that are text keep their bytes, and only those of ASCII are offered as text', async () => {
+    const texts = ['{"a": "tea"}', '{"a": "\\n"}', '', '{"a": "thé 🫖"}', '\uFEFF{}', '\uFFFD'];
+    const settlements = texts.map((text) => dead({ body: Buffer.from(text) }));
+    await settle(pool, settlements);
+    const ids = settlements.map(({ messageId }) => messageId);
+    const rows = await read(ids);
+    expect(ids.map((id) => rows.get(id)?.body())).toEqual(texts.map((text) => Buffer.from(text)));
+    expect(ids.flatMap((id) => rows.get(id)?.asciiBody ?? [])).toEqual(texts.slice(0, 3));
   });
-  await other.query(`create schema ingestion; ${await readFile(new URL('schema.sql', import.meta.url), 'utf8')}`);
-  const body = Buffer.from('{"a": "¦"}');
-  const letter = dead({ body });
-  await settle(other, [letter]);
-  expect((await readMessages(other, [letter.messageId])).get(letter.messageId)?.body()).toEqual(body);
+
+  test.each([
+    ['a NUL', Buffer.from('a\0b')],
+    ['Latin-1', Buffer.from('thé', 'latin1')],
+    ['half of a surrogate pair', Buffer.of(0xed, 0xa0, 0x80)],
+  ])('a body with %s is read together with others', async (_, odd) => {
+    const bodies = [Buffer.from('{"a": "thé"}'), odd];
+    const settlements = bodies.map((body) => dead({ body }));
+    await settle(pool, settlements);
+    const ids = settlements.map(({ messageId }) => messageId);
+    const rows = await read(ids);
+    expect(ids.map((id) => rows.get(id)?.body())).toEqual(bodies);
+  });
+
+  test('a body keeps its bytes in a database whose encoding would change a character', async () => {
+    const japanese = new URL(url);
+    const name = `${japanese.pathname.slice(1)}_jp`;
+    japanese.pathname = name;
+    await pool.query(`create database ${name} template template0 encoding 'EUC_JP' locale_provider libc locale 'C'`);
+    const other = createPool(japanese.href, { name: 'test', logger });
+    onTestFinished(async () => {
+      await other.end();
+      await eventually(() => pool.query(`drop database ${name}`));
+    });
+    await other.query(`create schema ingestion; ${await readFile(new URL('schema.sql', import.meta.url), 'utf8')}`);
+    const body = Buffer.from('{"a": "¦"}');
+    const letter = dead({ body });
+    await settle(other, [letter]);
+    expect((await read([letter.messageId], other)).get(letter.messageId)?.body()).toEqual(body);
+  });
+
+  test('a message that waits is due when the database says so', async () => {
+    const retry = waiting();
+    await settle(pool, [retry]);
+    await pool.query(`update messages set due_at = now() + '1 hour' where message_id = $1`, [retry.messageId]);
+    const dueAt = (await read([retry.messageId])).get(retry.messageId)?.dueAt;
+    expect(Math.round((Number(dueAt) - Date.now()) / 60_000)).toBe(60);
+  });
+
+  test('messages without a body or with a huge one are read, and bodies without a message are not', async () => {
+    const [bodiless, huge, orphan] = [stored(), dead(), randomUUID()];
+    await settle(pool, [bodiless, huge]);
+    const grow = `update message_bodies set body = convert_to(repeat('a', 17 * 1024 * 1024), 'UTF8') where message_id = $1`;
+    await pool.query(grow, [huge.messageId]);
+    await pool.query(`insert into message_bodies (message_id, body) values ($1, 'a')`, [orphan]);
+    const rows = await read([bodiless.messageId, huge.messageId, orphan]);
+    expect(Object.fromEntries([...rows].map(([id, { state, body }]) => [id, [state, body()]]))).toEqual({
+      [bodiless.messageId]: ['stored', undefined],
+      [huge.messageId]: ['dead', undefined],
+    });
+  });
 });
 
 test('of a group, only the messages that had not moved on are settled', async () => {

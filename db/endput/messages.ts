@@ -1,11 +1,13 @@
+import { isAscii } from 'node:buffer';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import type { FailureKind } from '../../messages/failure.ts';
 import type { Arrived, DeadLetterReason, KeptMessage, MessageState } from '../../messages/message.ts';
 import type { Progress } from '../../messages/steps.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
 import { bulkOf, type Columns } from '../bulk.ts';
-import { isDatabaseError } from '../errors.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClient } from '../pool.ts';
+import { selectionOf } from '../selection.ts';
+import { runTogether, type Statement } from '../together.ts';
 import { keepBodies } from './bodies.ts';
 
 /**
@@ -13,20 +15,29 @@ import { keepBodies } from './bodies.ts';
  * duplicates, repeated statements and late processes change nothing.
  */
 
-const columnsWith = (body: string) => `
-  m.message_id, m.kind, m.source, m.state, m.cycle, m.attempt,
-  floor(date_part('epoch', coalesce(m.died_at, m.changed_at)) * 1000),
-  floor(date_part('epoch', m.due_at - (select clock_timestamp())) * 1000), m.reason, m.error_kind, m.error_message,
-  b.traceparent, ${body}, b.progress, m.version::float8, encode(uuid_send(m.content), 'hex'), m.row_key`;
+const MESSAGE = selectionOf<MessageColumns>([
+  ['m.message_id::text', 'text'],
+  ['m.kind', 'text'],
+  ['m.source', 'text'],
+  ['m.state', 'text'],
+  ['m.cycle', 'int4'],
+  ['m.attempt', 'int4'],
+  ['coalesce(m.died_at, m.changed_at)', 'timestamptz'],
+  ['m.due_at', 'timestamptz'],
+  ['(select clock_timestamp())', 'timestamptz'],
+  ['m.reason', 'text'],
+  ['m.error_kind', 'text'],
+  ['m.error_message', 'text'],
+  ['b.traceparent', 'text'],
+  ['b.body', 'bytea'],
+  ['b.progress', 'json'],
+  ['m.version::float8', 'float8'],
+  [`encode(uuid_send(m.content), 'hex')`, 'text'],
+  ['m.row_key', 'text'],
+]);
 
 /** Columns of `messages m` and `message_bodies b`. They are read with `rowMode: 'array'`, which is much cheaper than an object for each row. */
-export const MESSAGE_COLUMNS = columnsWith(`null, encode(b.body, 'escape')`);
-/** The conversion to another encoding and back could change characters. */
-const IS_UTF8 = `(select getdatabaseencoding() = 'UTF8')`;
-/** The same columns without the cost of escaping. The statement fails if a body has a NUL or is not UTF-8. */
-const TEXT_COLUMNS = columnsWith(
-  `case when ${IS_UTF8} then convert_from(b.body, 'UTF8') end, case when not ${IS_UTF8} then encode(b.body, 'escape') end`,
-);
+export const MESSAGE_COLUMNS = MESSAGE.list;
 
 /** A row with `MESSAGE_COLUMNS`. */
 export type MessageColumns = Parameters<ReturnType<typeof messageReader>>;
@@ -36,7 +47,8 @@ export type MessageColumns = Parameters<ReturnType<typeof messageReader>>;
  * Messages share their equal values, because every object that lives as long as an attempt is copied by the garbage collector.
  */
 export function messageReader() {
-  const now = Date.now();
+  /** Read at the first row, and so after the clock of the database. */
+  let now: number | undefined;
   const dateOf = rememberingAll((time: number) => new Date(time));
   const shared = rememberingAll((text: string) => text);
   const errorsOf = rememberingAll((kind: FailureKind) => rememberingAll((message: string) => ({ kind, message })));
@@ -48,91 +60,97 @@ export function messageReader() {
     cycle: number,
     attempt: number,
     settledAt: number,
-    dueIn: number | null,
+    dueAt: number | null,
+    clock: number,
     reason: DeadLetterReason | null,
     errorKind: FailureKind | null,
     errorMessage: string | null,
     traceparent: string | null,
-    textBody: string | null,
-    escapedBody: string | null,
+    bytes: Buffer | null,
     progress: Progress | null,
     version: number | null,
     digest: string | null,
     key: string | null,
-  ) =>
-    ({
+  ) => {
+    now ??= Date.now();
+    // A text instead of the bytes, because a buffer that outlives an attempt is expensive to collect.
+    const text = bytes?.toString('latin1');
+    return {
       messageId,
       kind: shared(kind),
       source: shared(source),
       cycle,
       attempt,
       traceparent: traceparent ?? undefined,
-      // Not cached: most messages need their bytes only once, and a buffer that outlives an attempt is expensive to collect.
-      body: () =>
-        textBody !== null ? Buffer.from(textBody) : escapedBody !== null ? unescaped(escapedBody) : undefined,
-      asciiBody: textBody !== null && Buffer.byteLength(textBody) === textBody.length ? textBody : undefined,
+      body: () => (text === undefined ? undefined : Buffer.from(text, 'latin1')),
+      asciiBody: bytes && isAscii(bytes) ? text : undefined,
       version: version === null ? undefined : { number: version, digest: digest ?? undefined, key: key ?? undefined },
       content: undefined,
       progress: progress ?? undefined,
       state: shared(state),
       settledAt: dateOf(settledAt),
-      dueAt: dueIn === null ? undefined : dateOf(now + dueIn),
+      dueAt: dueAt === null ? undefined : dateOf(now + dueAt - clock),
       reason: reason ?? undefined,
       error: errorKind === null ? undefined : errorsOf(errorKind)(errorMessage ?? ''),
-    }) as KeptMessage;
+    } as KeptMessage;
+  };
 }
-
-/** Decodes the output of `encode(..., 'escape')`, which for JSON is half as long as hexadecimal. */
-function unescaped(text: string): Buffer {
-  const bytes = Buffer.from(text, 'latin1');
-  let from = text.indexOf('\\');
-  if (from === -1) return bytes;
-  // Works in place and without function calls, because every byte above 127 is escaped and a body may have millions of them.
-  let to = from;
-  for (; from < bytes.length; to += 1) {
-    const [byte = 0, next = 0] = [bytes[from], bytes[from + 1]];
-    if (byte !== BACKSLASH || next === BACKSLASH) {
-      bytes[to] = byte;
-      from += byte === BACKSLASH ? 2 : 1;
-    } else {
-      // Three octal digits. `& 7` turns a digit's character code into its value.
-      bytes[to] = ((next & 7) << 6) | (((bytes[from + 2] ?? 0) & 7) << 3) | ((bytes[from + 3] ?? 0) & 7);
-      from += 4;
-    }
-  }
-  return bytes.subarray(0, to);
-}
-const BACKSLASH = '\\'.charCodeAt(0);
 
 /** Changes a row of `messages m` so that it waits for the first attempt of a new cycle. */
 export const BEGINS_CYCLE = `state = 'waiting', cycle = m.cycle + 1, attempt = 0, deaths = 0, due_at = now(), died_at = null, reason = null,
                error_kind = null, error_message = null, cause_key = null`;
 
-/** Joins the bodies of `messages m` as `b`, without those above `largest` bytes: escaped, 128 MiB exceed the longest string. */
-export const joinBodies = (largest = 16 * 1024 * 1024): string =>
+/** In bytes. Larger bodies are not read: as hexadecimal text, the largest ones exceed the longest string. */
+const LARGEST_BODY = 16 * 1024 * 1024;
+
+/** Joins the bodies of `messages m` as `b`, without those above `largest` bytes. */
+export const joinBodies = (largest = LARGEST_BODY): string =>
   `left join ingestion.message_bodies b on b.message_id = m.message_id and octet_length(b.body) <= ${largest}`;
 
 const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });
 
-export async function readMessages(pool: Pool, messageIds: readonly string[]): Promise<Map<string, KeptMessage>> {
-  if (messageIds.length === 0) return new Map();
-  const values = IDS.values(messageIds);
-  const read = (client: PoolClient, name: string, columns: string) => {
-    const text = `select ${columns} from ingestion.messages m ${joinBodies()} where m.message_id = any ($1::uuid[])`;
-    return rowsOf<MessageColumns>(client, { name, rowMode: 'array', text, values });
-  };
-  // `pool.query` would close the connection before the second read.
-  const rows = await withClient(pool, (client) =>
-    read(client, 'read_messages', TEXT_COLUMNS).catch((error: unknown) => {
-      if (!isDatabaseError(error, 'data_exception')) throw error;
-      return read(client, 'read_escaped_messages', MESSAGE_COLUMNS);
-    }),
-  );
-  const messageOf = messageReader();
+/** For fewer rows, planning the COPY takes longer than it saves. */
+const FEWEST_COPIED = 100;
+
+/** `expected` is how many of the messages probably have a row. It only affects the speed. */
+export async function readMessages(
+  pool: Pool,
+  messageIds: readonly string[],
+  expected = messageIds.length,
+): Promise<Map<string, KeptMessage>> {
   const messages = new Map<string, KeptMessage>();
-  for (const row of rows) messages.set(row[0], messageOf(...row));
+  if (messageIds.length === 0) return messages;
+  const messageOf = messageReader();
+  const add = (row: MessageColumns) => void messages.set(row[0], messageOf(...row));
+  if (expected >= FEWEST_COPIED) {
+    await withClient(pool, (client) => runTogether(client, copyMessages(messageIds, add)));
+  } else {
+    const text = `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies()} where m.message_id = any ($1::uuid[])`;
+    const query = { name: 'read_messages', rowMode: 'array', text, values: IDS.values(messageIds) };
+    for (const row of await rowsOf<MessageColumns>(pool, query)) add(row);
+  }
   return messages;
 }
+
+/** COPY takes no parameters, so it reads the IDs from a setting that lasts until the end of the round trip. */
+const copyMessages = (messageIds: readonly string[], onRow: (row: MessageColumns) => void): Statement[] => [
+  {
+    name: 'set_message_ids',
+    text: `select from set_config('ingestion.message_ids', $1, true)`,
+    values: [`{${messageIds.join()}}`],
+  },
+  // A full join reads each index in one pass, while a left join searches for each body separately. With `is not null` instead of
+  // `num_nulls`, the planner would turn it into a left join.
+  MESSAGE.copy(
+    (list) => `
+      with wanted as materialized (select current_setting('ingestion.message_ids')::uuid[])
+      select ${list} from (select * from ingestion.messages where message_id = any ((table wanted)::uuid[])) m
+        full join (select * from ingestion.message_bodies
+                    where message_id = any ((table wanted)::uuid[]) and octet_length(body) <= ${LARGEST_BODY}) b using (message_id)
+       where num_nulls(m.message_id) = 0`,
+    onRow,
+  ),
+];
 
 /** To avoid deadlocks, every process changes rows in this order. */
 export const byMessageId = (a: { messageId: string }, b: { messageId: string }): number =>

@@ -96,7 +96,7 @@ test('no statement scans a whole table, even if it was planned while the table w
   // PostgreSQL switches to a generic plan after five executions. The tables grow meanwhile.
   for (let round = 0; round < 7; round += 1) {
     const id = await settleSome(200);
-    expect((await readMessages(consumer, [id, randomUUID()])).size).toBe(1);
+    for (const expected of [1, 600]) expect((await readMessages(consumer, [id, randomUUID()], expected)).size).toBe(1);
     expect(await sweepOverdue(consumer, { overdue: 60_000, limit: 10 }, () => Promise.resolve())).toBe(0);
     await foldTotals(pool);
     await readTotals(pool);
