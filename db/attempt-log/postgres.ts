@@ -10,7 +10,7 @@ import { findOwnSteps } from '../own-schema.ts';
 import { isDatabaseError, refusalOf } from '../errors.ts';
 import { bulkOf } from '../bulk.ts';
 import { createPool, inTransaction, isolateRefused, type Pool, rowsOf, takesLock, withClient } from '../pool.ts';
-import { runTogether } from '../together.ts';
+import { runTogether, type Statement } from '../together.ts';
 import { type AttemptLog, AttemptLogUnavailableError, type Entry, toEntries, withDates } from './attempt-log.ts';
 
 const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
@@ -129,7 +129,7 @@ async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
   if (rows.some(({ record }) => record.duration_ms === undefined)) return insertMissing(pool, rows);
   const isDone = await withClient(pool, async (client) => {
     try {
-      await runTogether(client, [ATTEMPTS.copy('ingestion_log.attempts', rows)]);
+      await runTogether(client, copiesOf(rows));
       return true;
     } catch (error) {
       if (isDatabaseError(error, 'unique_violation')) return false;
@@ -139,6 +139,14 @@ async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
   // Some of the records exist, for example because a consumer crashed after writing them.
   if (!isDone) await insertMissing(pool, rows);
 }
+
+/** In PostgreSQL 18, a row costs about 5% more in a COPY of 600 rows than in one of 200. */
+const COPIED_AT_ONCE = 200;
+
+const copiesOf = (rows: readonly Row[]): Statement[] =>
+  Array.from({ length: Math.ceil(rows.length / COPIED_AT_ONCE) }, (_, n) =>
+    ATTEMPTS.copy('ingestion_log.attempts', rows.slice(n * COPIED_AT_ONCE, (n + 1) * COPIED_AT_ONCE)),
+  );
 
 async function insertMissing(pool: Pool, rows: readonly Row[]): Promise<void> {
   await pool.query({
