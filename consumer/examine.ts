@@ -14,8 +14,8 @@ export async function examine(
   context: Pick<FollowUpContext, 'kinds' | 'maxAttemptsOf' | 'record'> & { pool: Pool; hold: OutageHold },
 ): Promise<Omit<Verdicts, 'unrecorded'>> {
   const messageIds = messages.map(({ messageId }) => messageId);
-  const continued = messages.filter(({ members }) => members[0]?.message === undefined).length;
-  const verdicts = judge(messages, await context.hold(() => readMessages(context.pool, messageIds, continued)));
+  const ticketed = messages.filter(({ members }) => members[0]?.message === undefined).length;
+  const verdicts = judge(messages, await context.hold(() => readMessages(context.pool, messageIds, ticketed)));
   if (verdicts.unrecorded.length > 0) await context.record(recordsOf(verdicts.unrecorded, context));
   return verdicts;
 }

@@ -5,24 +5,26 @@ import type { Statement } from './together.ts';
 type Type = 'text' | 'json' | 'bytea' | 'int4' | 'float8' | 'timestamptz';
 
 /**
- * Describes the columns of a query, each as an SQL expression and its exact type. A row is a list of their values. It is the same whether it
+ * Describes the columns of a query, each as an SQL expression and the type to which it is cast. A row is a list of their values. It is the same whether it
  * is read by an ordinary query with `rowMode: 'array'` or by COPY.
  */
 export function selectionOf<Row extends unknown[]>(columns: {
   readonly [Index in keyof Row]: readonly [sql: string, type: Type];
 }) {
   const types = columns.map(([, type]) => type);
+  const casts = columns.map(([sql, type]) => `(${sql})::${type}`);
   return {
     /** The select list for an ordinary query. */
-    list: columns
-      .map(([sql, type]) => (type === 'timestamptz' ? `floor(extract(epoch from ${sql}) * 1000)::float8` : sql))
+    list: casts
+      .map((sql, n) => (types[n] === 'timestamptz' ? `floor(extract(epoch from ${sql}) * 1000)::float8` : sql))
       .join(', '),
     /**
-     * Reads rows in the binary format, which costs the driver half as much. `queryWith` gets the select list. COPY takes no parameters and
-     * is planned each time, so use it only for many rows. A row and its buffers are valid only until `onRow` returns.
+     * Reads rows in the binary format, which takes a third less CPU than an ordinary query for 600 rows. `queryWith` gets the select list.
+     * COPY takes no parameters and is planned each time, so use it only for many rows. A row and its buffers are valid only until `onRow`
+     * returns.
      */
     copy: (queryWith: (list: string) => string, onRow: (row: Row) => void): Statement => ({
-      text: `copy (${queryWith(columns.map(([sql]) => sql).join(', '))}) to stdout (format binary)`,
+      text: `copy (${queryWith(casts.join(', '))}) to stdout (format binary)`,
       onData: createDecoder(types, onRow as (row: unknown[]) => void),
     }),
   };

@@ -156,6 +156,13 @@ for (const { title, skipped, createDatabase, refusedPart } of [postgres, mongo])
         expect(await log.attemptsOf(record?.message_id ?? '')).toEqual([record]);
     });
 
+    test.each([0, 1])('writes all of 450 new records, of which %i exists already', async (existing) => {
+      const records = attempts(450, { duration_ms: 1 }).sort((a, b) => (a.message_id < b.message_id ? -1 : 1));
+      if (existing > 0) await log.write(records.slice(-existing));
+      expect(await log.write(records)).toEqual([]);
+      for (const record of records) expect(await log.attemptsOf(record.message_id)).toEqual([record]);
+    });
+
     test('accepts the same records from two writers at once', async () => {
       const other = await open(database.url);
       const records = attempts(3_000);

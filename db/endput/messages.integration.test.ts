@@ -123,12 +123,21 @@ describe.each([
     expect((await read([letter.messageId], other)).get(letter.messageId)?.body()).toEqual(body);
   });
 
-  test('a message that waits is due when the database says so', async () => {
+  test('a message that waits is due when the database says so, even if the clock of this process is wrong', async () => {
     const retry = waiting();
     await settle(pool, [retry]);
     await pool.query(`update messages set due_at = now() + '1 hour' where message_id = $1`, [retry.messageId]);
-    const dueAt = (await read([retry.messageId])).get(retry.messageId)?.dueAt;
-    expect(Math.round((Number(dueAt) - Date.now()) / 60_000)).toBe(60);
+    vi.setSystemTime(Date.now() + 600_000);
+    onTestFinished(() => void vi.useRealTimers());
+    expect(Math.round(dueIn((await read([retry.messageId])).get(retry.messageId)) / 60_000)).toBe(60);
+  });
+
+  test('bodies keep their bytes when the result is larger than what the socket reads at once', async () => {
+    const texts = Array.from({ length: 600 }, () => randomUUID().repeat(30));
+    const letters = texts.map((text) => dead({ body: Buffer.from(text) }));
+    await settle(pool, letters);
+    const rows = await read(letters.map(({ messageId }) => messageId));
+    expect(letters.map(({ messageId }) => rows.get(messageId)?.body()?.toString())).toEqual(texts);
   });
 
   test('messages without a body or with a huge one are read, and bodies without a message are not', async () => {

@@ -16,7 +16,7 @@ import { keepBodies } from './bodies.ts';
  */
 
 const MESSAGE = selectionOf<MessageColumns>([
-  ['m.message_id::text', 'text'],
+  ['m.message_id', 'text'],
   ['m.kind', 'text'],
   ['m.source', 'text'],
   ['m.state', 'text'],
@@ -31,7 +31,7 @@ const MESSAGE = selectionOf<MessageColumns>([
   ['b.traceparent', 'text'],
   ['b.body', 'bytea'],
   ['b.progress', 'json'],
-  ['m.version::float8', 'float8'],
+  ['m.version', 'float8'],
   [`encode(uuid_send(m.content), 'hex')`, 'text'],
   ['m.row_key', 'text'],
 ]);
@@ -47,7 +47,7 @@ export type MessageColumns = Parameters<ReturnType<typeof messageReader>>;
  * Messages share their equal values, because every object that lives as long as an attempt is copied by the garbage collector.
  */
 export function messageReader() {
-  /** Read at the first row, and so after the clock of the database. */
+  /** Read after the clock of the database, so that a due time can be late but not early. */
   let now: number | undefined;
   const dateOf = rememberingAll((time: number) => new Date(time));
   const shared = rememberingAll((text: string) => text);
@@ -73,7 +73,7 @@ export function messageReader() {
     key: string | null,
   ) => {
     now ??= Date.now();
-    // A text instead of the bytes, because a buffer that outlives an attempt is expensive to collect.
+    // The driver may overwrite the bytes, so they need a copy. A text is cheaper to collect than a buffer that outlives an attempt.
     const text = bytes?.toString('latin1');
     return {
       messageId,
@@ -100,7 +100,7 @@ export function messageReader() {
 export const BEGINS_CYCLE = `state = 'waiting', cycle = m.cycle + 1, attempt = 0, deaths = 0, due_at = now(), died_at = null, reason = null,
                error_kind = null, error_message = null, cause_key = null`;
 
-/** In bytes. Larger bodies are not read: as hexadecimal text, the largest ones exceed the longest string. */
+/** In bytes. Larger bodies are not read: as hexadecimal text, 256 MiB exceed the longest string. */
 const LARGEST_BODY = 16 * 1024 * 1024;
 
 /** Joins the bodies of `messages m` as `b`, without those above `largest` bytes. */
@@ -109,7 +109,7 @@ export const joinBodies = (largest = LARGEST_BODY): string =>
 
 const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });
 
-/** For fewer rows, planning the COPY takes longer than it saves. */
+/** For fewer rows than this, planning the COPY takes longer than it saves. */
 const FEWEST_COPIED = 100;
 
 /** `expected` is how many of the messages probably have a row. It only affects the speed. */
@@ -139,8 +139,8 @@ const copyMessages = (messageIds: readonly string[], onRow: (row: MessageColumns
     text: `select from set_config('ingestion.message_ids', $1, true)`,
     values: [`{${messageIds.join()}}`],
   },
-  // A full join reads each index in one pass, while a left join searches for each body separately. With `is not null` instead of
-  // `num_nulls`, the planner would turn it into a left join.
+  // A full join reads each index in one pass, while a left join searches for each body separately. `num_nulls` drops bodies without a
+  // message. With `is not null`, the planner would use a left join.
   MESSAGE.copy(
     (list) => `
       with wanted as materialized (select current_setting('ingestion.message_ids')::uuid[])
