@@ -1,6 +1,7 @@
 import pg from 'pg';
-import { beforeEach, expect, onTestFinished, test } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { openEndput } from '../test/harness/databases.ts';
+import { isForgotten } from '../test/harness/garbage.ts';
 import { pgbouncer, startPgbouncer } from '../test/harness/pgbouncer.ts';
 import { rowsOf, withClient } from './pool.ts';
 import { runTogether, type Statement } from './together.ts';
@@ -76,6 +77,17 @@ test('an answer that arrives after the timeout does not disturb the next stateme
   const patient = { text: 'select n from numbers', query_timeout: 60_000 };
   expect(await rowsOf(client, patient)).toEqual([{ n: 1 }]);
 });
+
+test('the query that the driver got does not keep statements that have ended', () =>
+  withClient(pool, async (client) => {
+    const query = vi.spyOn(client, 'query');
+    onTestFinished(() => query.mockRestore());
+    const statements = [insert(1), copy(2)];
+    const references = statements.map((statement) => new WeakRef(statement));
+    expect(await runTogether(client, statements.splice(0))).toEqual([1, 1]);
+    for (const reference of references) expect(await isForgotten(reference)).toBe(true);
+    expect(query.mock.calls).toHaveLength(1);
+  }));
 
 test('if the connection is lost halfway, it rejects and nothing is written', async () => {
   const ending = { text: 'select pg_terminate_backend(pg_backend_pid())' };

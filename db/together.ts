@@ -25,6 +25,8 @@ const preparedOn = new WeakMap<pg.ClientBase, Set<string>>();
 export async function runTogether(client: pg.ClientBase, statements: readonly Statement[]): Promise<number[]> {
   const prepared = preparedOn.get(client) ?? new Set();
   const counts: number[] = [];
+  // The query must not refer to a statement that has ended, for the reason given at `rowsOf`.
+  const pending = [...statements];
   const inputs = statements.map(({ data }) => data?.());
   await new Promise<void>((resolve, reject) => {
     let failure: Error | undefined;
@@ -34,7 +36,7 @@ export async function runTogether(client: pg.ClientBase, statements: readonly St
       submit: (connection: pg.Connection) => {
         connection.stream.cork();
         try {
-          for (const statement of statements) send(connection as CopyConnection, statement, inputs.shift(), prepared);
+          for (const statement of pending) send(connection as CopyConnection, statement, inputs.shift(), prepared);
           connection.sync();
         } finally {
           connection.stream.uncork();
@@ -43,14 +45,17 @@ export async function runTogether(client: pg.ClientBase, statements: readonly St
       handleCopyInResponse: () => undefined,
       handleCopyData: ({ chunk }: { chunk: Buffer }) => {
         try {
-          statements[counts.length]?.onData?.(chunk);
+          pending[0]?.onData?.(chunk);
         } catch (error) {
           // Thrown into the driver, it would end the process.
           failure ??= error as Error;
         }
       },
       handleDataRow: () => undefined,
-      handleCommandComplete: ({ text }: { text: string }) => void counts.push(Number(/\d+$/.exec(text)?.[0] ?? 0)),
+      handleCommandComplete: ({ text }: { text: string }) => {
+        pending.shift();
+        counts.push(Number(/\d+$/.exec(text)?.[0] ?? 0));
+      },
       handleReadyForQuery: () => query.callback(failure),
       handleError: (error: Error) => query.callback(error),
     };
