@@ -51,33 +51,34 @@ export const recordsOf = (
  * Records go first: as soon as a ticket is published, another consumer may run the next attempt, and its result overwrites this one in the
  * message's row. `knownAt` is when the due times were computed: if the clock is set back afterwards, tickets must not wait longer.
  */
-async function recordFirst(
+function recordFirst(
   records: readonly AttemptRecord[],
   messages: readonly KeptMessage[],
   context: FollowUpContext,
   knownAt: number,
 ): Promise<Publication[]> {
-  await context.record(records);
-  const tickets = ticketsOf(messages, context, Math.max(knownAt, Date.now()));
-  return [...tickets, ...messages.filter(({ state }) => state === 'dead').map(deadLetter)];
+  // Only these stay in memory while the records are written.
+  const waiting = waitingOf(messages, context.lanes);
+  const letters = messages.filter(({ state }) => state === 'dead').map(deadLetter);
+  return context
+    .record(records)
+    .then(() => [...ticketsAt(Math.max(knownAt, Date.now()), waiting, context), ...letters]);
 }
 
+type TicketContext = Pick<FollowUpContext, 'lanes' | 'transport' | 'trust'>;
+
 /** Tickets that bring waiting messages back when they are due. */
-export function ticketsOf(
-  messages: readonly KeptMessage[],
-  { lanes, transport, trust }: Pick<FollowUpContext, 'lanes' | 'transport' | 'trust'>,
-  now = Date.now(),
-): Publication[] {
-  const waiting = messages.filter((message) => message.state === 'waiting');
-  return ticketsFor(
-    waiting.map(({ messageId: id, cycle, attempt, kind, dueAt }) => ({
-      id,
-      cycle,
-      attempt,
-      lane: lanes.of(kind),
-      dueIn: dueAt.getTime() - now,
-    })),
+export const ticketsOf = (messages: readonly KeptMessage[], context: TicketContext): Publication[] =>
+  ticketsAt(Date.now(), waitingOf(messages, context.lanes), context);
+
+const waitingOf = (messages: readonly KeptMessage[], lanes: Lanes) =>
+  messages
+    .filter((message) => message.state === 'waiting')
+    .map(({ messageId: id, cycle, attempt, kind, dueAt }) => ({ id, cycle, attempt, lane: lanes.of(kind), dueAt }));
+
+const ticketsAt = (now: number, waiting: ReturnType<typeof waitingOf>, { transport, trust }: TicketContext) =>
+  ticketsFor(
+    waiting.map(({ id, cycle, attempt, lane, dueAt }) => ({ id, cycle, attempt, lane, dueIn: dueAt.getTime() - now })),
     transport,
     trust.user,
   );
-}

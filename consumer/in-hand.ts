@@ -67,6 +67,13 @@ export function createInHand(acknowledge: (deliveries: readonly ConsumeMessage[]
         const members = inProgress.get(messageId)?.members;
         return members ? { messageId, members, redelivered: true } : [];
       }),
+    /** Frees the memory of messages that are not done yet, but will not be judged again. */
+    forget(messageIds: readonly string[]): void {
+      for (const messageId of messageIds) {
+        const entry = inProgress.get(messageId);
+        if (entry) entry.members.length = 0;
+      }
+    },
     isRedelivered: (messageId: string): boolean => inProgress.get(messageId)?.redelivered === true,
     /** The number of messages that are not done, including duplicates. */
     size: (): number => size,

@@ -3,12 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { insertAllWaiting } from '../db/endput/messages.ts';
 import { inTransaction, rowsOf } from '../db/pool.ts';
-import { Unavailable } from '../messages/failure.ts';
+import { TransientError, Unavailable } from '../messages/failure.ts';
 import { orderRow } from '../messages/order/kind.ts';
 import { BrokerUnavailableError } from '../rabbitmq/connection.ts';
 import { deliveryOf, orderMessage } from '../test/harness/deliveries.ts';
 import { TRUST } from '../test/harness/fake-broker.ts';
 import { eventually } from '../test/harness/eventually.ts';
+import { isForgotten } from '../test/harness/garbage.ts';
 import { createBatchSize } from './batch-size.ts';
 import { fullBatchSize, pool, startPipeline } from './pipeline.fixture.ts';
 import { PATIENCE } from './pipeline.ts';
@@ -95,6 +96,29 @@ test('while attempts are being recorded others start, and each is acknowledged o
   expect(pipeline.did.slice(7).sort()).toEqual(['a', 'c', 'd', 'e', 'f'].map((name) => `acknowledge ${name}`));
   expect(pipeline.settledGroups()).toBe(6);
 });
+
+test.each(['stored', 'waiting'])(
+  'a message that is %s can be garbage-collected while its attempt is being recorded',
+  async (state) => {
+    onTestFinished(async () => void (await pool.query(`delete from ingestion.messages where state = 'waiting'`)));
+    let given: WeakRef<object> | undefined;
+    const pipeline = startPipeline({
+      handle: (message) => {
+        given = new WeakRef(message);
+        if (state === 'waiting') throw new TransientError('later');
+        return orderRow(message);
+      },
+    });
+    pipeline.deliver(named('a'));
+    await eventually(() => expect(pipeline.recording).toHaveLength(1));
+    expect(given && (await isForgotten(given))).toBe(true);
+    pipeline.recording[0]?.confirm();
+    pipeline.close();
+    await pipeline.ended;
+    expect(pipeline.published).toHaveLength(state === 'waiting' ? 1 : 0);
+    expect(pipeline.did).toEqual(['run a', 'acknowledge a']);
+  },
+);
 
 test('a lane whose table is locked holds only three connections', async () => {
   const pipeline = startPipeline({ isConfirming: true });

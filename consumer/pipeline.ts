@@ -175,7 +175,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     }
   }
 
-  /** Has two parts, so that the messages need not stay in memory while the broker confirms what follows from them. */
+  /** Has two parts, so that the messages need not stay in memory while their attempts are recorded and the broker confirms what follows. */
   function settleGroup(attempts: readonly Attempt[]): Promise<void> {
     const endTimer = metrics.batchDuration.startTimer();
     const endBatch = batchSize.begin();
@@ -198,11 +198,10 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     const settled = await commit;
     settleFinished();
     events.settled(settled);
-    const publications = await recordAttempts(settled, context);
     const moved = settled.map(idOfAttempt);
-    if (settled.length === attempts.length) return { publications, moved, others: [] };
-    const ids = new Set(moved);
-    return { publications, moved, others: attempts.map(idOfAttempt).filter((id) => !ids.has(id)) };
+    const others = settled.length === attempts.length ? [] : without(attempts.map(idOfAttempt), new Set(moved));
+    inHand.forget(moved);
+    return recordAttempts(settled, context).then((publications) => ({ publications, moved, others }));
   }
 
   /** Running handlers do not count toward the prefetch limit while the lane allows more of them. */
@@ -236,4 +235,6 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 }
 
 const idOf = ({ messageId }: { messageId: string }) => messageId;
+const without = (messageIds: readonly string[], others: ReadonlySet<string>) =>
+  messageIds.filter((id) => !others.has(id));
 const idOfAttempt = ({ message }: Attempt) => message.messageId;
