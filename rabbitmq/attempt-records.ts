@@ -1,6 +1,7 @@
 import Type from 'typebox';
 import { Compile } from 'typebox/compile';
 import { AttemptRecord, type AttemptOutcome } from '../messages/attempt-record.ts';
+import { inParts } from '../runtime/parts.ts';
 import type { Publication } from './publisher.ts';
 import { ATTEMPT_LOG_QUEUE, ATTEMPTS_EXCHANGE } from './topology.ts';
 
@@ -22,8 +23,7 @@ const SEPARATOR = `,${JSON.stringify(MARK)},`;
 
 export function written(records: readonly AttemptRecord[]): WrittenRecords {
   const texts: string[] = [];
-  for (let from = 0; from < records.length; from += WRITTEN_AT_ONCE)
-    texts.push(...textsOf(records.slice(from, from + WRITTEN_AT_ONCE)));
+  for (const some of inParts(records, WRITTEN_AT_ONCE)) texts.push(...textsOf(some));
   return { records, texts };
 }
 

@@ -2,6 +2,7 @@ import Type, { type Static } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { BodyError, UUID_TEXT } from '../messages/body.ts';
 import { LONGEST_DELAY } from '../messages/failure.ts';
+import { inParts } from '../runtime/parts.ts';
 import { rememberingLast } from '../runtime/remembering.ts';
 import { HEADERS } from './headers.ts';
 import type { Publication } from './publisher.ts';
@@ -160,7 +161,7 @@ function shareTickets<One extends Due, Trait extends number | boolean>(
     if (group.named.push({ id, cycle, attempt }) === 1) groups.set(key, group);
   }
   return [...groups.values()].flatMap(({ route, named }) =>
-    inParts(named, userId === undefined ? route : { ...route, userId }),
+    ticketsNaming(named, userId === undefined ? route : { ...route, userId }),
   );
 }
 
@@ -173,9 +174,8 @@ const routeNow = (lane: string, redelivered = false): Route => ({
   mandatory: true,
 });
 
-const inParts = (named: readonly Named[], route: Route): Publication[] =>
-  Array.from({ length: Math.ceil(named.length / MOST_NAMED) }, (_, n) => {
-    const some = named.slice(n * MOST_NAMED, (n + 1) * MOST_NAMED);
+const ticketsNaming = (named: readonly Named[], route: Route): Publication[] =>
+  inParts(named, MOST_NAMED).map((some) => {
     const headers = { ...route.headers, [HEADERS.members]: some.length };
     return { ...route, headers, type: TICKET_TYPE, body: Buffer.from(JSON.stringify(some)) };
   });

@@ -6,6 +6,7 @@ import { orderMessageId, type Origin } from '../../messages/order/message.ts';
 import { HEADERS } from '../../rabbitmq/headers.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';
 import { laneKey, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
+import { inParts } from '../../runtime/parts.ts';
 import { rememberingLast } from '../../runtime/remembering.ts';
 
 /** A message as JSON text. */
@@ -51,10 +52,7 @@ export function toPublications(messages: readonly Written[], envelope: Envelope,
     const middle = some.length >> 1;
     return [...listsOf(some.slice(0, middle)), ...listsOf(some.slice(middle))];
   };
-  const lists: Publication[] = [];
-  for (let from = 0; from < messages.length; from += MOST_IN_LIST)
-    lists.push(...listsOf(messages.slice(from, from + MOST_IN_LIST)));
-  return lists;
+  return inParts(messages, MOST_IN_LIST).flatMap(listsOf);
 }
 
 export interface OrderStamp {

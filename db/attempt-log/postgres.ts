@@ -4,6 +4,7 @@ import { type AttemptRecord, instantOf } from '../../messages/attempt-record.ts'
 import { UUID_TEXT } from '../../messages/body.ts';
 import { pause } from '../../runtime/abort.ts';
 import { type Logger, reasonOf, withoutPassword } from '../../runtime/logger.ts';
+import { inParts } from '../../runtime/parts.ts';
 import { rememberingLast } from '../../runtime/remembering.ts';
 import { listRun, runSteps, type Steps, type Store, withMigrationClient } from '../migrate.ts';
 import { findOwnSteps } from '../own-schema.ts';
@@ -144,9 +145,7 @@ async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
 const COPIED_AT_ONCE = 200;
 
 const copiesOf = (rows: readonly Row[]): Statement[] =>
-  Array.from({ length: Math.ceil(rows.length / COPIED_AT_ONCE) }, (_, n) =>
-    ATTEMPTS.copy('ingestion_log.attempts', rows.slice(n * COPIED_AT_ONCE, (n + 1) * COPIED_AT_ONCE)),
-  );
+  inParts(rows, COPIED_AT_ONCE).map((some) => ATTEMPTS.copy('ingestion_log.attempts', some));
 
 async function insertMissing(pool: Pool, rows: readonly Row[]): Promise<void> {
   await pool.query({

@@ -3,6 +3,7 @@ import { findOlder } from '../../../db/endput/versions.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { pause } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { inParts } from '../../../runtime/parts.ts';
 import type { SourceApi } from '../configuration.ts';
 import type { QueueDepths } from '../queue-depths.ts';
 import { ask, readSource } from './source-apis.ts';
@@ -41,10 +42,8 @@ export async function checkSurplus({
       const page: Awaited<ReturnType<typeof findOlder>> = await findOlder(pool, {
         ...{ source: api.system, kind, version, after },
       });
-      for (let from = 0; from < page.rows.length; from += AT_ONCE) {
-        const rows = page.rows.slice(from, from + AT_ONCE);
+      for (const rows of inParts(page.rows, AT_ONCE))
         found += (await ask(api, '/v0/rows/publish', Accepted, { table, rows })).rows;
-      }
       after = page.last;
       await pause(PAGE_INTERVAL, stop);
     }
