@@ -5,8 +5,8 @@ import type { Statement } from './together.ts';
 type Type = 'text' | 'json' | 'bytea' | 'int4' | 'float8' | 'timestamptz';
 
 /**
- * Describes the columns of a query, each as an SQL expression and the type to which it is cast. A row is a list of their values. It is the same whether it
- * is read by an ordinary query with `rowMode: 'array'` or by COPY.
+ * Describes the columns of a query. Each has an SQL expression and a type to cast it to. A row is an array of their values, whether an
+ * ordinary query with `rowMode: 'array'` reads it or COPY does.
  */
 export function selectionOf<Row extends unknown[]>(columns: {
   readonly [Index in keyof Row]: readonly [sql: string, type: Type];

@@ -104,7 +104,7 @@ for (const { title, skipped, createDatabase, refusedPart } of [postgres, mongo])
       expect(await log.attemptsOf(bare.message_id)).toStrictEqual([bare]);
     });
 
-    test('returns dates in UTC with milliseconds, in whatever format they were written', async () => {
+    test('returns dates in UTC with milliseconds, even if they were written in another format', async () => {
       const now = ago(0);
       const elsewhere = new Date(Date.parse(now) + 2 * HOUR).toISOString().replace('Z', '+02:00');
       const record = attempt({ processed_at: elsewhere, outcome: 'retrying', next_attempt_at: elsewhere });
@@ -156,7 +156,7 @@ for (const { title, skipped, createDatabase, refusedPart } of [postgres, mongo])
         expect(await log.attemptsOf(record?.message_id ?? '')).toEqual([record]);
     });
 
-    test.each([0, 1])('writes all of 450 new records, of which %i exists already', async (existing) => {
+    test.each([0, 1])('writes 450 records if %i of them exists already', async (existing) => {
       const records = attempts(450, { duration_ms: 1 }).sort((a, b) => (a.message_id < b.message_id ? -1 : 1));
       if (existing > 0) await log.write(records.slice(-existing));
       expect(await log.write(records)).toEqual([]);

@@ -110,7 +110,7 @@ export const joinBodies = (largest = LARGEST_BODY): string =>
 const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });
 
 /** For fewer rows than this, planning the COPY takes longer than it saves. */
-const FEWEST_COPIED = 100;
+const FEWEST_READ_BY_COPY = 100;
 
 /** `expected` is how many of the messages probably have a row. It only affects the speed. */
 export async function readMessages(
@@ -122,7 +122,7 @@ export async function readMessages(
   if (messageIds.length === 0) return messages;
   const messageOf = messageReader();
   const add = (row: MessageColumns) => void messages.set(row[0], messageOf(...row));
-  if (expected >= FEWEST_COPIED) {
+  if (expected >= FEWEST_READ_BY_COPY) {
     await withClient(pool, (client) => runTogether(client, copyMessages(messageIds, add)));
   } else {
     const text = `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies()} where m.message_id = any ($1::uuid[])`;
