@@ -100,7 +100,7 @@ test('while attempts are being recorded others start, and each is acknowledged o
 test.each(['stored', 'waiting'])(
   'a message that is %s can be garbage-collected while its attempt is being recorded',
   async (state) => {
-    onTestFinished(async () => void (await pool.query(`delete from ingestion.messages where state = 'waiting'`)));
+    onTestFinished(() => pool.query(`delete from ingestion.messages where state = 'waiting'`).then(() => undefined));
     let given: WeakRef<object> | undefined;
     const pipeline = startPipeline({
       handle: (message) => {

@@ -50,7 +50,7 @@ export const LAST_ID = 'ffffffff-ffff-ffff-ffff-ffffffffffff';
 
 /**
  * Moves the rows out of the result. The driver assigns a function to each query, and V8 allocates such functions in the old generation.
- * So whatever a query refers to survives all minor garbage collections, long after the query has ended.
+ * So everything that a query refers to stays in memory until the next full garbage collection, and the minor ones have to copy it.
  */
 export const rowsOf = async <Row extends pg.QueryResultRow>(
   client: pg.Pool | pg.ClientBase,
