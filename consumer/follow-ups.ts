@@ -57,7 +57,7 @@ function recordFirst(
   context: FollowUpContext,
   knownAt: number,
 ): Promise<Publication[]> {
-  // Only these stay in memory while the records are written.
+  // Computed first, so that `messages` can be freed while the records are written.
   const waiting = waitingOf(messages, context.lanes);
   const letters = messages.filter(({ state }) => state === 'dead').map(deadLetter);
   return context

@@ -16,7 +16,7 @@ interface Open {
 }
 
 interface Entry extends Named {
-  /** One for each of `members`. */
+  /** One for each member that the entry has received. */
   deliveries: Open[];
   /** The call of `take` that created the entry. */
   turn: number;

@@ -77,7 +77,7 @@ export function startPipeline({
   /** Number of attempts in each commit. */
   const settled: number[] = [];
   let gate: Gate<Message> | undefined;
-  const recording: { confirm: () => void; refuse: (error: Error) => void }[] = [];
+  const recording: { records: unknown; confirm: () => void; refuse: (error: Error) => void }[] = [];
   const kinds = kindsOf(noted);
   const lanes = lanesOf(kinds);
   const running = runPipeline({
@@ -90,7 +90,7 @@ export function startPipeline({
     record: (records) =>
       records.length === 0 || isConfirming
         ? Promise.resolve()
-        : new Promise((resolve, reject) => void recording.push({ confirm: resolve, refuse: reject })),
+        : new Promise((resolve, reject) => void recording.push({ records, confirm: resolve, refuse: reject })),
     publish: (publications) => Promise.resolve(void published.push(...publications)),
     query: () => Promise.reject(new Error('not used')),
     isAnswering: () => Promise.resolve(true),

@@ -192,8 +192,8 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   /** `moved` are the IDs of the messages that this process has settled. */
   async function commitAndRecord(attempts: readonly Attempt[]) {
     const commit = settleAttempts(attempts, context, commits.length > 0 ? Promise.all(commits) : undefined);
-    const forget = () => void (commits = commits.filter((other) => other !== ended));
-    const ended: Promise<void> = commit.then(forget, forget);
+    const remove = () => void (commits = commits.filter((other) => other !== ended));
+    const ended: Promise<void> = commit.then(remove, remove);
     commits = [...commits, ended];
     const settled = await commit;
     settleFinished();
@@ -235,6 +235,6 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 }
 
 const idOf = ({ messageId }: { messageId: string }) => messageId;
-const without = (messageIds: readonly string[], others: ReadonlySet<string>) =>
-  messageIds.filter((id) => !others.has(id));
+const without = (messageIds: readonly string[], excluded: ReadonlySet<string>) =>
+  messageIds.filter((id) => !excluded.has(id));
 const idOfAttempt = ({ message }: Attempt) => message.messageId;

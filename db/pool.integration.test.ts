@@ -1,5 +1,5 @@
 import { pino } from 'pino';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { postgresUrl } from '../test/harness/context.ts';
 import { startTcpProxy, through } from '../test/harness/tcp-proxy.ts';
 import { createPool, rowsOf, withClient } from './pool.ts';
@@ -39,12 +39,4 @@ test('a connection that breaks after the last statement of a caller is not reuse
   const pool = await openDyingPool();
   expect(await withClient(pool, (client) => rowsOf(client, "select 'last' as word"))).toEqual([{ word: 'last' }]);
   expect(await rowsOf(pool, 'select 1 as n')).toEqual([{ n: 1 }]);
-});
-
-test('the result that the driver keeps does not keep the rows', async () => {
-  const pool = createPool(postgresUrl(), { name: 'test', logger: pino({ level: 'silent' }) });
-  onTestFinished(() => pool.end());
-  const query = vi.spyOn(pool, 'query');
-  expect(await rowsOf(pool, 'select 1 as n')).toEqual([{ n: 1 }]);
-  expect(query.mock.settledResults).toMatchObject([{ value: { rowCount: 1, rows: [] } }]);
 });

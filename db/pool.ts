@@ -48,15 +48,11 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
 /** The greatest UUID. A list that is sorted newest first starts below it. */
 export const LAST_ID = 'ffffffff-ffff-ffff-ffff-ffffffffffff';
 
-/**
- * Moves the rows out of the result. The driver assigns a function to each query, and V8 allocates such functions in the old generation.
- * So everything that a query refers to stays in memory until the next full garbage collection, and the minor ones have to copy it.
- */
 export const rowsOf = async <Row extends pg.QueryResultRow>(
   client: pg.Pool | pg.ClientBase,
   query: string | pg.QueryConfig | pg.QueryArrayConfig,
   values?: unknown[],
-): Promise<Row[]> => (await client.query<Row>(query, values)).rows.splice(0);
+): Promise<Row[]> => (await client.query<Row>(query, values)).rows;
 
 /** True if the statement returned or changed a row. */
 export const hasRow = async (client: pg.Pool | pg.ClientBase, text: string, values?: unknown[]): Promise<boolean> =>

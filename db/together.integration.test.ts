@@ -78,7 +78,7 @@ test('an answer that arrives after the timeout does not disturb the next stateme
   expect(await rowsOf(client, patient)).toEqual([{ n: 1 }]);
 });
 
-test('the query that the driver got does not keep statements that have ended', () =>
+test('a finished query does not keep its statements in memory', () =>
   withClient(pool, async (client) => {
     const query = vi.spyOn(client, 'query');
     onTestFinished(() => query.mockRestore());

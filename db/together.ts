@@ -25,7 +25,8 @@ const preparedOn = new WeakMap<pg.ClientBase, Set<string>>();
 export async function runTogether(client: pg.ClientBase, statements: readonly Statement[]): Promise<number[]> {
   const prepared = preparedOn.get(client) ?? new Set();
   const counts: number[] = [];
-  // The query must not refer to a statement that has ended, for the reason given at `rowsOf`.
+  // The driver assigns a function to each query, and V8 allocates that function in the old generation. So the query stays in memory until the
+  // next full garbage collection. If it kept the statements, every minor collection would have to copy their rows and messages.
   const pending = [...statements];
   const inputs = statements.map(({ data }) => data?.());
   await new Promise<void>((resolve, reject) => {

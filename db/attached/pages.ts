@@ -142,7 +142,9 @@ const readPage = (pool: Pool, limit: number, query: { text: string; values: unkn
       text,
     );
     // A statement of its own, so that it sees all rows that were committed before the version was assigned.
-    const rows = await rowsOf<RowColumns>(client, { ...query, rowMode: 'array' });
+    const result = await client.query<RowColumns>({ ...query, rowMode: 'array' });
+    // The result stays in memory until the next full garbage collection (see `runTogether`), so it must not keep the rows.
+    const rows = result.rows.splice(0);
     const listed = rows.filter((row) => row[2] !== null);
     const numbers = listed.map((row) => row[2]).join(',');
     const places = listed.map((row) => `"${row[3] ?? ''}"`).join(',');

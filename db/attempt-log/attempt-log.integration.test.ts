@@ -156,7 +156,7 @@ for (const { title, skipped, createDatabase, refusedPart } of [postgres, mongo])
         expect(await log.attemptsOf(record?.message_id ?? '')).toEqual([record]);
     });
 
-    test.each([0, 1])('writes 450 records if %i of them exists already', async (existing) => {
+    test.each([0, 1])('writes all 450 records (already stored: %i)', async (existing) => {
       const records = attempts(450, { duration_ms: 1 }).sort((a, b) => (a.message_id < b.message_id ? -1 : 1));
       if (existing > 0) await log.write(records.slice(-existing));
       expect(await log.write(records)).toEqual([]);

@@ -182,7 +182,7 @@ test('an error may contain the characters that separate values', async () => {
   expect(rows).toEqual([{ error_message: why, title: why }]);
 });
 
-test('when several processes settle the same messages at once, each message moves once and none deadlocks', async () => {
+test('when several processes settle the same messages at once, each message moves once, without a deadlock', async () => {
   // PostgreSQL looks for a deadlock only after this time.
   const patient = createPool(url, { name: 'test', logger, max: 8 });
   const known = Array.from({ length: 60 }, () => waiting());
