@@ -47,6 +47,21 @@ begin
 end
 $function$;
 
+CREATE OR REPLACE PROCEDURE ingestion.copy_grants(IN new_table regclass) LANGUAGE plpgsql
+AS $procedure$
+declare
+  statement text;
+begin
+  for statement in
+    select format('grant %s on %s to %s', string_agg(privilege_type, ', '), new_table,
+                  case grantee when 0 then 'public' else grantee::regrole::text end)
+      from pg_class, aclexplode(relacl) where pg_class.oid = 'ingestion.messages'::regclass and grantee <> relowner group by grantee
+  loop
+    execute statement;
+  end loop;
+end
+$procedure$;
+
 CREATE OR REPLACE FUNCTION ingestion.count_messages() RETURNS trigger LANGUAGE plpgsql
 AS $function$
 declare

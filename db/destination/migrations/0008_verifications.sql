@@ -1,3 +1,18 @@
+-- Gives each role the permissions on a new table that it has on table `messages`, so that an upgrade needs no new grants.
+create procedure ingestion.copy_grants(new_table regclass) language plpgsql as $$
+declare
+  statement text;
+begin
+  for statement in
+    select format('grant %s on %s to %s', string_agg(privilege_type, ', '), new_table,
+                  case grantee when 0 then 'public' else grantee::regrole::text end)
+      from pg_class, aclexplode(relacl) where pg_class.oid = 'ingestion.messages'::regclass and grantee <> relowner group by grantee
+  loop
+    execute statement;
+  end loop;
+end
+$$;
+
 -- The result of the latest comparison of each source table with the destination.
 create table ingestion.verifications (
   source text not null,
@@ -7,6 +22,7 @@ create table ingestion.verifications (
   result jsonb not null,
   primary key (source, table_name)
 );
+call ingestion.copy_grants('ingestion.verifications');
 
 -- A comparison raises `checkpoint`. Each consumer then adds itself to `reached_by` once it has settled the deliveries that it held.
 alter table ingestion.lanes

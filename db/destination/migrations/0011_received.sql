@@ -8,6 +8,7 @@ create table ingestion.received_totals (
   ignored bigint not null,
   primary key (source, slot)
 );
+call ingestion.copy_grants('ingestion.received_totals');
 
 -- The bodies of such messages can be large, so consumers read them only when their handlers start.
 alter table ingestion.message_bodies add column is_received boolean;

@@ -12,4 +12,5 @@ create table ingestion.sent_letters (
   -- The queue and routing key with which it was sent, or has died since. It is JSON in UTF-8, whatever the encoding of the database.
   route bytea not null
 );
+call ingestion.copy_grants('ingestion.sent_letters');
 create index sent_letters_by_id on ingestion.sent_letters (id_hash, body_hash) where id_hash is not null;

@@ -3,6 +3,7 @@ create table ingestion.rabbitmq_prefix (
   only_row boolean primary key default true check (only_row),
   prefix text not null
 );
+call ingestion.copy_grants('ingestion.rabbitmq_prefix');
 
 -- Earlier releases had no prefix.
 insert into ingestion.rabbitmq_prefix (prefix)

@@ -12,3 +12,4 @@ create table ingestion.descriptions (
   -- The table of this database that was made to fit it.
   applied_to text
 );
+call ingestion.copy_grants('ingestion.descriptions');

@@ -73,20 +73,9 @@ create table ingestion.groups (
 create index groups_ready on ingestion.groups (lane, ready_at) where ready_at is not null;
 create index groups_held on ingestion.groups (lane, held_since) where held_since is not null;
 
--- Roles get the same permissions on the new tables as they have on table `messages`.
-do $$
-declare
-  statement text;
-begin
-  for statement in
-    select format('grant %s on ingestion.arrivals, ingestion.line, ingestion.groups to %s', string_agg(privilege_type, ', '),
-                  case grantee when 0 then 'public' else grantee::regrole::text end)
-      from pg_class, aclexplode(relacl) where pg_class.oid = 'ingestion.messages'::regclass and grantee <> relowner group by grantee
-  loop
-    execute statement;
-  end loop;
-end
-$$;
+call ingestion.copy_grants('ingestion.arrivals');
+call ingestion.copy_grants('ingestion.line');
+call ingestion.copy_grants('ingestion.groups');
 
 -- Release 1.2.0 would run the messages of the line without regard to their order. It can open the database until the first one arrives.
 create function ingestion.refuse_older_releases() returns trigger language plpgsql as $$

@@ -13,20 +13,7 @@ create table ingestion.commands (
   primary key (message_id, action, issued)
 );
 
--- Roles get the same permissions on it as they have on table `messages`.
-do $$
-declare
-  statement text;
-begin
-  for statement in
-    select format('grant %s on ingestion.commands to %s', string_agg(privilege_type, ', '),
-                  case grantee when 0 then 'public' else grantee::regrole::text end)
-      from pg_class, aclexplode(relacl) where pg_class.oid = 'ingestion.messages'::regclass and grantee <> relowner group by grantee
-  loop
-    execute statement;
-  end loop;
-end
-$$;
+call ingestion.copy_grants('ingestion.commands');
 
 -- Notes a command, and returns null. If it is a repetition, returns the outcome that it had. Operators have no `issued`.
 create function ingestion.note_command(id uuid, of_action text, of_issued bigint) returns text language plpgsql as $$

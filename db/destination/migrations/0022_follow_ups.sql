@@ -9,17 +9,4 @@ create table ingestion.follow_ups (
 );
 create index follow_ups_of_parent on ingestion.follow_ups (parent_id, cycle, attempt, call);
 
--- Roles get the same permissions on the tables that follow-ups need as they have on table `messages`.
-do $$
-declare
-  statement text;
-begin
-  for statement in
-    select format('grant %s on ingestion.follow_ups, ingestion.received_totals to %s', string_agg(privilege_type, ', '),
-                  case grantee when 0 then 'public' else grantee::regrole::text end)
-      from pg_class, aclexplode(relacl) where pg_class.oid = 'ingestion.messages'::regclass and grantee <> relowner group by grantee
-  loop
-    execute statement;
-  end loop;
-end
-$$;
+call ingestion.copy_grants('ingestion.follow_ups');

@@ -7,3 +7,4 @@ create table ingestion.queue_readers (
   reader uuid not null,
   until  timestamptz not null
 );
+call ingestion.copy_grants('ingestion.queue_readers');
