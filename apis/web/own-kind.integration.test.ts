@@ -4,7 +4,7 @@ import { logIn } from '../../test/harness/desk-login.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { call, startSystemWithOwnKind } from '../../test/harness/system.ts';
 import { installedBroker } from '../../test/harness/vhosts.ts';
-import type { LetterDetails } from './dead-letters/dead-letters.ts';
+import type { LetterDetails } from './dead-letters/letter.ts';
 import { openFeed } from './feed/client.fixture.ts';
 import { MessageDetails } from './messages/details.ts';
 import { OrderDetails } from './released/routes.ts';

@@ -4,7 +4,7 @@ import { privatePostgres } from '../../test/harness/private-services.ts';
 import { call, createSharedSystem } from '../../test/harness/system.ts';
 import { installedBroker } from '../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../http/errors.ts';
-import { LetterDetails } from './dead-letters/dead-letters.ts';
+import { LetterDetails } from './dead-letters/letter.ts';
 import { openFeed } from './feed/client.fixture.ts';
 import { OrderDetails } from './released/routes.ts';
 import { Totals } from './schemas.ts';

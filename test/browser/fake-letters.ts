@@ -4,15 +4,14 @@ import { ApiError } from '../../apis/http/errors.ts';
 import type { HttpServer } from '../../apis/http/http-server.ts';
 import {
   GroupQuery,
-  LetterDetails,
   LetterGroupPage,
   LetterPage,
   LetterQuery,
   LetterSummary,
-  type Letter,
-  type LetterFilter,
   type LetterGroup,
 } from '../../apis/web/dead-letters/dead-letters.ts';
+import { type LetterFilter } from '../../apis/web/dead-letters/filter.ts';
+import { LetterDetails, type Letter } from '../../apis/web/dead-letters/letter.ts';
 import type { TimelineAttempt } from '../../apis/web/messages/details.ts';
 import { causeKey, causeOf } from '../../messages/cause.ts';
 import { order } from '../../orders/kind.ts';

@@ -3,7 +3,7 @@ import type { StoppedTable } from '../../apis/web/balance/source-apis.ts';
 import type { TableResult } from '../../apis/verify/result.ts';
 import type { Static } from 'typebox';
 import type { ApiError } from '../../apis/http/errors.ts';
-import type { LetterDetails } from '../../apis/web/dead-letters/dead-letters.ts';
+import type { LetterDetails } from '../../apis/web/dead-letters/letter.ts';
 import type { OperationMessagePage } from '../../apis/web/dead-letters/operations.ts';
 import type { LaneList } from '../../apis/web/lanes/lanes.ts';
 import type { AuditPage } from '../../apis/web/login/audit.ts';

@@ -1,6 +1,6 @@
 import Type, { type TSchema } from 'typebox';
 import { describe, expect, test } from 'vitest';
-import { Reason } from '../../apis/web/dead-letters/dead-letters.ts';
+import { Reason } from '../../apis/web/dead-letters/filter.ts';
 import { readDelivery } from '../../consumer/deliveries.ts';
 import { AttemptOutcome, type AttemptRecord } from '../../messages/attempt-record.ts';
 import { recordOf } from '../../messages/record.ts';

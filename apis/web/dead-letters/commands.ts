@@ -20,7 +20,7 @@ import { type Received, receivedOf } from '../../../messages/received.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
-import { LetterFilter, readLetterFilter } from './dead-letters.ts';
+import { LetterFilter, readLetterFilter } from './filter.ts';
 import { bodyOf, onDestination, plainText } from '../requests.ts';
 import { MessageParams, named, shown, strict, Uuid } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';

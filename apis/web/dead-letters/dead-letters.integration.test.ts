@@ -5,7 +5,8 @@ import { eventually } from '../../../test/harness/eventually.ts';
 import { installedBroker } from '../../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../../http/errors.ts';
 import { bodyOf, createDeskWithLetters, kinds, lanes, openGuard, serve, silent } from './letters.fixture.ts';
-import { LetterDetails, LetterGroupPage, LetterPage, LetterSummary, registerDeadLetters } from './dead-letters.ts';
+import { LetterGroupPage, LetterPage, LetterSummary, registerDeadLetters } from './dead-letters.ts';
+import { LetterDetails } from './letter.ts';
 
 const LETTERS = '/v0/dead-letters';
 

@@ -12,7 +12,8 @@ import {
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
-import { Death, LetterFilter } from './dead-letters.ts';
+import { LetterFilter } from './filter.ts';
+import { Death } from './letter.ts';
 import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, nullable, PageQuery, shown, strict, Time, Uuid } from '../schemas.ts';

@@ -5,7 +5,7 @@ import { icon, table } from '../view/html.js';
 import { createList } from '../view/list.js';
 import { ask } from '../view/request.js';
 
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterDetails>} LetterDetails */
+/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/letter.ts').LetterDetails>} LetterDetails */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/commands.ts').RedriveCommand>} RedriveCommand */
 
 /**

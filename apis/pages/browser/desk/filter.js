@@ -4,7 +4,7 @@ import { isMessageId } from '../view/hash-link.js';
 import { icon, withValue } from '../view/html.js';
 import { PAUSE } from '../view/list.js';
 
-/** @import { LetterFilter } from '../../../web/dead-letters/dead-letters.ts' */
+/** @import { LetterFilter } from '../../../web/dead-letters/filter.ts' */
 /** @import { Query } from '../view/request.js' */
 /** @import { Desk } from './components.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterSummary>} LetterSummary */

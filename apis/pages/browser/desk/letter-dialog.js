@@ -18,7 +18,7 @@ import { LOOKS } from './letters.js';
 import { diffLines, readable } from './message-text.js';
 
 /** @import { Desk, LetterDetails } from './components.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterEvent>} LetterEvent */
+/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/letter.ts').LetterEvent>} LetterEvent */
 
 /** Unchanged lines shown around a change. */
 const AROUND = 2;

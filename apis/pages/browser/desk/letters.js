@@ -8,7 +8,7 @@ import { changeFilter, commandFilter, queryOf } from './filter.js';
 
 /** @import { Desk } from './components.js' */
 /** @import { FilterForm } from './filter.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').Letter>} Letter */
+/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/letter.ts').Letter>} Letter */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterPage>} LetterPage */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterGroup>} LetterGroup */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterGroupPage>} LetterGroupPage */

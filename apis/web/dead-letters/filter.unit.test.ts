@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { kindsOf } from '../../../messages/kind.ts';
 import { order } from '../../../orders/kind.ts';
-import { readLetterFilter } from './dead-letters.ts';
+import { readLetterFilter } from './filter.ts';
 
 const kinds = kindsOf({ ...order, aliases: ['purchase_order'] });
 const ID = '5e1b1a52-6f6e-5a8b-9e0c-0a3a5d3f6b1e';

@@ -1,0 +1,228 @@
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import Type, { type Static } from 'typebox';
+import { type LetterDetails as KnownDetails, readLetterDetails } from '../../../db/destination/dead-letters.ts';
+import { FOLLOW_UP_SOURCE } from '../../../messages/follow-ups.ts';
+import type { Kinds } from '../../../messages/kind.ts';
+import { ApiError, errorAnswers } from '../../http/errors.ts';
+import type { HttpServer } from '../../http/http-server.ts';
+import { HTTP_SOURCE } from '../accept.ts';
+import {
+  createContentReader,
+  isReceived,
+  originalOf,
+  readWholeBody,
+  ReceivedField,
+  ShownBody,
+  splitBody,
+} from '../messages/content.ts';
+import { messageDetails, readHistory, TimelineAttempt } from '../messages/details.ts';
+import { readRelatives, Relatives } from '../messages/relatives.ts';
+import { RELEASED, titled } from '../released/fields.ts';
+import { onDestination } from '../requests.ts';
+import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
+import type { Services } from '../services.ts';
+import { readShownStanding, Standing } from '../waiting/standing.ts';
+import { LetterState } from './filter.ts';
+
+const tags = ['desk'];
+
+export const Death = {
+  cycle: Type.Integer(),
+  attempt: Type.Integer(),
+  reason: Type.String(),
+  error_kind: Type.String(),
+  error_message: Type.String(),
+};
+export const Letter = named('Letter', {
+  message_id: Type.String(),
+  state: LetterState,
+  source: Type.String(),
+  kind: Type.String({ description: 'The kind of message.' }),
+  ...Death,
+  cause_key: Type.String(),
+  title: nullable(Type.String(), 'Null if the body has none.'),
+  ...RELEASED.titled,
+  cycle: Type.Integer({ description: 'Number of redrives.' }),
+  attempt: Type.Integer({ description: 'The attempt after which it was dead-lettered.' }),
+  first_seen_at: Time('When an attempt failed for the first time'),
+  died_at: Time('When it was last dead-lettered'),
+});
+
+export const LetterEvent = named('LetterEvent', {
+  at: Time('When it happened'),
+  actor: Type.String({ description: 'Name of the user. Empty for the system itself.' }),
+  action: Type.Enum(['redriven', 'edited', 'discarded', 'restored', 'updated'], {
+    description: 'updated: the row changed at its source.',
+  }),
+  operation_id: nullable(Type.String(), 'The operation that did it.'),
+  comment: nullable(Type.String(), "The user's comment."),
+  before: Type.Object(Death, { description: 'The failure before this action.' }),
+  body_before: nullable(Type.String(), 'The body before an edit or update, as text. At most its first megabyte.'),
+  body_after: nullable(Type.String(), 'The body after an edit or update, as text. At most its first megabyte.'),
+});
+export const LetterDetails = named('LetterDetails', {
+  ...Letter.properties,
+  state: Type.Enum(['dead', 'discarded', 'waiting', 'stored', 'deleted'], {
+    description:
+      'dead and discarded as in the list. waiting: redriven or updated. stored: succeeded after that. deleted: its row was deleted at the source.',
+  }),
+  reason: nullable(
+    Type.String(),
+    'Why it was dead-lettered. This field and the next three are null if it is no longer a dead letter.',
+  ),
+  error_kind: nullable(Type.String(), 'From the last failure.'),
+  error_message: nullable(Type.String(), 'From the last failure.'),
+  error_stack: nullable(
+    Type.String(),
+    'The type, code and stack of the error that the handler threw, and of its causes.',
+  ),
+  cause_key: nullable(Type.String(), 'The `cause_key` of its group.'),
+  attempt: Type.Integer({ description: 'The last finished attempt of this cycle, or 0.' }),
+  died_at: nullable(Time('When it was last dead-lettered'), 'Null if unknown.'),
+  type: Type.String({ description: 'The AMQP property `type`, which is the kind of message.' }),
+  headers: Type.Record(Type.String(), Type.Unknown()),
+  body: nullable(ShownBody, 'Without the field `received`. Null after the body of a stored message was deleted.'),
+  received: ReceivedField,
+  sends_back: Type.Optional(
+    Type.Boolean({ description: 'True if a redrive sends it back to the queue in which it died.' }),
+  ),
+  template: nullable(
+    Type.Record(Type.String(), Type.Unknown()),
+    'A message of this type to fill in, for a letter whose body cannot be read. Null if the type is unknown.',
+  ),
+  line: Type.Optional(Standing),
+  history: Type.Array(LetterEvent, { description: 'Oldest first.' }),
+  log: Type.Enum(['complete', 'expired', 'unavailable', 'failures_only'], {
+    description: 'Same as `history` in GET /v0/messages/{message_id}.',
+  }),
+  timeline: Type.Array(TimelineAttempt),
+  ...Relatives.properties,
+});
+const detailsSchema = {
+  tags,
+  summary: 'Show a dead letter with its body, error, history and attempts',
+  description:
+    'Also works after the dead letter was redriven. Messages received over HTTP or from the queues of other programs require a login.',
+  params: MessageParams,
+  response: { 200: LetterDetails, ...errorAnswers({ 404: 'The message is not a dead letter and never was one.' }) },
+};
+
+const downloadSchema = (summary: string) => ({
+  tags,
+  summary,
+  description: 'It requires the same login as the dead letter.',
+  params: MessageParams,
+  response: {
+    200: { description: 'The bytes.', content: { 'application/octet-stream': { schema: Binary } } },
+    ...errorAnswers({ 404: 'The message never was a dead letter, or these bytes are not kept.' }),
+  },
+});
+const DOWNLOADS = {
+  body: downloadSchema('Download the complete body of a dead letter, as it is stored'),
+  original: downloadSchema('Download the payload of a webhook or of a message from another queue, as it arrived'),
+};
+
+export type LetterServices = Pick<
+  Services,
+  'kinds' | 'lanes' | 'pool' | 'guard' | 'attemptLog' | 'attemptLogTtl' | 'maxAttempts' | 'logger'
+>;
+
+/** `GET /v0/dead-letters/{message_id}`, `/body` and `/original`: shows and downloads one dead letter. */
+export function registerLetter(app: HttpServer, services: LetterServices): void {
+  const { kinds, pool, guard, attemptLog, attemptLogTtl: ttl, maxAttempts, logger } = services;
+  const onRequest = guard.reading;
+
+  async function readLetter(request: FastifyRequest<{ Params: { message_id: string } }>, reply: FastifyReply) {
+    const messageId = request.params.message_id.toLowerCase();
+    const letter = await onDestination(() => readLetterDetails(pool, messageId));
+    if (letter === undefined)
+      throw new ApiError(404, 'DEAD_LETTER_UNKNOWN', `There is no dead letter ${messageId}. Check the ID.`);
+    // Payloads of other programs may contain personal data, and their headers credentials, so they always require a login. Follow-ups may repeat them.
+    const bodies = [letter.body(), ...letter.events.map(({ bodyBefore }) => bodyBefore)];
+    if (
+      [HTTP_SOURCE, FOLLOW_UP_SOURCE].includes(letter.source) ||
+      bodies.some((body) => body && isReceived(messageId, body))
+    )
+      await guard.requireRole('viewer').call(app, request, reply);
+    return letter;
+  }
+
+  const readContent = createContentReader(pool);
+  app.get('/v0/dead-letters/:message_id', { onRequest, schema: detailsSchema }, async (request, reply) => {
+    const messageId = request.params.message_id.toLowerCase();
+    const [letter, records] = await Promise.all([
+      readLetter(request, reply),
+      readHistory(attemptLog, messageId, logger),
+    ]);
+    const known = { kinds, messageId, message: letter, records, maxAttempts, ttl, now: new Date() };
+    const details = messageDetails(known);
+    return {
+      ...shownDetails(letter, kinds),
+      ...(await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
+      ...(await readShownStanding(letter, request, services)),
+      sends_back: kinds.get(letter.kind)?.sendsBack !== undefined,
+      log: details?.history ?? 'unavailable',
+      timeline: details?.timeline ?? [],
+      ...(await onDestination(() => readRelatives(pool, letter))),
+    };
+  });
+
+  for (const [part, schema] of Object.entries(DOWNLOADS))
+    app.get(`/v0/dead-letters/:message_id/${part}`, { onRequest, schema }, async (request, reply) => {
+      const letter = await readLetter(request, reply);
+      const { messageId, bodyBytes: size } = letter;
+      const body = await onDestination(() => readWholeBody(pool, { message: letter, size }));
+      if (!body)
+        throw new ApiError(
+          404,
+          'BODY_NOT_KEPT',
+          size === null
+            ? 'The body was deleted after the message was stored.'
+            : 'The body is too large, or has just changed. Read it from ingestion.message_bodies.',
+        );
+      const bytes = part === 'body' ? body : originalOf(splitBody(messageId, body).received);
+      if (!bytes) {
+        const why =
+          'An original is only kept if it could not be decoded, or may have to be sent back. Download the body instead.';
+        throw new ApiError(404, 'BODY_NOT_KEPT', why);
+      }
+      void reply.header('content-disposition', `attachment; filename="${messageId}.${part}"`);
+      return reply.type('application/octet-stream').send(bytes);
+    });
+}
+
+const ACTIONS = {
+  redrive: 'redriven',
+  edit: 'edited',
+  discard: 'discarded',
+  restore: 'restored',
+  update: 'updated',
+} as const;
+
+function shownDetails(
+  letter: KnownDetails,
+  kinds: Kinds,
+): Omit<Static<typeof LetterDetails>, 'body' | 'log' | 'timeline'> {
+  const { messageId, state, settledAt, events, traceparent, error } = letter;
+  const isDead = state === 'dead' || state === 'discarded';
+  const diedAt = isDead ? settledAt : events.at(-1)?.diedAt;
+  // The bodies of an edit are returned as text, with invalid UTF-8 replaced.
+  const textOf = (body: Buffer | null) => body && splitBody(messageId, body).rest.toString();
+  return {
+    ...shown({ ...letter, reason: letter.reason ?? null, body: null, content: null, events: [] }),
+    error_kind: error?.kind ?? null,
+    error_message: error?.message ?? null,
+    ...titled(letter.title),
+    died_at: diedAt?.toISOString() ?? null,
+    type: letter.kind,
+    headers: traceparent === undefined ? {} : { traceparent },
+    template: kinds.get(letter.kind)?.template?.(letter.messageId, letter.source) ?? null,
+    history: events.map(({ bodyBefore, bodyAfter, ...event }) => ({
+      ...shown(event),
+      action: ACTIONS[event.act],
+      before: shown(event),
+      body_before: textOf(bodyBefore),
+      body_after: textOf(bodyAfter),
+    })),
+  };
+}
