@@ -44,6 +44,9 @@ export async function registerPages(app: FastifyInstance, { html, folders }: Pag
   for (const [path, markup] of Object.entries(html)) {
     const etag = `W/"${hashOf(markup)}"`;
     app.get(path, { schema: { hide: true } }, (request, reply) => {
+      const [, name, query = ''] = /^\/([^/?]+)\/(\?.*)?$/.exec(request.url) ?? [];
+      // A trailing slash would break the relative URLs of the page.
+      if (name !== undefined) return reply.redirect(`../${name}${query}`);
       void reply.headers({ etag, 'cache-control': 'public, max-age=0' }).type('text/html; charset=utf-8');
       return request.headers['if-none-match'] === etag ? reply.code(304).send() : reply.send(markup);
     });

@@ -12,7 +12,8 @@ const PAGES = ALL_PAGES.html;
 const app = await createBareServer({ contentSecurityPolicy: PAGE_POLICY });
 await registerPages(app, ALL_PAGES);
 afterAll(() => app.close());
-const get = (url: string, headers: Record<string, string> = {}) => app.inject({ url, headers });
+const get = (url: string, headers: Record<string, string> = {}) =>
+  app.inject({ url: url.replace(/^\.\//, '/'), headers });
 
 describe.each(Object.keys(PAGES))('%s', (path) => {
   test('has styles', async () => {
@@ -52,6 +53,10 @@ test.each([
     expect(coded.headers).toMatchObject({ 'content-encoding': coding, vary: 'accept-encoding' });
     expect(read(coded.rawPayload).toString()).toBe(expected);
   }
+});
+
+test('a page with a trailing slash is redirected, so that its relative URLs work', async () => {
+  expect((await get('/desk/?kind=mail')).headers.location).toBe('../desk?kind=mail');
 });
 
 test.each(['/main.js', '/', '/desk'])('an unchanged %s is answered with 304', async (path) => {

@@ -11,10 +11,10 @@ const html = String.raw;
 
 /**
  * Tells browsers where to find lit-html. The scripts of plugins import ours by their path in the repository, which the last entry maps to
- * their URL. It is the only inline script.
+ * their URL. Those imports climb one level above the pages, because `plugins/orders/` is shorter than `orders/pages/browser/`.
  */
 export const IMPORT_MAP =
-  '{ "imports": { "lit-html": "/lit-html/lit-html.js", "lit-html/": "/lit-html/", "/apis/pages/browser/": "/" } }';
+  '{ "imports": { "lit-html": "./lit-html/lit-html.js", "lit-html/": "./lit-html/", "../apis/pages/browser/": "./" } }';
 
 const STYLES = ['theme', 'components', 'controls', 'layout'].map((name) => `/styles/${name}.css`);
 
@@ -93,14 +93,16 @@ export function pageOf({ name, data = {}, texts, styles, scripts, links, tools, 
         ${end}
         <p class="unseen" id="announcer" aria-live="polite"></p>
         <noscript>
-          <p class="notice box" data-tone="info">This page needs JavaScript. The API is at /docs.</p>
+          <p class="notice box" data-tone="info">This page needs JavaScript. The API is at <a href="/docs">docs</a>.</p>
           <p class="notice box" data-tone="info" lang="pt-BR">
-            Esta página precisa de JavaScript. A API está em /docs.
+            Esta página precisa de JavaScript. A API está em <a href="/docs">docs</a>.
           </p>
         </noscript>
       </body>
     </html>`;
-  const named = markup.replaceAll(/data-text="([^"]+)"[^>]*>/g, (tag, key: string) => tag + english(key));
+  // All pages are in one folder, so relative URLs work under any path.
+  const relative = markup.replaceAll(/\b(href|src)="\//g, '$1="./');
+  const named = relative.replaceAll(/data-text="([^"]+)"[^>]*>/g, (tag, key: string) => tag + english(key));
   return named.replaceAll(
     /data-(label|placeholder|content)="([^"]+)"/g,
     (whole, kind: keyof typeof SHOWN_BY, key: string) => `${whole} ${SHOWN_BY[kind]}="${english(key)}"`,

@@ -52,7 +52,7 @@ function connect() {
 
 beforeEach(() => {
   vi.useFakeTimers();
-  vi.stubGlobal('location', { origin: 'http://shop.test' });
+  vi.stubGlobal('location', { href: 'http://shop.test/' });
   vi.stubGlobal('WebSocket', Socket);
   vi.spyOn(Math, 'random').mockReturnValue(0);
   Socket.all = [];

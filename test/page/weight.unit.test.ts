@@ -40,7 +40,7 @@ async function filesOf(page: string) {
     // `.ts` files are imported only for their types.
     await Promise.all(named.filter((file) => !file.endsWith('.ts')).map(read));
   };
-  const named = [...markup.matchAll(/(?:href|src)="\/([\w./-]+\.\w+)(?:#[\w-]+)?"/g)].map(([, file = '']) => file);
+  const named = [...markup.matchAll(/(?:href|src)="\.\/([\w./-]+\.\w+)(?:#[\w-]+)?"/g)].map(([, file = '']) => file);
   await Promise.all(named.map(read));
   return found;
 }

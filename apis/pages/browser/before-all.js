@@ -2,7 +2,7 @@
 
 // Applies the saved theme before the first paint. The switch is in view/theme.js.
 try {
-  const theme = localStorage.getItem('theme');
+  const theme = localStorage.getItem(`${location.pathname.replace(/[^/]*$/, '').slice(1)}theme`);
   if (theme === 'light' || theme === 'dark') document.documentElement.dataset.theme = theme;
 } catch {
   // Without local storage the page follows the system theme.

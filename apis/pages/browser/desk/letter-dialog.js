@@ -72,7 +72,7 @@ export function createLetterDialog(page, loadLine) {
       <h3>${text('message.timeline')}</h3>
       ${letter.log === 'complete' ? nothing : hint(text(`message.history.${letter.log}`))}
       ${letter.timeline.length === 0 ? html`<p class="quiet">${text('letter.no-attempt')}</p>` : timeline(page, letter)}
-      ${relatives(page, letter, '/')}
+      ${relatives(page, letter, './')}
       ${letter.history.length === 0 ? nothing : html`<h3>${text('letter.history')}</h3>`}
       <ol>
         ${letter.history.map((event) => historyEntry(page, event))}

@@ -33,7 +33,7 @@ export function createConnection(onFrame, onState) {
   /** Connects, unless there is already a connection. */
   function connect() {
     if (socket) return;
-    const opened = new WebSocket(`${location.origin.replace(/^http/, 'ws')}/ws`);
+    const opened = new WebSocket(new URL('ws', location.href).href.replace(/^http/, 'ws'));
     socket = opened;
     onState('connecting');
     expectFrame();

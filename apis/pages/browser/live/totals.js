@@ -53,7 +53,7 @@ export function startTotals(page) {
 
   const sample = document.getElementById('sample');
   if (!sample) return;
-  sample.textContent = sample.textContent.replace('{origin}', location.origin);
+  sample.textContent = sample.textContent.replace('{origin}', new URL('.', location.href).href.slice(0, -1));
   const copy = byId('copy-command');
   // The clipboard needs a secure origin. The command can still be selected by hand.
   copy.hidden = !window.isSecureContext;

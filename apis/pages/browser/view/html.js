@@ -23,7 +23,7 @@ export function draw(parent, content, otherwise) {
 }
 
 /** An icon from `icons.svg`, hidden from screen readers. @param {string} name */
-export const icon = (name) => html`<svg class="icon" aria-hidden="true"><use href=${`/icons.svg#${name}`}></use></svg>`;
+export const icon = (name) => html`<svg class="icon" aria-hidden="true"><use href=${`icons.svg#${name}`}></use></svg>`;
 
 /** User-provided text, whose direction does not affect the text around it. @param {string} text @param {string} [className] */
 export const foreignText = (text, className) => html`<bdi dir="auto" class=${className ?? nothing}>${text}</bdi>`;

@@ -1,10 +1,13 @@
 /** Values that local storage did not accept. They last as long as the page. @type {Map<string, string>} */
 const unkept = new Map();
 
+/** Pages under a path share their local storage with the host's own pages and with other desks. @param {string} name */
+export const storageKey = (name) => location.pathname.replace(/[^/]*$/, '').slice(1) + name;
+
 /** Reads a value from local storage, which may be disabled. @param {string} name */
 export function recall(name) {
   try {
-    return unkept.get(name) ?? localStorage.getItem(name) ?? undefined;
+    return unkept.get(name) ?? localStorage.getItem(storageKey(name)) ?? undefined;
   } catch {
     return unkept.get(name);
   }
@@ -13,7 +16,7 @@ export function recall(name) {
 /** @param {string} name @param {string} value */
 export function remember(name, value) {
   try {
-    localStorage.setItem(name, value);
+    localStorage.setItem(storageKey(name), value);
     unkept.delete(name);
   } catch {
     unkept.set(name, value);

@@ -47,11 +47,11 @@ export async function saveFile(path, name) {
 /** @param {string} address @param {Options} options @returns {Promise<unknown>} */
 const answerOf = async (address, options) => (await answerTo(address, options)).json().catch(() => undefined);
 
-/** @param {string} address @param {Options} options */
+/** The address is that of the API's documentation. It is made relative, because the pages may be mounted under a path. @param {string} address @param {Options} options */
 async function answerTo(address, options) {
   const token = recall(DESK_TOKEN);
   const headers = { ...options.headers, ...(token && { 'x-desk-token': token }) };
-  const answer = await fetch(address, { ...options, headers }).catch(() => undefined);
+  const answer = await fetch(`.${address}`, { ...options, headers }).catch(() => undefined);
   if (answer?.ok) return answer;
   const body = /** @type {unknown} */ (await answer?.json().catch(() => undefined));
   const { message, code } = /** @type {{ message?: string, code?: string }} */ (body ?? {});

@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { onDemand } from './dialog.js';
 import { byId, draw, foreignText, icon } from './html.js';
-import { recall, remember } from './remembered.js';
+import { recall, remember, storageKey } from './remembered.js';
 import { ask, DESK_TOKEN, post, RequestFailed, whyItFailed } from './request.js';
 
 /** @import { Page } from './page.js' */
@@ -60,7 +60,7 @@ function createSession({ clock, everySecond }) {
     document.addEventListener(sign, () => (usedAt = performance.now()), { passive: true, capture: true });
   // Another tab logged in or out.
   window.addEventListener('storage', ({ key }) => {
-    if (key === DESK_TOKEN) void look();
+    if (key === storageKey(DESK_TOKEN)) void look();
   });
   everySecond(() => {
     // The expiry can only be checked against the server's time.

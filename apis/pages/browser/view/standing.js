@@ -20,8 +20,8 @@ export const groupKey = (key, className) =>
  */
 export function standingNote({ formats }, { message_id: id, next_attempt_at: due }, standing, more) {
   const { lane, group, status, behind, service } = standing;
-  const first = behind && (status === 'blocked' ? `/desk${letterLink.hashOf(behind)}` : messageLink.hashOf(behind));
-  const atDesk = html`<p><a href="/desk${messageLink.hashOf(id)}">${text('line.at-desk')}</a></p>`;
+  const first = behind && (status === 'blocked' ? `desk${letterLink.hashOf(behind)}` : messageLink.hashOf(behind));
+  const atDesk = html`<p><a href="desk${messageLink.hashOf(id)}">${text('line.at-desk')}</a></p>`;
   const isStuck = status === 'blocked' || status === 'blocking';
   return html`<div class="standing well entry small" data-tone=${isStuck ? 'warn' : 'info'} data-status=${status}>
     <p class="firm">

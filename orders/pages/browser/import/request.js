@@ -29,7 +29,7 @@ export const IMPORTS = '/v0/orders/import';
 export const upload = (file, parameters, { key, signal, onProgress }) =>
   new Promise((resolve, reject) => {
     const request = new XMLHttpRequest();
-    request.open('POST', `${IMPORTS}?${new URLSearchParams(parameters)}`);
+    request.open('POST', `.${IMPORTS}?${new URLSearchParams(parameters)}`);
     request.responseType = 'json';
     // The server recognizes the format. Browsers name it after the file extension and the programs that are installed.
     request.setRequestHeader('content-type', 'application/octet-stream');
