@@ -14,6 +14,7 @@ import type { ConsumerHandle, Running } from './runtime/embedded.ts';
 import type { Address, Service } from './runtime/lifecycle.ts';
 
 export { default as Type, type Static } from 'typebox';
+export { type Channel, type ChannelOptions, slack, webhook, type WebhookChannelOptions } from './config/channels.ts';
 export type { Config, ConfigDefinition, Program, Source } from './config/define.ts';
 export { defineConfig } from './released/config.ts';
 export type { SourceTable } from './messages/source-table.ts';
@@ -78,7 +79,7 @@ export async function startConsumer(config: Config, options: StartOptions = {}):
 /** Starts the web process inside your application, on a port of its own. See `startConsumer`. */
 export async function startWeb(config: Config, options: StartOptions = {}): Promise<RunningWeb> {
   const { webService } = await import('./apis/web/process.ts');
-  return embed(webService(environmentFor(config, options), config.kinds, config.warnings), options);
+  return embed(webService(environmentFor(config, options), config.kinds, config), options);
 }
 
 /** Starts one of the sources in the config inside your application. See `startConsumer`. */
@@ -116,7 +117,7 @@ export async function runSource(env: NodeJS.ProcessEnv, config: Config): Promise
 /** Runs the web process, which serves the pages, the desk and the HTTP API. See `runConsumer`. */
 export async function runWeb(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
   const { runWeb: run } = await import('./apis/web/process.ts');
-  return run(environmentOf(config, env), adaptKinds(config.kinds), config.warnings);
+  return run(environmentOf(config, env), adaptKinds(config.kinds), config);
 }
 
 /** The earlier name of `runWeb`. */

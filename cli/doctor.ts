@@ -25,6 +25,7 @@ const NO_CONFIG: Config = {
   listeners: [],
   settings: {},
   programs: {},
+  notify: [],
   compose: undefined,
   warnings: [],
 };

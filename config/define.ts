@@ -11,6 +11,7 @@ import { configuredTablesOf, kindsOfPatterns } from '../messages/table-patterns.
 import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import { ignoredOptions, optionsOf, unknownOptions } from '../runtime/options.ts';
 import { overriding } from '../runtime/released-names.ts';
+import { type Channel, configureChannels, type ConfiguredChannel, faultsOfChannels } from './channels.ts';
 import { findSetting, KNOWN_SETTINGS, type Settings, unknownSetting } from './settings.ts';
 import { faultsOfTables, warningsOfTables } from './tables.ts';
 import { warningsOfDeletions, warningsOfKind } from './warnings.ts';
@@ -51,8 +52,10 @@ export interface ConfigDefinition {
   kinds?: readonly AnyKind[];
   /** Source APIs by name. */
   sources?: Readonly<Record<string, Source>>;
-  /** Listeners observe each consumer, for example to report dead letters. */
+  /** Listeners observe each consumer, for example to count attempts in your own metrics. */
   listeners?: readonly Listener[];
+  /** Where web processes report dead letters and other trouble, such as `[slack(process.env.SLACK_URL)]`. */
+  notify?: readonly Channel[];
   /** Defaults for settings. Environment variables take precedence, and secrets belong there. */
   settings?: Settings;
   programs?: Readonly<Record<string, Program>>;
@@ -64,6 +67,7 @@ export interface Config {
   readonly kinds: Kinds;
   readonly sources: Readonly<Record<string, ConfiguredSource>>;
   readonly listeners: readonly Listener[];
+  readonly notify: readonly ConfiguredChannel[];
   /** As texts, like environment variables. */
   readonly settings: Readonly<Record<string, string>>;
   readonly programs: Readonly<Record<string, Program>>;
@@ -72,7 +76,7 @@ export interface Config {
   readonly warnings: readonly string[];
 }
 
-const OPTIONS = ['kinds', 'sources', 'listeners', 'settings', 'programs', 'compose'];
+const OPTIONS = ['kinds', 'sources', 'listeners', 'notify', 'settings', 'programs', 'compose'];
 
 /** Finds mistakes that the core cannot know about. The kinds have not been checked yet. */
 type Rule = (kinds: readonly AnyKind[], sources: Readonly<Record<string, ConfiguredSource>>) => string[];
@@ -80,6 +84,7 @@ type Rule = (kinds: readonly AnyKind[], sources: Readonly<Record<string, Configu
 /** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
 export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
   const { kinds: listed = [], sources: given = {}, listeners = [], settings = {}, programs = {}, compose } = definition;
+  const { notify = [] } = definition;
   const sources = Object.fromEntries(Object.entries(given).map(([name, source]) => [name, configured(source)]));
   const kinds = Array.isArray(listed) ? withKindsOfTables(listed, sources) : listed;
   const faults = [
@@ -89,6 +94,7 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
     ...rule(Array.isArray(kinds) ? kinds : [], sources),
     ...faultsOfTables(given),
     ...faultsOfListeners(listeners),
+    ...faultsOfChannels(notify, (name) => canHaveKind(kinds, sources, name)),
     ...faultsOfSettings(settings),
   ];
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
@@ -98,8 +104,22 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
     ...warningsOfOptions(definition),
     ...warningsOfTables(given),
   ];
-  return { kinds: kindsOf(...kinds), sources, listeners, settings: textsOf(settings), programs, compose, warnings };
+  return {
+    kinds: kindsOf(...kinds),
+    sources,
+    listeners,
+    notify: configureChannels(notify),
+    settings: textsOf(settings),
+    programs,
+    compose,
+    warnings,
+  };
 }
+
+/** The kinds of the tables that a pattern matches are not known before the system runs. */
+const canHaveKind = (kinds: unknown, sources: Readonly<Record<string, ConfiguredSource>>, name: string): boolean =>
+  (Array.isArray(kinds) && kinds.some((kind) => fieldsOf(kind).name === name)) ||
+  Object.entries(sources).some(([source, { attached }]) => attached && kindsOfPatterns(source, attached).length > 0);
 
 function faultsOfKinds(kinds: unknown): string[] {
   if (!Array.isArray(kinds) || kinds.length === 0)

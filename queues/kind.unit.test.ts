@@ -206,7 +206,7 @@ describe('mistakes', () => {
     const database = 'postgres://database/destination';
     const env = { RABBITMQ_URL: 'amqp://broker', DESTINATION_DATABASE_URL: database, ATTEMPT_LOG_URL: database };
     expect(() => setUpConsumer(env, kinds)).toThrow('orders is one of our own exchanges');
-    expect(() => webService(env, kinds, [])).toThrow('orders is one of our own exchanges');
+    expect(() => webService(env, kinds, {})).toThrow('orders is one of our own exchanges');
     expect(() => setUpConsumer({ ...env, RABBITMQ_PREFIX: 'ingestion.' }, kinds)).not.toThrow();
   });
 });

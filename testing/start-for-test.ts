@@ -66,7 +66,8 @@ const OF_DEPLOYMENT = /_URLS?$|_PORT$|^OTEL_|^(HTTP_HOST|INTAKE_HOST|LANES|MIGRA
 
 /**
  * Starts a private system for a test: PostgreSQL and RabbitMQ in a temporary folder on free ports, and a consumer in this process, so that
- * mocks apply to the handlers. It takes no settings from the environment or from `.env`, and does not start the sources of the config.
+ * mocks apply to the handlers. It takes no settings from the environment or from `.env`, does not start the sources of the config,
+ * and sends no notifications.
  */
 export async function startForTest(given: Config, options: TestOptions = {}): Promise<TestSystem> {
   // Loaded here, so that tests that only use `tryKind` do not pay for them.
@@ -102,7 +103,7 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
     const kinds = await Promise.all(
       [...isolated.kinds.values()].map((kind) => forPrivateBroker(kind, env.RABBITMQ_URL)),
     );
-    const config = { ...isolated, kinds: kindsOf(...kinds) };
+    const config = { ...isolated, kinds: kindsOf(...kinds), notify: [] };
 
     const { logger, timeout = 60_000 } = options;
     const own = Object.entries(options.settings ?? {}).filter(([name]) => !namesOf(name).some((one) => one in env));

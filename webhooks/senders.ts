@@ -1,8 +1,9 @@
 // The signature schemes of the built-in senders.
-import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
+import { createSecretKey, hash, type KeyObject } from 'node:crypto';
 import { decodeJson } from '../messages/arrival.ts';
 import { fieldsOf } from '../messages/body.ts';
 import { unknownOptions } from '../runtime/options.ts';
+import { isSecret, isStandardSecret, signatureOf, standardKeyOf } from '../runtime/signatures.ts';
 import {
   InvalidSignatureError,
   isSameSignature,
@@ -67,8 +68,7 @@ export const shopify = (options: UntimedSenderOptions): SenderWebhook =>
 
 /** Accepts the events of senders that follow Standard Webhooks or use Svix. The key is the header `webhook-id` or `svix-id`. */
 export function standardWebhooks(options: TimedSenderOptions): SenderWebhook {
-  const encoded = secretsOf(options).map((secret) => secret.replace(/^whsec_/, ''));
-  const keys = encoded.map((secret) => createSecretKey(secret, 'base64'));
+  const keys = secretsOf(options).map(standardKeyOf);
   const read = (request: WebhookRequest): WebhookEvent => {
     const brand = request.headers['webhook-signature'] === undefined && request.headers['svix-id'] ? 'svix' : 'webhook';
     const signatures = withPrefix(headerOf(request, `${brand}-signature`).split(' '), 'v1,');
@@ -77,8 +77,7 @@ export function standardWebhooks(options: TimedSenderOptions): SenderWebhook {
     checkTime(time, options);
     return { key, type: textOf(fieldsOf(request.json()).type), json: request.raw };
   };
-  // Node skips what is not base64, so a wrong secret could become an empty key.
-  const faults = encoded.every((secret) => /^[A-Za-z0-9+/]{2,}={0,2}\s*$/.test(secret))
+  const faults = secretsOf(options).every(isStandardSecret)
     ? []
     : ['a secret is not whsec_ followed by base64. Copy it from the sender, or encode a plain secret as base64'];
   return senderOf('standardWebhooks', options, ['tolerance'], read, faults);
@@ -100,8 +99,6 @@ function senderOf(
   };
   return Object.assign(webhook, { faults });
 }
-
-const isSecret = (secret: unknown): secret is string => typeof secret === 'string' && secret.trim() !== '';
 
 const secretsOf = (options: unknown): string[] => [fieldsOf(options).secret].flat().filter(isSecret);
 
@@ -136,8 +133,7 @@ function checkSignature(
   encoding: 'hex' | 'base64',
 ): void {
   const isValid = keys.some((key) => {
-    // Node reads headers as Latin-1, so this restores their bytes.
-    const expected = createHmac('sha256', key).update(head, 'latin1').update(raw).digest(encoding);
+    const expected = signatureOf(key, head, raw, encoding);
     return signatures.some((signature) => isSameSignature(signature, expected));
   });
   if (!isValid) throw new InvalidSignatureError();

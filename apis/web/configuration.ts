@@ -52,6 +52,7 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
     sourceApis: listSourceApis(settings.SOURCE_API_URLS),
     verifyInterval: parseDuration(settings.VERIFY_INTERVAL),
     allowedOrigins: listOrigins(settings),
+    deskUrl: settings.DESK_URL.replace(/\/+$/, '') || undefined,
     trustedProxies: settings.TRUSTED_PROXIES,
     maxClients: settings.WEB_MAX_CLIENTS,
     repeats: {

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import type { Config } from '../../config/define.ts';
 import { checkStores } from '../../db/check-stores.ts';
 import { openAttemptLog } from '../../db/attempt-log/open.ts';
 import { learnTables } from '../../db/destination/descriptions.ts';
@@ -43,11 +44,14 @@ import { createLineCounter } from './waiting/counts.ts';
 /** Limits for a statement that a request waits for, in milliseconds. */
 const TIMEOUTS = { statementTimeout: 5_000, queryTimeout: 8_000 };
 
+/** The parts of the config that the web process reads besides the kinds. */
+type WebConfig = Partial<Omit<Config, 'kinds'>>;
+
 /** Runs a web process for these kinds of messages until it is stopped. Prints invalid settings and sets exit code 1. */
-export async function runWeb(env: NodeJS.ProcessEnv, kinds: Kinds, warnings: readonly string[] = []): Promise<void> {
+export async function runWeb(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConfig = {}): Promise<void> {
   keepHeapSmall();
   try {
-    await runProcess(webService(env, kinds, warnings));
+    await runProcess(webService(env, kinds, config));
   } catch (error) {
     if (!(error instanceof ConfigurationError)) throw error;
     process.stderr.write(`The settings of the web process are invalid:\n${error.message}\n`);
@@ -58,7 +62,8 @@ export async function runWeb(env: NodeJS.ProcessEnv, kinds: Kinds, warnings: rea
 type Addresses = Address & { intake?: Address };
 
 /** Describes the web process. Throws a `ConfigurationError` if settings are invalid. */
-export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, warnings: readonly string[]): Service<Addresses> {
+export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConfig): Service<Addresses> {
+  const { warnings = [] } = config;
   const configuration = readWebConfiguration(env);
   checkForWeb(kinds);
   checkForBroker(kinds, configuration.rabbitmq);
