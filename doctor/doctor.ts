@@ -193,7 +193,8 @@ async function checksOf(
   const at = (port: number, host = web.http.host) => (port === 0 ? [] : [`http://${addressOf(host)}:${port}`]);
   const running = (name: string, setting: string, urls: readonly string[]): Check[] =>
     urls.map((url) => ({ subject: name, run: (report) => checkProcess(report, { name, url, setting }) }));
-  const webUrls = env.BALANCE_URL ? [env.BALANCE_URL] : at(web.http.port);
+  const webUrl = [env.WEB_URL, env.BALANCE_URL].find((url = '') => /^https?:/.test(url) && URL.canParse(url));
+  const webUrls = webUrl ? [webUrl] : at(web.http.port);
   const apis = listSourceApis(env.SOURCE_API_URLS ?? '').flatMap(({ system: name, url }) =>
     running(`source ${name}`, isHere(url) ? 'HTTP_PORT' : 'SOURCE_API_URLS', [url]),
   );

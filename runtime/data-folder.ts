@@ -32,8 +32,12 @@ export function loadProjectSettings(isLauncher = false): void {
 /** Returns the settings in the same files, and leaves `process.env` as it is. `env` may name another data folder. */
 export function readProjectSettings(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const own = readSettings(join(ROOT, '.env'));
-  return overriding(readSettings(join(dataFolder({ ...own, ...env }), ADDRESS_FILE)), own);
+  return overriding(readRunningSettings({ ...own, ...env }), own);
 }
+
+/** Returns only the settings of the services that run on this machine. */
+export const readRunningSettings = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
+  readSettings(join(dataFolder(env), ADDRESS_FILE));
 
 /** Name of the folder for the desk's secrets in the data folder. */
 export const DESK_FOLDER = 'desk';

@@ -1,13 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { readConfiguration } from '../../../runtime/configuration.ts';
 import { isDemonstration } from '../../../runtime/data-folder.ts';
 import { inColumns, reasonOf } from '../../../runtime/logger.ts';
 import { RELEASED_SERVICES } from '../../../runtime/released-names.ts';
-import { launcherSettings, webSettings } from '../../../runtime/settings.ts';
 import { labelOf, summaryOf, unaccountedIn } from '../../verify/result.ts';
+import { createWebClient, EXIT } from '../client.ts';
 import type { Balance } from './schema.ts';
-
-export const BALANCE_EXIT = { balanced: 0, unaccounted: 1, not_quiet: 2, not_known: 3 } as const;
 
 /** Milliseconds to wait until the system is quiet. The web process reports missing rows after 12 s without a change. */
 const QUIET_TIMEOUT = 30_000;
@@ -27,61 +24,28 @@ const COLUMNS = [
 /** These columns are only shown if a source has such messages. */
 const NONE = { scheduled: 0, blocked: 0, filtered: 0 };
 
-/** Asks the web process at `url` or BALANCE_URL. The default is the one on this machine. `code` is one of `BALANCE_EXIT`. */
-export async function askBalance(env: NodeJS.ProcessEnv, web?: string): Promise<{ code: number; text: string }> {
-  const { BALANCE_URL, WEB_PORT } = launcherSettings;
-  const settings = readConfiguration({ BALANCE_URL, WEB_PORT }, env);
-  const url = web ?? (settings.BALANCE_URL || `http://127.0.0.1:${settings.WEB_PORT}`);
+/** Asks the web process at `url`, or the one that the settings name. `code` is one of `EXIT`. */
+export async function askBalance(env: NodeJS.ProcessEnv, url?: string): Promise<{ code: number; text: string }> {
   try {
-    const read = balanceReader(url, env);
+    const web = createWebClient(env, url);
     const giveUpAt = Date.now() + QUIET_TIMEOUT;
     for (;;) {
-      const balance = await read();
+      const balance = await web.get<Balance>('/v0/balance');
       const { code, text } = verdictOf(balance);
-      if (code !== BALANCE_EXIT.not_quiet || Date.now() > giveUpAt)
+      if (code !== EXIT.inProgress || Date.now() > giveUpAt)
         return { code, text: `${balanceTable(balance)}\n\n${text}` };
       await sleep(1_000);
     }
   } catch (error) {
-    const text = `Reading the balance from ${url} failed: ${reasonOf(error)}\nStart the system, or use --url.`;
-    return { code: BALANCE_EXIT.not_known, text };
+    return { code: EXIT.failed, text: `Reading the balance failed. ${reasonOf(error)}` };
   }
-}
-
-/** Reads the balance, and logs in if the web process requires it (DESK_READING=login). */
-function balanceReader(web: string, env: NodeJS.ProcessEnv): () => Promise<Balance> {
-  const headers: Record<string, string> = {};
-  const read = () => fetch(new URL('/v0/balance', web), { headers, signal: AbortSignal.timeout(60_000) });
-  const logIn = async () => {
-    const { DESK_OPERATOR_NAME } = webSettings;
-    const { DESK_OPERATOR_NAME: name } = readConfiguration({ DESK_OPERATOR_NAME }, env);
-    const password = env.DESK_OPERATOR_PASSWORD;
-    if (!password)
-      throw new Error(`the web process requires a login: set DESK_OPERATOR_PASSWORD to the password of ${name}`);
-    const login = await fetch(new URL('/v0/login', web), {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ name, password }),
-    });
-    if (!login.ok) throw new Error(`the login as ${name} failed: ${await login.text()}`);
-    headers.authorization = `Bearer ${((await login.json()) as { token: string }).token}`;
-  };
-  return async () => {
-    let answer = await read();
-    if (answer.status === 401) {
-      await logIn();
-      answer = await read();
-    }
-    if (!answer.ok) throw new Error(`the response has status ${answer.status}: ${(await answer.text()).slice(0, 500)}`);
-    return (await answer.json()) as Balance;
-  };
 }
 
 export function verdictOf({ balanced, quiet, sources, queues }: Balance): { code: number; text: string } {
   if (balanced === true) {
     const blocked = sources.reduce((sum, source) => sum + (source.blocked ?? 0), 0);
     const note = `\n${blocked} messages wait behind dead letters. Redrive or discard those at the desk, which lists the blocked groups.`;
-    return { code: BALANCE_EXIT.balanced, text: `Balanced: every row is accounted for.${blocked > 0 ? note : ''}` };
+    return { code: EXIT.ok, text: `Balanced: every row is accounted for.${blocked > 0 ? note : ''}` };
   }
   const wrong = sources.flatMap(({ source, difference, changed, received }) => {
     if (received) return [];
@@ -105,7 +69,7 @@ export function verdictOf({ balanced, quiet, sources, queues }: Balance): { code
   );
   if (stopped.length > 0)
     return {
-      code: BALANCE_EXIT.unaccounted,
+      code: EXIT.wrong,
       text: [
         'NOT BALANCED. A stopped table resumes automatically once it is fixed.',
         ...stopped,
@@ -115,25 +79,19 @@ export function verdictOf({ balanced, quiet, sources, queues }: Balance): { code
       ].join('\n'),
     };
   if (different.length + ofReceived.length > 0)
-    return {
-      code: BALANCE_EXIT.unaccounted,
-      text: ['NOT BALANCED.', ...different, ...ofReceived, ...wrong].join('\n'),
-    };
+    return { code: EXIT.wrong, text: ['NOT BALANCED.', ...different, ...ofReceived, ...wrong].join('\n') };
   if (wrong.length > 0)
-    return {
-      code: BALANCE_EXIT.unaccounted,
-      text: ['NOT BALANCED, although nothing is in flight.', ...wrong].join('\n'),
-    };
+    return { code: EXIT.wrong, text: ['NOT BALANCED, although nothing is in flight.', ...wrong].join('\n') };
   const read = sources.flatMap(({ received }) => received?.queues ?? []);
   const unreachable = read.filter(({ state }) => state === 'unreachable').map(({ name }) => name);
   if (unreachable.length > 0) {
     const text = `Unknown: the web process cannot reach the broker of queue ${unreachable.join(' and ')}. order-ingestion doctor says why.`;
-    return { code: BALANCE_EXIT.not_known, text };
+    return { code: EXIT.failed, text };
   }
   if (quiet) {
     const away = sources.filter(({ reachable }) => !reachable).map(({ source }) => source);
     const text = `Unknown: the web process cannot reach the API of ${away.join(' and ')}. Check SOURCE_API_URLS.`;
-    return { code: BALANCE_EXIT.not_known, text };
+    return { code: EXIT.failed, text };
   }
   const reasons = [
     ...sources.map(({ source, running }) => running && `a run of ${source} is publishing rows`),
@@ -148,7 +106,7 @@ export function verdictOf({ balanced, quiet, sources, queues }: Balance): { code
     queues.retries && `${queues.retries} messages are waiting for a retry`,
   ].filter((reason) => typeof reason === 'string');
   const why = reasons.join('; ') || 'the numbers are still changing';
-  return { code: BALANCE_EXIT.not_quiet, text: `Unknown until the system is quiet: ${why}. Try again later.` };
+  return { code: EXIT.inProgress, text: `Unknown until the system is quiet: ${why}. Try again later.` };
 }
 
 function faultsOfReceived({ source, received }: Balance['sources'][number]): string[] {

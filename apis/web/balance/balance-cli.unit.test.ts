@@ -2,7 +2,8 @@ import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { expect, test } from 'vitest';
 import type { Balance } from './schema.ts';
-import { askBalance, BALANCE_EXIT, verdictOf } from './balance-cli.ts';
+import { askBalance, verdictOf } from './balance-cli.ts';
+import { EXIT } from '../client.ts';
 
 const source = {
   ...{ source: 'system_1', reachable: true, running: false, rows: 1200, unpublished: 0, in_flight: 0, stored: 1000 },
@@ -18,33 +19,33 @@ const balanced: Balance = {
 };
 const open = { ...balanced, quiet: false, balanced: null, sources: [{ ...source, difference: null }] };
 
-test.each<[string, Balance, keyof typeof BALANCE_EXIT, RegExp]>([
-  ['balanced books', balanced, 'balanced', /^Balanced/],
+test.each<[string, Balance, keyof typeof EXIT, RegExp]>([
+  ['balanced books', balanced, 'ok', /^Balanced/],
   [
     'a stopped table, although messages are in flight',
     {
       ...{ ...open, balanced: false },
       sources: [{ ...source, difference: null, stopped: [{ table: 'users', problem: 'column', reason: 'Add fax' }] }],
     },
-    'unaccounted',
+    'wrong',
     /NOT BALANCED.*\nsystem_1: users is stopped. Add fax/,
   ],
   [
     'a row that is missing',
     { ...balanced, balanced: false, sources: [{ ...source, difference: 3, in_flight: 3 }] },
-    'unaccounted',
+    'wrong',
     /NOT BALANCED.*\n.*3 rows .*\/v0\/balance\/system_1\/unaccounted/,
   ],
   [
     'a settled row that is missing in its source',
     { ...balanced, balanced: false, sources: [{ ...source, difference: -1, in_flight: -1 }] },
-    'unaccounted',
+    'wrong',
     /1 more messages are settled/,
   ],
   [
     'a changed row that nobody publishes',
     { ...balanced, balanced: false, sources: [{ ...source, changed: 2 }] },
-    'unaccounted',
+    'wrong',
     /2 rows have changed.*\/v0\/process\/run/,
   ],
   [
@@ -57,34 +58,34 @@ test.each<[string, Balance, keyof typeof BALANCE_EXIT, RegExp]>([
         { ...source, reachable: false, difference: null },
       ],
     },
-    'unaccounted',
+    'wrong',
     /3 rows/,
   ],
   [
     'an unavailable source',
     { ...balanced, balanced: null, sources: [{ ...source, reachable: false, difference: null }] },
-    'not_known',
+    'failed',
     /cannot reach the API of system_1/,
   ],
-  ['a run', { ...open, sources: [{ ...source, running: true }] }, 'not_quiet', /a run of system_1/],
+  ['a run', { ...open, sources: [{ ...source, running: true }] }, 'inProgress', /a run of system_1/],
   [
     'a queue that is not empty',
     { ...open, queues: { ...open.queues, primary_queue: 7 } },
-    'not_quiet',
+    'inProgress',
     /7 messages in the queues/,
   ],
   [
     'unacknowledged messages',
     { ...open, queues: { ...open.queues, in_hand: 5 } },
-    'not_quiet',
+    'inProgress',
     /5 unacknowledged messages/,
   ],
-  ['retries', { ...open, queues: { ...open.queues, retries: 4 } }, 'not_quiet', /4 messages are waiting/],
-  ['no broker', { ...open, queues: { ...open.queues, primary_queue: null } }, 'not_quiet', /cannot reach the broker/],
-  ['a recent change', open, 'not_quiet', /numbers are still changing/],
+  ['retries', { ...open, queues: { ...open.queues, retries: 4 } }, 'inProgress', /4 messages are waiting/],
+  ['no broker', { ...open, queues: { ...open.queues, primary_queue: null } }, 'inProgress', /cannot reach the broker/],
+  ['a recent change', open, 'inProgress', /numbers are still changing/],
 ])('%s has its own exit code and message', (_, answer, code, text) => {
   const verdict = verdictOf(answer);
-  expect(verdict.code).toBe(BALANCE_EXIT[code]);
+  expect(verdict.code).toBe(EXIT[code]);
   expect(verdict.text).toMatch(text);
 });
 
@@ -99,6 +100,7 @@ test('reads the balance from the given storefront and prints a table', async () 
   const asked = await askBalance({}, url);
   expect(asked.code).toBe(0);
   expect(await askBalance({ BALANCE_URL: url })).toEqual(asked);
+  expect(await askBalance({ WEB_URL: url, BALANCE_URL: 'the earlier name' })).toEqual(asked);
   expect(await askBalance({ WEB_PORT: String(port) })).toEqual(asked);
   expect(asked.text.split('\n').slice(0, 2)).toEqual([
     'source     rows   unpublished   in flight   stored   dead   discarded   difference',
@@ -107,8 +109,8 @@ test('reads the balance from the given storefront and prints a table', async () 
   server.close();
   server.closeAllConnections();
   expect(await askBalance({ BALANCE_URL: url })).toEqual({
-    code: BALANCE_EXIT.not_known,
-    text: expect.stringMatching(/^Reading the balance .* failed: \w+.*\nStart the system/) as string,
+    code: EXIT.failed,
+    text: expect.stringMatching(/^Reading the balance failed.* cannot be reached: \w+.*\nStart the system/) as string,
   });
 });
 
@@ -123,7 +125,7 @@ test('logs in with the credentials in the environment if the storefront requires
         response.end(JSON.stringify(isRight ? { token: 'abc' } : { code: 'LOGIN_REFUSED' }));
       } else {
         response.statusCode = request.headers.authorization === 'Bearer abc' ? 200 : 401;
-        response.end(JSON.stringify(balanced));
+        response.end(JSON.stringify(response.statusCode === 200 ? balanced : { code: 'NOT_LOGGED_IN' }));
       }
     });
   });
@@ -133,12 +135,12 @@ test('logs in with the credentials in the environment if the storefront requires
   expect((await askBalance({ ...env, DESK_OPERATOR_PASSWORD: 'right' })).code).toBe(0);
   expect(asked.map((one) => one.slice(0, 16))).toEqual(['GET /v0/balance ', 'POST /v0/login {', 'GET /v0/balance ']);
   const refused = await askBalance({ ...env, DESK_OPERATOR_PASSWORD: 'wrong' });
-  expect(refused.code).toBe(BALANCE_EXIT.not_known);
-  expect(refused.text).toMatch(/the login as viewer failed: .*LOGIN_REFUSED/);
+  expect(refused.code).toBe(EXIT.failed);
+  expect(refused.text).toMatch(/The login as viewer failed. Check DESK_OPERATOR_PASSWORD/);
   expect(refused.text).not.toContain('wrong');
   const without = await askBalance({ BALANCE_URL: url });
-  expect(without.code).toBe(BALANCE_EXIT.not_known);
-  expect(without.text).toMatch(/requires a login: set DESK_OPERATOR_PASSWORD to the password of operator/);
+  expect(without.code).toBe(EXIT.failed);
+  expect(without.text).toMatch(/requires a login. Set API_TOKEN/);
   server.close();
   server.closeAllConnections();
 });

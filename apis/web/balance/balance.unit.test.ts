@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Total } from '../../../db/destination/totals.ts';
 import { balanceOf, createStillness, type BalanceReads } from './balance.ts';
-import { BALANCE_EXIT, balanceTable, verdictOf } from './balance-cli.ts';
+import { balanceTable, verdictOf } from './balance-cli.ts';
+import { EXIT } from '../client.ts';
 import type { ReceivedSource } from './received.ts';
 import { emptyResult, type TableResult } from '../../verify/result.ts';
 import { listSourceApis } from '../configuration.ts';
@@ -189,30 +190,24 @@ const queueBooks = (
     ],
   });
 
-test.each<[string, BalanceReads, boolean | null, keyof typeof BALANCE_EXIT, RegExp]>([
-  ['an empty queue', queueBooks({}, 'readable', 0), true, 'balanced', /^Balanced/],
-  ['a backlog', queueBooks({}, 'readable', 5), null, 'not_quiet', /5 messages in queue billing/],
-  ['a waiting message', queueBooks({ waiting: 1, stored: 6 }, 'readable', 0), null, 'not_quiet', /^Unknown/],
+test.each<[string, BalanceReads, boolean | null, keyof typeof EXIT, RegExp]>([
+  ['an empty queue', queueBooks({}, 'readable', 0), true, 'ok', /^Balanced/],
+  ['a backlog', queueBooks({}, 'readable', 5), null, 'inProgress', /5 messages in queue billing/],
+  ['a waiting message', queueBooks({ waiting: 1, stored: 6 }, 'readable', 0), null, 'inProgress', /^Unknown/],
   [
     'a lost message and a backlog',
     queueBooks({ stored: 6 }, 'readable', 5),
     false,
-    'unaccounted',
+    'wrong',
     /1 received messages are unaccounted/,
   ],
-  [
-    'a surplus message',
-    queueBooks({ dead: 3 }, 'readable', 0),
-    false,
-    'unaccounted',
-    /1 more messages than were received/,
-  ],
-  ['a missing queue', queueBooks({}, 'missing', null), false, 'unaccounted', /queue billing does not exist/],
-  ['an unreachable broker', queueBooks({}, 'unreachable', null), null, 'not_known', /broker of queue billing/],
+  ['a surplus message', queueBooks({ dead: 3 }, 'readable', 0), false, 'wrong', /1 more messages than were received/],
+  ['a missing queue', queueBooks({}, 'missing', null), false, 'wrong', /queue billing does not exist/],
+  ['an unreachable broker', queueBooks({}, 'unreachable', null), null, 'failed', /broker of queue billing/],
 ])('the books of a queue with %s', (_, reads, balanced, exit, text) => {
   const balance = balanceOf(reads, moving, NOW);
   expect(balance.balanced).toBe(balanced);
-  expect(verdictOf(balance).code).toBe(BALANCE_EXIT[exit]);
+  expect(verdictOf(balance).code).toBe(EXIT[exit]);
   expect(verdictOf(balance).text).toMatch(text);
 });
 

@@ -1,0 +1,207 @@
+// The client of the web API, for commands.
+import { unescape } from 'node:querystring';
+import { readConfiguration } from '../../runtime/configuration.ts';
+import { CodedError, reasonOf } from '../../runtime/logger.ts';
+import { launcherSettings, webSettings } from '../../runtime/settings.ts';
+
+/** The exit codes of all commands that ask the web process. `failed`: it is unreachable, or it has refused the command. */
+export const EXIT = { ok: 0, wrong: 1, inProgress: 2, failed: 3 } as const;
+
+/** In milliseconds. Starting an operation counts its letters, which takes a while if there are millions. */
+const TIMEOUTS = { GET: 60_000, POST: 240_000 };
+
+/** A request has failed. `code` is the one in the response of the API, if there is one, and the message says what to do. */
+export class WebError extends CodedError {
+  override readonly name = 'WebError';
+  /** Undefined if there was no response. */
+  readonly status: number | undefined;
+  /** Whether the same request may succeed later, for example after a restart. */
+  readonly isTemporary: boolean;
+  constructor(code: string, message: string, status?: number) {
+    super(code, message);
+    this.status = status;
+    this.isTemporary = status === undefined || [429, 502, 503, 504].includes(status);
+  }
+}
+
+export type Query = Record<string, string | number | boolean | undefined>;
+
+/** Each function rejects with a `WebError`. Paths begin with a slash. */
+export interface WebClient {
+  /** Without a login and without a slash at the end. */
+  url: string;
+  get: <Answer>(path: string, query?: Query) => Promise<Answer>;
+  /** A body that is a string is sent as it is, so that its numbers keep all their digits. */
+  post: <Answer>(path: string, body?: unknown, options?: { timeout?: number }) => Promise<Answer>;
+  download: (path: string) => Promise<Buffer>;
+}
+
+interface Asked {
+  method: keyof typeof TIMEOUTS;
+  path: string;
+  body?: unknown;
+  timeout?: number;
+}
+
+/** The URL of the web process according to the settings. The default is the one on this machine. */
+export function webUrlIn(env: NodeJS.ProcessEnv): string {
+  const { WEB_PORT } = launcherSettings;
+  return env.WEB_URL || env.BALANCE_URL || `http://127.0.0.1:${readConfiguration({ WEB_PORT }, env).WEB_PORT}`;
+}
+
+/**
+ * Sends API_TOKEN with each request. If the web process does not accept it, or there is none, the client logs in with
+ * DESK_OPERATOR_PASSWORD. Throws if the URL or the token is malformed.
+ */
+export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): WebClient {
+  const { url, proxyLogin } = readUrl(given);
+  let token = readToken(env.API_TOKEN);
+
+  async function send({ method, path, body, timeout = TIMEOUTS[method] }: Asked) {
+    try {
+      const response = await fetch(`${url}${path}`, {
+        method,
+        headers: {
+          accept: 'application/json',
+          ...(token && (proxyLogin ? { 'x-desk-token': token } : { authorization: `Bearer ${token}` })),
+          ...(proxyLogin && { authorization: proxyLogin }),
+          ...(body !== undefined && { 'content-type': 'application/json' }),
+        },
+        ...(body !== undefined && { body: typeof body === 'string' ? body : JSON.stringify(body) }),
+        // Following a redirect could reveal the token or the password to another server.
+        redirect: 'manual',
+        signal: AbortSignal.timeout(timeout),
+      });
+      return { response, bytes: Buffer.from(await response.arrayBuffer()) };
+    } catch (error) {
+      throw unreachable(url, error, method, timeout);
+    }
+  }
+
+  async function logIn(password: string): Promise<string> {
+    const { DESK_OPERATOR_NAME } = webSettings;
+    const { DESK_OPERATOR_NAME: name } = readConfiguration({ DESK_OPERATOR_NAME }, env);
+    token = undefined;
+    const answer = await send({ method: 'POST', path: '/v0/login', body: { name, password } });
+    if (answer.response.ok) return (jsonIn(answer, url) as { token: string }).token;
+    const { code, message, status } = refusalIn(answer, url);
+    const reason = status === 401 ? 'Check DESK_OPERATOR_PASSWORD, or set API_TOKEN.' : message;
+    throw new WebError(code, `The login as ${name} failed. ${reason}`, status);
+  }
+
+  async function ask(asked: Asked): Promise<Received> {
+    let answer = await send(asked);
+    if (answer.response.status === 401 && env.DESK_OPERATOR_PASSWORD) {
+      token = await logIn(env.DESK_OPERATOR_PASSWORD);
+      answer = await send(asked);
+    }
+    if (answer.response.ok) return answer;
+    throw refusalIn(answer, url, token !== undefined);
+  }
+
+  return {
+    url,
+    get: async <Answer>(path: string, query: Query = {}) =>
+      jsonIn(await ask({ method: 'GET', path: `${path}${searchOf(query)}` }), url) as Answer,
+    post: async <Answer>(path: string, body?: unknown, options: { timeout?: number } = {}) =>
+      jsonIn(await ask({ method: 'POST', path, body, ...options }), url) as Answer,
+    download: async (path) => (await ask({ method: 'GET', path })).bytes,
+  };
+}
+
+/** A user and a password in the URL are meant for a proxy. Errors never quote the URL, because it may contain them. */
+function readUrl(text: string): { url: string; proxyLogin: string | undefined } {
+  if (!/^https?:\/\//.test(text) || !URL.canParse(text))
+    throw new CodedError(
+      'WEB_URL_INVALID',
+      'The URL of the web process is not valid. Set --url or WEB_URL to a URL such as https://ingestion.example.',
+    );
+  const { origin, pathname, username, password } = new URL(text);
+  const login = Buffer.from(unescape(`${username}:${password}`)).toString('base64');
+  return { url: `${origin}${pathname.replace(/\/+$/, '')}`, proxyLogin: username ? `Basic ${login}` : undefined };
+}
+
+/** `fetch` would quote a malformed token in its error. */
+function readToken(text = ''): string | undefined {
+  const token = text.trim();
+  if (/^[!-~]*$/.test(token)) return token || undefined;
+  throw new CodedError(
+    'API_TOKEN_INVALID',
+    'API_TOKEN contains a space or another character that no token has. Set it to the token alone.',
+  );
+}
+
+function searchOf(query: Query): string {
+  const given = Object.entries(query).flatMap(([name, value]): [string, string][] =>
+    value === undefined ? [] : [[name, String(value)]],
+  );
+  return given.length === 0 ? '' : `?${new URLSearchParams(given).toString()}`;
+}
+
+function unreachable(url: string, error: unknown, method: Asked['method'], timeout: number): WebError {
+  const isLate = error instanceof Error && error.name === 'TimeoutError';
+  const reason = isLate ? `no response within ${timeout / 1_000} s` : reasonOf(error);
+  const wasNotSent = /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|certificate|bad port/.test(reason);
+  const advice = /certificate/.test(reason)
+    ? 'If your company signs its own certificates, set NODE_EXTRA_CA_CERTS to the file of its authority.'
+    : method === 'POST' && !wasNotSent
+      ? 'It may have carried out the command. Check that before you repeat it.'
+      : 'Start the system, or select another one with --url or WEB_URL.';
+  return new WebError('WEB_UNREACHABLE', `The web process at ${url} cannot be reached: ${reason}\n${advice}`);
+}
+
+interface Received {
+  response: Response;
+  bytes: Buffer;
+}
+
+function parsed({ bytes }: Received): object | undefined {
+  try {
+    const value: unknown = JSON.parse(bytes.toString());
+    return typeof value === 'object' && value !== null ? value : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function jsonIn(answer: Received, url: string): object {
+  const json = parsed(answer);
+  if (json) return json;
+  throw foreign(answer, url);
+}
+
+function refusalIn(answer: Received, url: string, hasToken = false): WebError {
+  const { status } = answer.response;
+  const { code, message = '' } = (parsed(answer) ?? {}) as { code?: unknown; message?: unknown };
+  if (typeof code !== 'string' || typeof message !== 'string') return foreign(answer, url);
+  const refused = (text: string) => new WebError(code, text, status);
+  const create = 'order-ingestion token creates one.';
+  if (status === 401 && !hasToken)
+    return refused(`The web process at ${url} requires a login. Set API_TOKEN to a token of that system. ${create}`);
+  if (status === 401)
+    return refused(
+      `The web process at ${url} does not accept API_TOKEN: ${message}\nSet it to a valid token. ${create}`,
+    );
+  if (code === 'ROLE_REFUSED') return refused(`${message}\nSet API_TOKEN to a token with that role. ${create}`);
+  if (code === 'NOT_FOUND')
+    return refused(`${message}\nCheck the path in ${url}, and that the web process is not older than this command.`);
+  return refused(message || `The web process at ${url} responds with status ${status} (${code}).`);
+}
+
+/** Explains a response that does not come from our API. */
+function foreign({ response: { status, headers } }: Received, url: string): WebError {
+  const fail = (text: string) => new WebError('WEB_RESPONSE_FOREIGN', `${url} ${text}`, status);
+  const atProxy = 'If a proxy asks for its own login, let it pass requests to /v0 that have a token.';
+  const [target] = headers.get('location')?.split('?') ?? [];
+  if (target !== undefined && status >= 300 && status < 400)
+    return fail(
+      `redirects to ${target}. Commands follow no redirects, so that the token stays secret.\n` +
+        `If the web process has moved, correct --url or WEB_URL. ${atProxy}`,
+    );
+  const what = headers.get('content-type')?.includes('html') ? 'a web page' : 'something other than the API';
+  const advice =
+    status >= 500
+      ? 'The proxy in front of the web process probably cannot reach it. Try again, or check that it runs.'
+      : `Check --url or WEB_URL, including its path. ${atProxy}`;
+  return fail(`responds with ${what} (status ${status}).\n${advice}`);
+}

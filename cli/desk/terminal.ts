@@ -1,0 +1,131 @@
+// What a command needs to ask the web process, and to show the answer to a person or a program.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createWebClient, EXIT, type WebClient, WebError, webUrlIn } from '../../apis/web/client.ts';
+import { readProjectSettings, readRunningSettings } from '../../runtime/data-folder.ts';
+import { createProgress } from '../../runtime/progress.ts';
+import { overriding } from '../../runtime/released-names.ts';
+import { escapedJson, plain } from './text.ts';
+
+export interface WebOptions {
+  url?: string;
+  json?: boolean;
+}
+
+/** In milliseconds: between two readings of something that a command waits for, and how long the web process may be unavailable then. */
+const POLL_INTERVAL = 500;
+const OUTAGE_TIMEOUT = 5 * 60_000;
+
+type Output = Pick<NodeJS.WriteStream, 'write'> & Partial<Pick<NodeJS.WriteStream, 'isTTY' | 'columns'>>;
+export interface Streams {
+  stdout: Output;
+  stderr: Output;
+}
+
+/** Resolves with the exit code. Our own errors are printed, because they say what to do. For others, the stack is useful. */
+export async function runInTerminal(
+  options: WebOptions,
+  action: (terminal: Terminal) => Promise<number>,
+): Promise<number> {
+  // A reader such as `head` closes the pipe once it has enough.
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code === 'EPIPE') process.exit();
+    process.stderr.write(`Writing the output failed: ${error.message}\n`);
+    process.exit(EXIT.failed);
+  });
+  let terminal: Terminal | undefined;
+  try {
+    terminal = createTerminal(createWebClient(settingsFor(options.url), options.url), options, process);
+    return await action(terminal).finally(terminal.progress.clear);
+  } catch (error) {
+    const text = error instanceof Error ? ('code' in error ? error.message : error.stack) : undefined;
+    process.stderr.write(linesOf((text ?? String(error)).split('\n')));
+    return EXIT.failed;
+  }
+}
+
+/** The settings of the project in the current folder, if there is one. The token of its running system is not sent to any other. */
+export function settingsFor(url: string | undefined): NodeJS.ProcessEnv {
+  const env = overriding(readProjectSettings(process.env), process.env);
+  const running = readRunningSettings(env);
+  const isElsewhere = (url ?? webUrlIn(env)).replace(/\/+$/, '') !== running.BALANCE_URL;
+  return isElsewhere && env.API_TOKEN === running.API_TOKEN ? { ...env, API_TOKEN: undefined } : env;
+}
+
+const linesOf = (lines: readonly string[]): string => lines.map((line) => `${plain(line)}\n`).join('');
+
+export function createTerminal(web: WebClient, { json = false, url }: WebOptions, { stdout, stderr }: Streams) {
+  const progress = createProgress(stderr);
+  const note = (text: string): void => progress.say(linesOf(text.split('\n')).trimEnd());
+
+  /** Repeats a request that changes nothing while the web process is unavailable, for example because it restarts. */
+  async function persist<Answer>(read: () => Promise<Answer>, stop?: AbortSignal): Promise<Answer> {
+    let giveUpAt: number | undefined;
+    for (;;) {
+      try {
+        return await read();
+      } catch (error) {
+        if (!(error instanceof WebError && error.isTemporary) || Date.now() > (giveUpAt ?? Infinity)) throw error;
+        if (giveUpAt === undefined) note(`${error.message.split('\n')[0] ?? ''}\nTrying again for five minutes.`);
+        giveUpAt ??= Date.now() + OUTAGE_TIMEOUT;
+        await sleep(POLL_INTERVAL, undefined, { ...(stop && { signal: stop }) });
+      }
+    }
+  }
+
+  return {
+    web,
+    json,
+    /** In characters. Lines in a pipe are not wrapped, unless COLUMNS is set. */
+    width: (stdout.isTTY ? stdout.columns : Number(process.env.COLUMNS)) || Infinity,
+    progress,
+    /** Writes to standard error, which is for people even with --json. */
+    note,
+    persist,
+    /** A command line to suggest, for the same web process. */
+    command: (words: string): string => `npx order-ingestion ${words}${url === undefined ? '' : ` --url ${web.url}`}`,
+    /** Prints the answer with --json, and otherwise the lines, without control characters. */
+    print: (answer: unknown, lines: () => readonly string[]): void => {
+      progress.clear();
+      stdout.write(json ? `${escapedJson(answer, 2)}\n` : linesOf(lines()));
+    },
+    /** Resolves once the output has taken the text, so that a slow reader does not fill the memory. */
+    write: (text: string): Promise<void> => {
+      if (stdout.isTTY) progress.clear();
+      return new Promise((resolve) => stdout.write(text, () => resolve()));
+    },
+    /**
+     * Reads until `isOver`, and resolves with the last answer. Ctrl-C only ends the waiting: it resolves with the last answer, too, or
+     * with undefined if there is none yet. `onInterrupt` says how to go on, then and after an error.
+     */
+    watch: async <Answer>(
+      read: () => Promise<Answer>,
+      isOver: (answer: Answer) => boolean,
+      onInterrupt: string,
+    ): Promise<Answer | undefined> => {
+      const stop = new AbortController();
+      const interrupt = () => stop.abort();
+      const interrupted = new Promise<void>((resolve) => stop.signal.addEventListener('abort', () => resolve()));
+      let last: Answer | undefined;
+      const poll = async () => {
+        for (;;) {
+          const answer = await persist(read, stop.signal);
+          stop.signal.throwIfAborted();
+          last = answer;
+          if (isOver(answer)) return true;
+          await sleep(POLL_INTERVAL, undefined, { signal: stop.signal });
+        }
+      };
+      process.once('SIGINT', interrupt);
+      let hasEnded: unknown;
+      try {
+        hasEnded = await Promise.race([interrupted, poll()]);
+        return last;
+      } finally {
+        process.off('SIGINT', interrupt);
+        progress.clear();
+        if (hasEnded !== true) note(onInterrupt);
+      }
+    },
+  };
+}
+export type Terminal = ReturnType<typeof createTerminal>;

@@ -1,0 +1,132 @@
+// Lays out text for a terminal. Nothing is cut off: what does not fit continues in the next line.
+import { stripVTControlCharacters } from 'node:util';
+
+/** Characters that control a terminal, break a line, or change the direction of text. */
+const CONTROLS = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
+
+/** Anyone who can send a message chooses its title and parts of its error, so such text must not control the terminal. */
+export const plain = (text: string): string =>
+  stripVTControlCharacters(text)
+    .replace(/[\t\n\r]+/g, ' ')
+    .replace(CONTROLS, '');
+
+/** Escapes the control characters that JSON allows in strings. The value stays the same. */
+export const escapeControls = (json: string): string =>
+  json.replace(CONTROLS, (one) => (one < ' ' ? one : `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`));
+
+export const escapedJson = (value: unknown, indent?: number): string =>
+  escapeControls(JSON.stringify(value, undefined, indent));
+
+export const number = (count: number | null | undefined): string => count?.toLocaleString('en-US') ?? '-';
+
+const UNITS = [
+  ['d', 86_400],
+  ['h', 3_600],
+  ['m', 60],
+] as const;
+
+/** Such as `90s` or `3h`, rounded down. */
+export function duration(seconds: number): string {
+  const [unit, size] = UNITS.find(([, of]) => seconds >= 2 * of) ?? ['s', 1];
+  return `${Math.floor(Math.max(0, seconds) / size)}${unit}`;
+}
+
+export const ago = (time: string, now = Date.now()): string => `${duration((now - Date.parse(time)) / 1_000)} ago`;
+
+const WIDE = /[\p{Emoji_Presentation}\p{sc=Han}\p{sc=Hangul}\u3000-\u30ff\uff01-\uff60]/gu;
+const COMBINING = /[\p{Mn}\p{Cf}]/gu;
+const countOf = (pattern: RegExp, text: string): number => text.match(pattern)?.length ?? 0;
+
+/** The number of cells that a text takes in a terminal. */
+const widthOf = (text: string): number =>
+  /^[ -~]*$/.test(text) ? text.length : countOf(/./gsu, text) + countOf(WIDE, text) - countOf(COMBINING, text);
+
+/** Breaks a text between words. A word that is longer than a line, such as a URL, stays whole, so that it can be copied. */
+export function wrap(text: string, width: number, indent = ''): string[] {
+  const lines: string[] = [];
+  for (const word of plain(text).split(' ')) {
+    const last = lines.at(-1);
+    if (last !== undefined && (width === Infinity || widthOf(`${last} ${word}`) <= width))
+      lines[lines.length - 1] = `${last} ${word}`;
+    else lines.push(`${indent}${word}`);
+  }
+  return lines;
+}
+
+/** Appends a text to the start of a line, and indents its further lines to the same column. */
+function hanging(start: string, text: string, width: number): string[] {
+  const indent = ' '.repeat(widthOf(start));
+  return text
+    .split('\n')
+    .flatMap((line) => wrap(line, width - indent.length))
+    .map((line, index) => `${index === 0 ? start : indent}${line}`.trimEnd());
+}
+
+const GAP = '  ';
+
+/** Shows labels and their values. Those without a value are left out. */
+export function fields(pairs: readonly (readonly [string, string | null | undefined])[], width: number): string[] {
+  const given = pairs.flatMap(([label, value]) => (value ? [[label, value] as const] : []));
+  const longest = Math.max(...given.map(([label]) => label.length));
+  return given.flatMap(([label, value]) => hanging(`${label.padEnd(longest)}${GAP}`, value, width));
+}
+
+export interface Column<Row> {
+  title: string;
+  of: (row: Row) => string | number | null | undefined;
+  /** Aligns the column to the right. Columns of numbers always are. */
+  isRight?: boolean;
+  /** The column is left out if it is empty or 0 in every row. */
+  isOptional?: boolean;
+  /** For long text, in the last columns. It is wrapped, or printed below its row if there is little room. */
+  isText?: boolean;
+}
+
+/** The least number of cells in which a column of text is wrapped. */
+const NARROWEST = 40;
+
+/** If even the short columns do not fit into the width, each row becomes a list of fields. */
+export function table<Row>(all: readonly Column<Row>[], rows: readonly Row[], width: number): string[] {
+  const columns = all
+    .filter(({ of, isOptional }) => !isOptional || rows.some((row) => of(row)))
+    .map(({ title, of, isRight = false, isText = false }) => {
+      const values = rows.map(of);
+      const cells = [
+        title,
+        ...values.map((value) => (typeof value === 'string' ? plain(value) : isText ? '' : number(value))),
+      ];
+      const size = cells.reduce((most, cell) => Math.max(most, widthOf(cell)), 0);
+      return { cells, size, isText, isRight: isRight || values.some((value) => typeof value === 'number') };
+    });
+  type Filled = (typeof columns)[number];
+  const sizeOf = (some: Filled[]) => some.reduce((sum, { size }) => sum + size + GAP.length, 0);
+  const startOf = (some: Filled[], line: number) =>
+    some
+      .map(({ cells: { [line]: cell = '' }, size, isRight }) => {
+        const space = ' '.repeat(size - widthOf(cell));
+        return `${isRight ? space + cell : cell + space}${GAP}`;
+      })
+      .join('');
+  const eachLine = (show: (line: number) => string[]) =>
+    Array.from({ length: rows.length + 1 }, (_, line) => show(line)).flat();
+
+  const [others, last] = [columns.slice(0, -1), columns.at(-1)];
+  if (sizeOf(columns) - GAP.length <= width) return eachLine((line) => [startOf(columns, line).trimEnd()]);
+  if (last?.isText && sizeOf(others) + NARROWEST <= width)
+    return eachLine((line) => hanging(startOf(others, line), last.cells[line] ?? '', width));
+  const short = columns.filter(({ isText }) => !isText);
+  if (sizeOf(short) - GAP.length <= width)
+    return eachLine((line) => [
+      startOf(short, line).trimEnd(),
+      ...columns.flatMap(({ isText, cells: { [line]: cell } }) =>
+        isText && cell && line > 0 ? wrap(cell, width, '    ') : [],
+      ),
+    ]);
+  return rows.flatMap((_, row) => [
+    ...(row > 0 ? [''] : []),
+    ...fields(
+      columns.map(({ cells: [title = '', ...cells] }) => [title, cells[row]]),
+      width,
+    ),
+  ]);
+}
