@@ -3,7 +3,7 @@ import { afterAll, expect, test } from 'vitest';
 import { defineKind, kindsOf } from '../../released/kind.ts';
 import { order } from '../../orders/kind.ts';
 import { webApp } from '../../test/harness/api-documents.ts';
-import { deskTexts } from '../pages/browser/text/desk-texts.js';
+import { LIBRARY_TEXTS } from '../../test/page/all-texts.ts';
 
 const WORDS =
   /\w*(order|product|price|revenue|storefront|endput|shop|customer|pedido|produto|preço|vitrine|loja|cliente)\w*/gi;
@@ -33,7 +33,7 @@ test('the OpenAPI document of a project without orders has none of their words, 
 });
 
 test('its pages have none of their words, in any language', async () => {
-  expect(wordsIn(Object.values(deskTexts).flat().join('\n'))).toEqual([]);
+  expect(wordsIn(Object.values(LIBRARY_TEXTS).flat().join('\n'))).toEqual([]);
   for (const path of ['/', '/desk']) {
     const { statusCode, body } = await app.inject(path);
     expect([path, statusCode, wordsIn(body)]).toEqual([path, 200, []]);

@@ -1,13 +1,12 @@
 import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
-import { deskTexts } from '../../apis/pages/browser/text/desk-texts.js';
+import { LIBRARY_TEXTS } from '../page/all-texts.ts';
 import { createText } from '../../apis/pages/browser/text/language.js';
-import { lineTexts } from '../../apis/pages/browser/text/line-texts.js';
 import { orderTexts } from '../../orders/pages/browser/text/order-texts.js';
 import { shopTexts } from '../../orders/pages/browser/text/shop-texts.js';
 
 /** The texts of the demonstration's desk. */
-const texts = { ...deskTexts, ...orderTexts, ...shopTexts, ...lineTexts };
+const texts = { ...LIBRARY_TEXTS, ...orderTexts, ...shopTexts };
 
 /** Returns a text of the desk in Portuguese. */
 export const { text: pt } = createText(texts, 'pt-BR');

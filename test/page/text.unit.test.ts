@@ -4,10 +4,9 @@ import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { PAGE_FOLDER } from '../../apis/pages/files.ts';
 import { webPages } from '../../apis/pages/markup.ts';
-import { deskTexts } from '../../apis/pages/browser/text/desk-texts.js';
+import { LIBRARY_TEXTS } from './all-texts.ts';
 import { importTexts } from '../../orders/pages/browser/text/import-texts.js';
 import { chooseLocale, createFormats, createText } from '../../apis/pages/browser/text/language.js';
-import { lineTexts } from '../../apis/pages/browser/text/line-texts.js';
 import { orderTexts, replacedTexts } from '../../orders/pages/browser/text/order-texts.js';
 import { shopTexts } from '../../orders/pages/browser/text/shop-texts.js';
 import { texts } from '../../apis/pages/browser/text/texts.js';
@@ -20,7 +19,7 @@ const pages = [...Object.entries(webPages(undefined, []).html), ...Object.entrie
 const placeholdersOf = (text: string) => [...text.matchAll(/\{\w+\}/g)].map(([whole]) => whole).sort();
 
 /** All texts of the library, and those that plugins add. */
-const all = new Map(Object.entries({ ...importTexts, ...orderTexts, ...shopTexts, ...deskTexts, ...lineTexts }));
+const all = new Map(Object.entries({ ...importTexts, ...orderTexts, ...shopTexts, ...LIBRARY_TEXTS }));
 
 test('each text has the same placeholders in both languages', () => {
   for (const [key, [english, portuguese]] of all) {

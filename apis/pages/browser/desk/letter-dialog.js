@@ -1,4 +1,5 @@
 import { html, nothing } from 'lit-html';
+import { letterTexts } from '../text/letter-texts.js';
 import { onDemand } from '../view/dialog.js';
 import { letterLink } from '../view/hash-link.js';
 import { foreignText, icon } from '../view/html.js';
@@ -36,6 +37,7 @@ const EVENT_SYMBOLS = { redriven: 'retrying', edited: 'edit', discarded: 'trash'
  * @param {() => { letterNote: (letter: LetterDetails, line: NonNullable<LetterDetails['line']>) => unknown } | undefined} loadLine
  */
 export function createLetterDialog(page, loadLine) {
+  page.addTexts(letterTexts);
   const { text } = page.text;
   const openEdit = onDemand(page, async () => (await import('./operation-dialogs.js')).openEdit);
 

@@ -8,15 +8,15 @@ import { startDrawing, withSession } from '../view/session.js';
 import { startBalance } from './balance.js';
 import { createFilter } from './filter.js';
 import { createLanes } from './lanes.js';
-import { createLetterDialog } from './letter-dialog.js';
 import { createGroups, createLetters } from './letters.js';
 import { createOperations } from './operations.js';
 import { startQueue } from './queue.js';
 
+/** @import { DeskTexts } from '../text/desk-texts.js' */
 /** @import { Desk } from './components.js' */
 /** @import { Operation } from './operations.js' */
 
-const base = startPage(deskTexts);
+const base = startPage(/** @type {DeskTexts} */ (deskTexts));
 /** @type {Desk} */
 const page = {
   ...withSession(base, { why: base.text.text('login.why') }),
@@ -25,7 +25,7 @@ const page = {
   async startOperation(path, wanted) {
     operations.onStarted(/** @type {Operation} */ (await page.withLogin(() => post(path, wanted))));
     letters.refresh();
-    letter.hurry();
+    letter?.hurry();
   },
 };
 const openCommand = onDemand(page, async () => (await import('./operation-dialogs.js')).openCommand);
@@ -33,7 +33,20 @@ const openCommand = onDemand(page, async () => (await import('./operation-dialog
 /** @type {() => ReturnType<typeof import('./line.js').createLine> | undefined} */
 const loadLine = whenLoaded(page, async () => (await import('./line.js')).createLine(page, lanes.all));
 const line = () => (lanes.all().some((lane) => lane.line) || messageLink.named(location.hash) ? loadLine() : undefined);
-window.addEventListener('hashchange', page.draw);
+
+/** @type {{ hurry: () => void } | undefined} */
+let letter;
+// Once it is loaded, the dialog follows the URL by itself.
+const startLetterDialog = onDemand(page, async () => {
+  const { createLetterDialog } = await import('./letter-dialog.js');
+  return () => (letter ??= createLetterDialog(page, loadLine));
+});
+
+function followAddress() {
+  if (letterLink.named(location.hash)) void startLetterDialog();
+  page.draw();
+}
+window.addEventListener('hashchange', followAddress);
 
 const filter = createFilter(page, () => {
   letters.load();
@@ -41,7 +54,6 @@ const filter = createFilter(page, () => {
 });
 const groups = createGroups(page, filter);
 const letters = createLetters(page, filter, groups.sum);
-const letter = createLetterDialog(page, loadLine);
 const balance = startBalance(page);
 const operations = createOperations(page, filter);
 const lanes = createLanes(page, loadLine);
@@ -72,4 +84,5 @@ function load() {
 }
 page.session.onChange(load);
 load();
+followAddress();
 await page.session.look();

@@ -1,4 +1,5 @@
 import { html, nothing } from 'lit-html';
+import { commandTexts } from '../text/command-texts.js';
 import { field, openForm } from '../view/forms.js';
 import { foreignText, icon, table } from '../view/html.js';
 import { parseJson } from '../view/json.js';
@@ -25,6 +26,7 @@ function whyNotStarted({ text: texts }, error) {
 
 /** @param {Desk} page @param {Command} command */
 export function openCommand(page, { kind, selection, scope, inWords = [], onStarted }) {
+  page.addTexts(commandTexts);
   const { formats } = page;
   const { text, count } = page.text;
   const path = `/v0/dead-letters/${kind}`;
@@ -138,6 +140,7 @@ export function openCommand(page, { kind, selection, scope, inWords = [], onStar
 
 /** Opens the form to edit a message. The API validates it. @param {Desk} page @param {LetterDetails} letter */
 export function openEdit(page, letter) {
+  page.addTexts(commandTexts);
   const { text } = page.text;
   const path = `/v0/dead-letters/${encodeURIComponent(letter.message_id)}`;
   const draft = draftOf(letter);

@@ -1,12 +1,12 @@
 import { html } from 'lit-html';
-import { byId, foreignText, panel } from '../view/html.js';
+import { onDemand } from '../view/dialog.js';
+import { byId, panel } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
-import { EVERY, openTable, operatorButton, whyStale } from './components.js';
+import { EVERY, operatorButton, whyStale } from './components.js';
 
 /** @import { Desk } from './components.js' */
 /** @import { LetterSummary } from './filter.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/login/audit.ts').AuditPage>} AuditPage */
 
 /**
  * Polls the number of dead letters, which also monitors the connection.
@@ -53,6 +53,7 @@ export function startQueue(page, onAnswer) {
     },
   });
 
+  const showAudit = onDemand(page, async () => (await import('./audit.js')).showAudit);
   const start = () => page.startOperation('/v0/dead-letters/rebuild');
   const rebuild = () => void page.attempt('rebuild', start, (why) => text('command-failed', { why }));
 
@@ -87,29 +88,4 @@ export function startQueue(page, onAnswer) {
       return [aside('queue', [html`<p>${holds()}</p>`, button]), aside('audit', audit)];
     },
   };
-}
-
-/** @param {Desk} page */
-function showAudit(page) {
-  const { formats } = page;
-  const { text, count, known } = page.text;
-  /** @param {Record<string, unknown>} detail */
-  const inWords = (detail) =>
-    Object.entries(detail)
-      .map(([name, value]) => `${name}: ${typeof value === 'string' ? value : JSON.stringify(value)}`)
-      .join(' · ');
-  openTable(page, {
-    title: text('audit.title'),
-    lead: text('audit.lead'),
-    columns: [text('audit.when'), text('audit.who'), text('audit.what'), text('audit.details')],
-    path: '/v0/audit',
-    itemsOf: (/** @type {AuditPage} */ { entries }) => entries,
-    cells: ({ at, actor, action, detail }) => [
-      html`<time datetime=${at}>${formats.dateTime(at)}</time>`,
-      actor === '' ? text('audit.nobody') : foreignText(actor.slice(0, 100), 'clamp'),
-      known(`audit.action.${action}`, known(`operation.${action}`, action)),
-      foreignText(inWords(detail), 'clamp'),
-    ],
-    said: (n, isAll) => count(isAll ? 'audit.all' : 'audit.part', n),
-  });
 }

@@ -17,7 +17,8 @@ export const pluginTexts = {};
 /** Sets up a page in the browser's preferred language. @template {SharedTexts} T @param {T} texts */
 export function startPage(texts) {
   const locale = chooseLocale(navigator.languages);
-  const text = createText({ ...texts, ...pluginTexts }, locale);
+  const all = { ...texts, ...pluginTexts };
+  const text = createText(all, locale);
   if (locale === 'pt-BR') translateMarkup(text);
   startTheme(text);
   /** @type {Set<() => void>} */
@@ -25,6 +26,8 @@ export function startPage(texts) {
   let isAsked = false;
   return {
     text,
+    /** Adds the texts of a part that is loaded later. @param {import('../text/texts.js').Texts} more */
+    addTexts: (more) => void Object.assign(all, more, pluginTexts),
     formats: createFormats(locale),
     clock: createServerClock(),
     notices: startNotices(text),
