@@ -1,6 +1,7 @@
 import { closestMatch } from 'leven';
 import type { TSchema } from 'typebox';
 import { fieldsOf } from '../messages/body.ts';
+import { faultsOfHidden } from '../messages/hide.ts';
 import { type AnyKind, type Kinds, kindsOf } from '../messages/kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { EVENTS, type Listener } from '../messages/listener.ts';
@@ -131,7 +132,11 @@ function faultsOfKinds(kinds: unknown): string[] {
   );
   if (faults.length > 0) return faults;
   const given = kinds as AnyKind[];
-  faults.push(...given.flatMap((kind) => faultsOfSink(kind).map((fault) => `kind "${kind.name}": ${fault}`)));
+  faults.push(
+    ...given.flatMap((kind) =>
+      [...faultsOfSink(kind), ...faultsOfHidden(kind)].map((fault) => `kind "${kind.name}": ${fault}`),
+    ),
+  );
   const paths = given.flatMap(({ http }) => http?.path ?? []);
   const repeated = paths.find((path, n) => paths.indexOf(path) !== n);
   if (repeated !== undefined) faults.push(`kinds: two of them have the path ${repeated}, but each needs its own`);

@@ -1,6 +1,7 @@
 import { parsedOfKept } from '../messages/body.ts';
-import { titleOf } from '../messages/content.ts';
+import { maskOfMessage, titleOf } from '../messages/content.ts';
 import type { Failure } from '../messages/failure.ts';
+import { maskFailure } from '../messages/hide.ts';
 import type { Kinds } from '../messages/kind.ts';
 import type { Message, Outcome } from '../messages/message.ts';
 import { delayBefore, type RetryPolicy } from '../messages/retries.ts';
@@ -15,7 +16,9 @@ export type Decide = (message: Message, error: Failure, delay?: number, idleFor?
 /** Only transient failures are retried, as often as the policy of their kind allows. A row that waits for others gets more attempts while those arrive. */
 export const createDecide =
   (kinds: Kinds, policyOf: (kind: string) => RetryPolicy): Decide =>
-  (message, error, delay, idleFor = Infinity) => {
+  (message, failure, delay, idleFor = Infinity) => {
+    const mask = maskOfMessage(message, kinds);
+    const error = mask ? maskFailure(failure, mask) : failure;
     const attempt = nextAttempt(message, message.progress);
     const policy = policyOf(message.kind);
     if (error.kind === 'transient' && (attempt < policy.maxAttempts || idleFor < idleLimitOf(policy)))

@@ -12,6 +12,7 @@ import {
 } from './body.ts';
 import { contentOf, titleOf } from './content.ts';
 import { LONGEST_STACK, storableText, textOf } from './failure.ts';
+import { maskFailure, maskOf, maskUnknown } from './hide.ts';
 import { exactNumber, parseJson, writeJson } from './json.ts';
 import { type AnyKind, namesOf } from './kind.ts';
 import type { Lanes } from './lanes.ts';
@@ -156,9 +157,10 @@ function jsonOf(payload: Payload): { json?: string; error?: string } {
   }
 }
 
-function storableDeath({ reason, error, title }: NonNullable<Incoming['dead']>, incoming: Incoming): Dead {
+function storableDeath({ reason, error: given, title }: NonNullable<Incoming['dead']>, incoming: Incoming): Dead {
   const { kind, payload, metadata } = incoming;
   const body = { data: 'data' in payload ? payload.data : undefined, received: metadata };
+  const error = kind.hide ? maskFailure(given, 'data' in payload ? maskOf(kind.hide, body) : maskUnknown) : given;
   const titled = title === undefined ? kind : { ...kind, title: () => title };
   return {
     reason,

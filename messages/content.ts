@@ -8,8 +8,10 @@ import {
   MAX_KEPT_BYTES,
   parseBody,
   parsedOf,
+  parsedOfKept,
 } from './body.ts';
 import { isInvalidMessage, isPlain, storableText, textOf } from './failure.ts';
+import { type Mask, maskOf, maskUnknown } from './hide.ts';
 import { exactNumber, UnrepresentableError, writeJson } from './json.ts';
 import type { AnyKind, Kinds } from './kind.ts';
 import { timeIn } from './later.ts';
@@ -25,6 +27,13 @@ const UNTRUSTED =
 
 /** `isVersion`: the message brings a version of a source row. Never throws. */
 export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersion = false): Content {
+  const content = readFields(name, parsed, kinds, isVersion);
+  if ('kind' in content && content.kind.hide)
+    content.mask = maskOf(content.kind.hide, parsed, 'message' in content && content.message);
+  return content;
+}
+
+function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: boolean): Content {
   const {
     origin,
     deleted,
@@ -104,6 +113,17 @@ function readKept({ messageId, kind, body, asciiBody, largeBytes = 0, version }:
   }
 }
 
+/** Returns the mask for texts about a message, such as its errors. Undefined if its kind hides nothing. */
+export function maskOfMessage(message: Message, kinds: Kinds): Mask | undefined {
+  const hide = kinds.get(message.kind)?.hide;
+  if (!hide) return undefined;
+  const content = contentOf(message, kinds);
+  if ('kind' in content) return content.mask;
+  const body = message.asciiBody ?? message.body();
+  const parsed = body && parsedOfKept(message.messageId, body);
+  return fieldsOf(parsed).data === undefined ? (text) => maskUnknown(maskOf(hide, parsed)(text)) : maskOf(hide, parsed);
+}
+
 /**
  * A message that was unreadable when it arrived has the hash of its bytes as its ID. Finds the messages that their kinds can read by now,
  * for example through `upgrade`, and maps them to the IDs that their senders gave them. Kinds with `identify` are left out, because their
@@ -142,7 +162,9 @@ export function titleOf(kind: string, body: unknown, kinds: Kinds): string | und
     const { deleted, key } = fieldsOf(body);
     const isDeletion = typeof deleted === 'string' && key !== undefined;
     const title: unknown = isDeletion ? titleOfRow(kind, fieldsOf(key)) : kinds.get(kind)?.title(body);
-    return typeof title === 'string' ? storableText(title.slice(0, LONGEST_TITLE)) : undefined;
+    if (typeof title !== 'string') return undefined;
+    const hide = kinds.get(kind)?.hide;
+    return storableText((hide ? maskOf(hide, body)(title) : title).slice(0, LONGEST_TITLE));
   } catch {
     return undefined;
   }

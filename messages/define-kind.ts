@@ -21,7 +21,7 @@ import type { When } from './later.ts';
 import { envelopeOf } from './outgoing.ts';
 import { fullTypeOf, type Metadata, metadataOf, receivedOf, requireDecoded, routerOf } from './received.ts';
 import { keyReaderOf, type RowKey } from './row-key.ts';
-import { warningsOfSchema } from './schema-check.ts';
+import { warningsOfHidden, warningsOfSchema } from './schema-check.ts';
 import { type HandlerContext, type Row, runSteps, type Step } from './steps.ts';
 import type { Store, StoreContext } from './store.ts';
 
@@ -41,6 +41,7 @@ type Passed =
   | 'ordered'
   | 'onDead'
   | 'retries'
+  | 'hide'
   | 'sample'
   | 'table'
   | 'hasNoMessageId'
@@ -128,7 +129,7 @@ const OPTIONS = optionsOf<AnyDefinition>({
   ...{ name: 1, aliases: 1, data: 1, upgrade: 1, title: 1, check: 1, handle: 1, on: 1, steps: 1, store: 1 },
   ...{ table: 1, columns: 1, hasNoMessageId: 1, key: 1, schema: 1, migrations: 1 },
   ...{ sample: 1, lane: 1, primary: 1, retries: 1, http: 1, from: 1, onDelete: 1, storeDeletion: 1 },
-  ...{ group: 1, ordered: 1, onDead: 1, later: 1 },
+  ...{ group: 1, ordered: 1, onDead: 1, later: 1, hide: 1 },
 });
 
 const ENVELOPE = {
@@ -191,6 +192,7 @@ export function defineKind(given: object): AnyKind {
     ...(onDead !== undefined && { onDead }),
     ...(primary && { primary }),
     ...(retries && { retries }),
+    ...(definition.hide !== undefined && { hide: definition.hide }),
     template: (id, source) => envelopeOf({ id, source, data: exampleOf(jsonSchemaOf(data)) ?? {} }),
     ...(router && { handles: router.handles }),
     read(body) {
@@ -223,6 +225,7 @@ export function defineKind(given: object): AnyKind {
     warnings: [
       ...ignoredOptions(definition, OPTIONS),
       ...(isStandard(data) ? [] : warningsOfSchema(data, 'data')),
+      ...(definition.hide ? warningsOfHidden(definition.hide, jsonSchemaOf(data)) : []),
       ...(steps && definition.handle ? ['handle is ignored, because it has steps. Remove one of them'] : []),
     ],
   };

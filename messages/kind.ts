@@ -68,6 +68,8 @@ export interface KindOptions {
   /** Whether a dead letter holds up the rest of its ordered group until it is redriven or discarded. By default `block`. */
   onDead?: 'block' | 'pass';
   retries?: RetryOptions;
+  /** Fields that the desk, the feed, notifications and logs never show, such as `email` or `card.number`. Names match at any depth. */
+  hide?: readonly string[];
   /**
    * The columns that identify the source row of a message. The body is unchecked, so some may be missing. Edits cannot change
    * them, and only one message with the same values is stored.

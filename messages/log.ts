@@ -1,4 +1,7 @@
 import type { Logger } from '../runtime/logger.ts';
+import { failureOf } from './failure.ts';
+import { type Hide, hideFields, type Mask, maskFailure } from './hide.ts';
+import type { Message } from './message.ts';
 
 type Level = 'debug' | 'info' | 'warn' | 'error';
 type Line = [text: string] | [fields: object, text?: string];
@@ -6,13 +9,15 @@ type Line = [text: string] | [fields: object, text?: string];
 /** Writes to the log of the consumer, as pino does: `log.info({ to }, 'sent')`. Each line has the fields `kind` and `message_id`. */
 export type Log = Record<Level, (...line: Line) => void>;
 
+type Logged = Pick<Message, 'kind' | 'messageId'> & Partial<Pick<Message, 'content'>>;
+
 /** Most handlers never log, so the child logger is only created for the first line. */
 export class MessageLog implements Log {
   readonly #parent: Logger;
-  readonly #message: { kind: string; messageId: string };
+  readonly #message: Logged;
   #child: Logger | undefined;
 
-  constructor(parent: Logger, message: { kind: string; messageId: string }) {
+  constructor(parent: Logger, message: Logged) {
     this.#parent = parent;
     this.#message = message;
   }
@@ -31,7 +36,29 @@ export class MessageLog implements Log {
   }
 
   #at(level: Level): Log[Level] {
-    this.#child ??= this.#parent.child({ kind: this.#message.kind, message_id: this.#message.messageId });
-    return this.#child[level].bind(this.#child);
+    const { kind, messageId, content } = this.#message;
+    this.#child ??= this.#parent.child({ kind, message_id: messageId });
+    const write: Log[Level] = this.#child[level].bind(this.#child);
+    if (!content || 'unreadable' in content || !content.mask) return write;
+    const { mask, kind: definition } = content;
+    return (...line) => write(...(line.map((part) => masked(part, definition.hide ?? [], mask)) as Line));
   }
+}
+
+/** Masks an argument of a log call. An error loses its other fields, which often contain a whole request. */
+function masked(part: unknown, hide: Hide, mask: Mask): unknown {
+  const errorOf = (error: Error) => {
+    const { message, stack } = maskFailure(failureOf(error), mask);
+    return { type: error.name, message, stack };
+  };
+  const maskTexts = (value: unknown): unknown => {
+    if (typeof value === 'string') return mask(value);
+    if (typeof value === 'number') return mask(String(value)) === String(value) ? value : mask(String(value));
+    if (typeof value !== 'object' || value === null || value instanceof Date) return value;
+    if (value instanceof Error) return errorOf(value);
+    if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`;
+    if (Array.isArray(value)) return value.map(maskTexts);
+    return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, maskTexts(field)]));
+  };
+  return maskTexts(hideFields(hide, part instanceof Error ? { err: part } : part));
 }

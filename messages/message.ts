@@ -1,6 +1,7 @@
 import { rememberingLast } from '../runtime/remembering.ts';
 import type { Failure } from './failure.ts';
 import type { GroupHold } from './group-hold.ts';
+import type { Mask } from './hide.ts';
 import type { AnyKind, Row } from './kind.ts';
 import type { Metadata } from './received.ts';
 import type { RowKey } from './row-key.ts';
@@ -13,7 +14,7 @@ export type DeadLetterReason =
 
 /**
  * A parsed body. A deletion is the last version of a row that was deleted at its source. `description` is the ID of the description
- * that the table of a copy has to fit first.
+ * that the table of a copy has to fit first. `mask` is only set if the kind hides fields.
  */
 export type Content =
   | {
@@ -24,8 +25,9 @@ export type Content =
       group?: string;
       /** The field `send_at`. It only counts when the message is accepted. */
       sendAt?: Date;
+      mask?: Mask;
     }
-  | { kind: AnyKind; deletion: Deletion; description?: string | undefined }
+  | { kind: AnyKind; deletion: Deletion; description?: string | undefined; mask?: Mask }
   | { unreadable: string };
 
 export interface Deletion {

@@ -4,6 +4,7 @@ import { type AttemptOutcome, type AttemptRecord, endedEarly, type RecordedConte
 import { fieldsOf } from './body.ts';
 import { contentOf } from './content.ts';
 import type { Failure } from './failure.ts';
+import { hideFields } from './hide.ts';
 import type { AnyKind, Kinds } from './kind.ts';
 import type { Attempt, Content, KeptMessage, MessageState } from './message.ts';
 import { titleOfRow } from './source-table.ts';
@@ -160,6 +161,20 @@ export function recordedAttempt(
 
 function recordedStep(content: Content, step: string | undefined): RecordedContent | undefined {
   if ('unreadable' in content) return undefined;
+  const recorded = recordedByKind(content, step);
+  if (!recorded || !content.mask) return recorded;
+  const { title, order } = recorded;
+  return {
+    ...recorded,
+    ...(order && { order: fieldsOf(hideFields(content.kind.hide ?? [], order)) }),
+    ...(typeof title === 'string' && { title: content.mask(title) }),
+  };
+}
+
+function recordedByKind(
+  content: Extract<Content, { kind: AnyKind }>,
+  step: string | undefined,
+): RecordedContent | undefined {
   if ('deletion' in content) return { title: titleOfRow(content.kind.name, content.deletion.key) };
   const { kind, message } = content;
   try {

@@ -1,3 +1,4 @@
+import { closestMatch } from 'leven';
 import { fieldsOf } from './body.ts';
 
 /** The keywords under which a JSON schema contains other schemas: by name, and singly or as a list. */
@@ -14,6 +15,22 @@ export function warningsOfSchema(schema: unknown, place: string): string[] {
   return [
     `${place} is not a TypeBox schema, so it is not validated. Write the whole schema either with Type from 'order-ingestion', such as Type.Object({ name: Type.String() }), or with a library that implements Standard Schema`,
   ];
+}
+
+/** Warns of hidden names that look like misspelled fields of a JSON schema. Other names may be headers, or fields that the schema leaves out. */
+export function warningsOfHidden(hide: unknown, schema: unknown): string[] {
+  const namesIn = (part: unknown): string[] =>
+    isJsonSchema(part)
+      ? partsOf(part).flatMap(([path, inner]) => [path.slice(1).toLowerCase(), ...namesIn(inner)])
+      : [];
+  const fields = namesIn(schema).filter((name) => name !== '');
+  return (Array.isArray(hide) ? hide : [])
+    .flatMap((path) => String(path).toLowerCase().split('.'))
+    .filter((name) => !fields.includes(name))
+    .flatMap((name) => {
+      const meant = closestMatch(name, fields, { maxDistance: name.length > 3 ? 2 : 0 });
+      return meant === undefined ? [] : `hide names ${name}, which data does not have. Did you mean ${meant}?`;
+    });
 }
 
 export const hasDefaults = (schema: unknown): boolean =>

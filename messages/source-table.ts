@@ -70,6 +70,8 @@ interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns'>> {
   /** By default, all copies share the lane `copies`. Without handlers, they do not block each other. */
   lane?: string | LaneOptions;
   retries?: RetryOptions;
+  /** Columns that are copied, but that the desk, the feed, notifications and logs never show. */
+  hide?: readonly string[];
   /** An SQL file that creates the table in the destination if it does not exist. */
   schema?: URL;
 }
@@ -82,6 +84,7 @@ const OPTIONS = optionsOf<CopyOptions>({
   primary: 1,
   lane: 1,
   retries: 1,
+  hide: 1,
   schema: 1,
   create: 1,
   except: 1,
@@ -110,6 +113,7 @@ export const copyOf =
       ...(aliases && { aliases }),
       ...(primary && { primary }),
       ...(retries && { retries }),
+      ...(options.hide !== undefined && { hide: options.hide }),
       // It is not an option, but the config has to refuse it instead of ignoring it.
       ...(fieldsOf(options).ordered === true && { ordered: true }),
       ...(schema && { schema }),

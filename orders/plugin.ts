@@ -8,6 +8,10 @@ import { orderLauncherSettings, orderSourceSettings, shopSettings } from './sett
 export const ordersPlugin: Plugin = {
   name: 'orders',
   launcher: ordersLauncher,
+  faults: (kinds) =>
+    [...kinds.values()]
+      .filter(({ hide, plugins }) => hide && plugins?.includes(ordersPlugin))
+      .map(({ name }) => `kind "${name}" has hide, but the pages of orders show their table. Remove hide`),
   web: async () => (await import('./web/orders-part.ts')).ordersPart,
   totals: async () => (await import('./db/product-sales.ts')).productSales,
 };
