@@ -141,7 +141,7 @@ export function withSession(page, login) {
 /**
  * Draws `main` and, in the header, who is logged in. Announces each login and logout.
  * @param {SessionPage} page
- * @param {() => unknown} main
+ * @param {() => unknown} [main]
  */
 export function startDrawing({ text: { text, known }, notices, session, announce, askLogin, attempt, drawings }, main) {
   const logIn = { text: text('login.submit'), run: () => void askLogin() };
@@ -179,6 +179,6 @@ export function startDrawing({ text: { text, known }, notices, session, announce
 
   drawings.add(() => {
     draw(byId('who'), who());
-    draw(byId('main'), main());
+    if (main) draw(byId('main'), main());
   });
 }
