@@ -316,6 +316,16 @@ CREATE TABLE ingestion.acts (
 );
 CREATE INDEX acts_by_message ON ingestion.acts USING btree (message_id, at);
 
+CREATE TABLE ingestion.api_tokens (
+  hash bytea NOT NULL, name text NOT NULL, role text NOT NULL,
+  created_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(), expires_at timestamp with time zone NOT NULL,
+  revoked_at timestamp with time zone, last_used_at timestamp with time zone,
+  CONSTRAINT api_tokens_pkey PRIMARY KEY (hash),
+  CONSTRAINT api_tokens_name_check CHECK ((name ~ '^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$'::text)),
+  CONSTRAINT api_tokens_role_check CHECK ((role = ANY (ARRAY['sender'::text, 'viewer'::text, 'operator'::text])))
+);
+CREATE UNIQUE INDEX api_tokens_by_name ON ingestion.api_tokens USING btree (lower(name)) WHERE (revoked_at IS NULL);
+
 CREATE TABLE ingestion.arrivals (
   lane text COLLATE "C" NOT NULL, at timestamp with time zone NOT NULL DEFAULT '-infinity'::timestamp with time zone,
   n bigint NOT NULL GENERATED ALWAYS AS IDENTITY, message_id uuid NOT NULL,

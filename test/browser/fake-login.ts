@@ -28,7 +28,7 @@ export function registerMadeUpLogin(
   const sessionOf = (request: FastifyRequest) => {
     const token = request.headers['x-desk-token']?.toString() ?? '';
     const session = sessions.get(token);
-    if (session === undefined || Date.parse(session.expires_at) <= Date.now())
+    if (session === undefined || Date.parse(session.expires_at ?? '') <= Date.now())
       throw token === ''
         ? new ApiError(401, 'NOT_LOGGED_IN', 'This needs a login: POST /v0/login.')
         : new ApiError(401, 'SESSION_ENDED', 'This session has ended. Log in again.');

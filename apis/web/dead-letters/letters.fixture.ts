@@ -135,15 +135,7 @@ export async function createDeskWithLetters(broker: RunningBroker) {
 }
 export type DeskWithLetters = Awaited<ReturnType<typeof createDeskWithLetters>>;
 
-const until = new Date('2100-01-01T00:00:00Z');
-const ada = {
-  id: randomUUID(),
-  name: 'ada',
-  role: 'operator',
-  expiresAt: until,
-  renewableUntil: until,
-  isOpen: true,
-} as const;
+const ada = { name: 'ada', role: 'operator', via: 'host' } as const;
 /** Lets every request pass as ada. `login/guard.integration.test.ts` tests the real guard. */
 export const openGuard: Guard = {
   requireRole: () => () => Promise.resolve(),
@@ -152,7 +144,7 @@ export const openGuard: Guard = {
   actorOf: () => ada,
   isViewer: () => Promise.resolve(true),
   userOf: () => Promise.resolve(ada.name),
-  tokenOf: () => '',
+  isStillViewer: () => Promise.resolve(true),
 };
 
 /** Serves routes until the test is finished. `ask` checks the status and schema of the response. */

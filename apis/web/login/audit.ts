@@ -9,7 +9,10 @@ export const AuditPage = named('AuditPage', {
   entries: Type.Array(
     Type.Object({
       at: Time('When it happened'),
-      actor: Type.String({ description: 'Name of the user. Empty if the request was anonymous.' }),
+      actor: Type.String({
+        description:
+          'Name of the user, or such as `token:ci` or `sso:ada@example.com`. Empty if the request was anonymous.',
+      }),
       action: Type.String({ description: 'For example login, logout, redrive or refused.' }),
       detail: Type.Record(Type.String(), Type.Unknown()),
     }),

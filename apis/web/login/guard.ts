@@ -1,202 +1,109 @@
-import jwt from '@fastify/jwt';
 import type { FastifyReply, FastifyRequest, onRequestAsyncHookHandler } from 'fastify';
-import {
-  forgetRefusals,
-  readSession,
-  USER_ROLES,
-  writeAudit,
-  type AuditEntry,
-  type SessionOfUser,
-  type UserRole,
-} from '../../../db/destination/users.ts';
-import type { Pool } from '../../../db/pool.ts';
-import { inTime } from '../../../runtime/abort.ts';
-import type { Logger } from '../../../runtime/logger.ts';
 import { ApiError } from '../../http/errors.ts';
-import type { HttpServer } from '../../http/http-server.ts';
-import { isMessageId, onDestination } from '../requests.ts';
+import { type Actor, BadCredentials, type Door, hasRole, type Role } from './actor.ts';
+import type { Refusals } from './refusals.ts';
 
 export interface LoginOptions {
   signingSecret: string;
   /** Milliseconds. */
   sessionTtl: number;
-  reading: 'anyone' | 'login';
+  reading: 'anyone' | 'login' | 'private';
   loginsPerMinute: number;
-}
-
-/** The page sends its token in this header, because a proxy may use `Authorization`. */
-const TOKEN_HEADER = 'x-desk-token';
-/** Reject tokens of another system that has the same secret. */
-const ISSUER = 'order-ingestion';
-const AUDIENCE = 'order-ingestion/desk';
-
-/** User and session. The role is read from the database for each request, so that a change takes effect at once. */
-interface Claims {
-  sub: string;
-  jti: string;
+  /** Recognizes users who have logged in elsewhere: at a proxy, or in the host application. */
+  outside?: Door | undefined;
 }
 
 /**
- * Protects the routes of the desk before the body is parsed. Each request looks up its session in the database, so a logout
- * takes effect at once and in every process. While the database is unavailable, every request is refused (503).
+ * Protects routes before their body is parsed. The first of `doors` that recognizes a request says who has sent it. While the database
+ * is unavailable, requests with a token are refused (503).
  */
-export async function createSessionGuard(
-  app: HttpServer,
-  { pool, refusals, login }: { pool: Pool; refusals: Refusals; login: LoginOptions },
-) {
-  await app.register(jwt, {
-    secret: login.signingSecret,
-    sign: { algorithm: 'HS256', iss: ISSUER, aud: AUDIENCE },
-    verify: {
-      algorithms: ['HS256'],
-      allowedIss: ISSUER,
-      allowedAud: AUDIENCE,
-      requiredClaims: ['iss', 'aud', 'sub', 'jti', 'iat', 'exp'],
-    },
-  });
-  const sessions = new WeakMap<FastifyRequest, SessionOfUser>();
+export function createGuard(doors: readonly Door[], refusals: Refusals, reading: LoginOptions['reading']) {
+  const answers = new WeakMap<FastifyRequest, Promise<Actor | undefined>>();
+  const actors = new WeakMap<FastifyRequest, Actor>();
 
-  /**
-   * Undefined without a token. Cookies are ignored: browsers also send them to other ports, and for other websites. Without `reply`, an
-   * invalid token is not recorded as a refusal.
-   */
-  const readSessionOf = async (request: FastifyRequest, reply?: FastifyReply): Promise<SessionOfUser | undefined> => {
-    const { headers } = request;
-    const [, bearer] = /^bearer\s+(.*)$/is.exec(headers.authorization ?? '') ?? [];
-    const token = headers[TOKEN_HEADER]?.toString() ?? bearer?.trim();
-    if (token === undefined) return undefined;
-    const refuse = (code: string, message: string, who?: string) => {
-      const refusal = new ApiError(401, code, message);
-      void reply?.header('www-authenticate', 'Bearer error="invalid_token"');
-      return reply ? refusals.refuse(request, refusal, who) : refusal;
-    };
-    let claims: Claims | undefined;
-    try {
-      claims = app.jwt.verify<Claims>(token);
-    } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === 'FAST_JWT_EXPIRED')
-        throw refuse('TOKEN_EXPIRED', 'The token has expired. Log in again.');
+  const askDoors = async (request: FastifyRequest): Promise<Actor | undefined> => {
+    for (const door of doors) {
+      const actor = await door(request);
+      if (actor) return actor;
     }
-    const id = claims?.jti ?? '';
-    if (!isMessageId(id)) throw refuse('TOKEN_INVALID', 'This token was not issued by this server. Log in again.');
-    const session = await onDestination(() => readSession(pool, id));
-    if (session?.isOpen !== true || session.name !== claims?.sub)
-      throw refuse('SESSION_ENDED', 'Your session has ended. Log in again.', session?.name);
-    sessions.set(request, session);
-    return session;
+    return undefined;
   };
 
-  const requireRole = (role: UserRole): onRequestAsyncHookHandler =>
+  const askOnce = (request: FastifyRequest): Promise<Actor | undefined> => {
+    const answer = answers.get(request) ?? askDoors(request);
+    answers.set(request, answer);
+    return answer;
+  };
+
+  /** Resolves with undefined for an anonymous request. Invalid credentials are refused (401). */
+  const identify = async (request: FastifyRequest, reply: FastifyReply): Promise<Actor | undefined> => {
+    try {
+      const actor = await askOnce(request);
+      if (actor) actors.set(request, actor);
+      return actor;
+    } catch (error) {
+      if (!(error instanceof BadCredentials)) throw error;
+      void reply.header('www-authenticate', 'Bearer error="invalid_token"');
+      throw refusals.refuse(request, new ApiError(401, error.code, error.message), error.who);
+    }
+  };
+
+  const requireRole = (role: Role): onRequestAsyncHookHandler =>
     async function mustHaveRole(request, reply) {
-      const session = await readSessionOf(request, reply);
-      if (session === undefined) {
+      const actor = await identify(request, reply);
+      if (actor === undefined) {
         void reply.header('www-authenticate', 'Bearer');
-        throw refusals.refuse(
-          request,
-          new ApiError(401, 'NOT_LOGGED_IN', 'This request needs a login. Get a token from POST /v0/login.'),
-        );
+        throw refusals.refuse(request, new ApiError(401, 'NOT_LOGGED_IN', loginNeeded(role)));
       }
-      if (USER_ROLES.indexOf(session.role) >= USER_ROLES.indexOf(role)) return;
-      const message = `This request needs the role ${role}, but ${session.name} has the role ${session.role}. Log in as another user.`;
-      throw refusals.refuse(request, new ApiError(403, 'ROLE_REFUSED', message), session.name);
+      if (!hasRole(actor, role))
+        throw refusals.refuse(request, new ApiError(403, 'ROLE_REFUSED', roleNeeded(role, actor)), actor.name);
     };
 
-  const isViewer = async (request: FastifyRequest): Promise<boolean> => {
-    const session = sessions.get(request) ?? (await readSessionOf(request).catch(() => undefined));
-    return session !== undefined && USER_ROLES.indexOf(session.role) >= USER_ROLES.indexOf('viewer');
-  };
+  const isViewer = async (request: FastifyRequest): Promise<boolean> =>
+    hasRole(await askOnce(request).catch(() => undefined), 'viewer');
 
   return {
-    /** Refuses requests without a login (401) or with a lower role (403), and records that in log and audit table. */
+    /** Refuses requests without a login (401) or without the role (403), and records that in the log and the audit table. */
     requireRole,
-    /** For routes that only read: `requireRole('viewer')` with `DESK_READING=login`, else no restriction. */
-    reading: login.reading === 'login' ? requireRole('viewer') : () => Promise.resolve(),
+    /** For routes that only read: no restriction with `DESK_READING=anyone`, else `requireRole('viewer')`. */
+    reading: reading === 'anyone' ? () => Promise.resolve() : requireRole('viewer'),
     /** Whether `reading` would let a request pass. It refuses nothing, so a route can respond with less. */
-    mayRead: async (request: FastifyRequest) => login.reading !== 'login' || isViewer(request),
+    mayRead: async (request: FastifyRequest) => reading === 'anyone' || isViewer(request),
     /** Whether a viewer or an operator has sent the request, whatever `DESK_READING` says. It refuses nothing, either. */
     isViewer,
-    /** The session of a request that passed `requireRole`. Throws if the route does not use it. */
-    actorOf(request: FastifyRequest): SessionOfUser {
-      const session = sessions.get(request);
-      if (session === undefined) throw new Error(`${request.routeOptions.url ?? 'a route'} does not require a role`);
-      return session;
+    /** Checks the credentials of a request again, for a connection that stays open. Rejects if they cannot be checked right now. */
+    async isStillViewer(request: FastifyRequest): Promise<boolean> {
+      try {
+        return hasRole(await askDoors(request), 'viewer');
+      } catch (error) {
+        if (error instanceof BadCredentials) return false;
+        throw error;
+      }
     },
-    /** The user name that belongs to the token; undefined without a token. Rejects with an `ApiError` (401) if it is invalid. */
-    userOf: async (request: FastifyRequest, reply: FastifyReply) => (await readSessionOf(request, reply))?.name,
-    tokenOf: ({ id, name, expiresAt }: Pick<SessionOfUser, 'id' | 'name' | 'expiresAt'>): string =>
-      app.jwt.sign({ sub: name, jti: id, exp: Math.floor(expiresAt.getTime() / 1000) }),
+    /** Who has sent a request that passed `requireRole`. Throws if the route does not use it. */
+    actorOf(request: FastifyRequest): Actor {
+      const actor = actors.get(request);
+      if (actor === undefined) throw new Error(`${request.routeOptions.url ?? 'a route'} does not require a role`);
+      return actor;
+    },
+    /** The name of the sender, or undefined for an anonymous request. Rejects with an `ApiError` (401) if the credentials are invalid. */
+    userOf: async (request: FastifyRequest, reply: FastifyReply) => (await identify(request, reply))?.name,
   };
 }
-export type Guard = Awaited<ReturnType<typeof createSessionGuard>>;
+export type Guard = ReturnType<typeof createGuard>;
 
-/** Similar refusals within this many milliseconds are combined, for at most this many kinds. */
-const WINDOW = 60_000;
-const KINDS = 20;
-/** Refusals are deleted after 30 days, in batches of this size. */
-const KEPT = 30 * 24 * 3_600_000;
-const FORGET_AT_ONCE = 10_000;
-/** Milliseconds to write the remaining entries at shutdown. */
-const PATIENCE = 1_000;
-type RefusedAction = 'refused' | 'login_refused';
+const createCommand = (role: Role): string => `"order-ingestion token create NAME --role ${role}"`;
 
-/**
- * Limits how fast anonymous requests can fill the audit table: a process writes at most 41 entries a minute, one for each of 20
- * kinds, one with the count of each, and one with the count of all others.
- */
-export function createRefusals({ pool, logger }: { pool: Pool; logger: Logger }) {
-  type Counted = { entry: AuditEntry; again: number };
-  const kinds = new Map<string, Counted>();
-  const others: Counted = { entry: { actor: '', action: 'refused', detail: { why: 'MANY_OTHERS' } }, again: 0 };
-  let writing: Promise<void> = Promise.resolve();
-
-  const inBackground = (work: Promise<void>): void => {
-    const done = work.catch((error: unknown) =>
-      logger.warn({ err: error }, 'writing refusals to the audit table failed'),
-    );
-    writing = Promise.all([writing, done]).then(() => undefined);
-  };
-
-  const record = (entry: AuditEntry): void => {
-    const kind = JSON.stringify(entry);
-    const known = kinds.get(kind) ?? (kinds.size < KINDS ? undefined : others);
-    if (known) known.again += 1;
-    else {
-      kinds.set(kind, { entry, again: 0 });
-      inBackground(writeAudit(pool, entry));
-    }
-  };
-
-  const endWindow = (): void => {
-    for (const { entry, again } of [...kinds.values(), others])
-      if (again > 0) inBackground(writeAudit(pool, { ...entry, detail: { ...entry.detail, again } }));
-    kinds.clear();
-    others.again = 0;
-    inBackground(forgetRefusals(pool, new Date(Date.now() - KEPT), FORGET_AT_ONCE));
-  };
-  const timer = setInterval(endWindow, WINDOW);
-
-  return {
-    /** Records the error and returns it. `who` has to be an existing user: any other name may be a mistyped password. */
-    refuse(request: FastifyRequest, refusal: ApiError, who = '', action: RefusedAction = 'refused'): ApiError {
-      const detail = {
-        why: refusal.code,
-        method: request.method,
-        // The route's pattern, because a URL may contain anything.
-        route: request.routeOptions.url ?? '',
-        address: request.ip,
-      };
-      request.log.warn({ ...detail, action, user: who }, 'refused at the desk');
-      record(
-        action === 'refused' ? { actor: who, action, detail } : { actor: '', action, detail: { ...detail, name: who } },
-      );
-      return refusal;
-    },
-    /** Writes the remaining counts, but does not wait long for the database. */
-    async close(): Promise<void> {
-      clearInterval(timer);
-      endWindow();
-      await inTime(writing, PATIENCE);
-    },
-  };
+function loginNeeded(role: Role): string {
+  if (role === 'sender')
+    return `This request needs a token in the header "Authorization: Bearer <token>". Create one with ${createCommand(role)}.`;
+  const orToken = role === 'customer' ? '' : `, or create one for a program with ${createCommand(role)}`;
+  return `This request needs a login. Get a token from POST /v0/login${orToken}.`;
 }
-export type Refusals = ReturnType<typeof createRefusals>;
+
+function roleNeeded(role: Role, { name, role: given, via }: Actor): string {
+  const needed = `This request needs the role ${role === 'sender' ? 'sender or operator' : role}`;
+  if (via === 'sso') return `${needed}, which none of the groups of ${name} has. Ask an administrator for access.`;
+  const remedy = via === 'token' ? 'Use another token.' : 'Log in as another user.';
+  return `${needed}, but ${name} has the role ${given}. ${remedy}`;
+}

@@ -11,7 +11,6 @@ import {
   openSession,
   renewSession,
   USER_NAME,
-  USER_ROLES,
   type User,
   writeAudit,
   type SessionOfUser,
@@ -22,12 +21,23 @@ import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
 import { onDestination } from '../requests.ts';
 import { named, strict, Time } from '../schemas.ts';
+import { type Actor, ROLES, VIAS } from './actor.ts';
 import { registerAudit } from './audit.ts';
-import { createRefusals, createSessionGuard, type Guard, type LoginOptions, type Refusals } from './guard.ts';
+import { createGuard, type Guard, type LoginOptions } from './guard.ts';
 import type { Passwords } from './passwords.ts';
+import { createRefusals, type Refusals } from './refusals.ts';
+import { createSessions, type Sessions } from './sessions.ts';
+import { createTokenDoor } from './tokens.ts';
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** The route answers anonymous requests even with `DESK_READING=private`. */
+    isOpen?: true;
+  }
+}
 
 export type LoginServices = Pick<Services, 'pool' | 'logger'> & { passwords: Passwords; login: LoginOptions };
-type RouteServices = LoginServices & { refusals: Refusals; guard: Guard };
+type RouteServices = LoginServices & { refusals: Refusals; guard: Guard; sessions: Sessions };
 
 /** Creates an account without access to the desk, and logs it in. It counts as a login attempt. Rejects with an `ApiError` (409, 429). */
 export type SignUp = (
@@ -36,16 +46,27 @@ export type SignUp = (
   account: Static<typeof Credentials>,
 ) => Promise<Static<typeof Session>>;
 
-/** Registers the login routes. Resolves with the guard for all other routes. */
+/**
+ * Registers the login routes. Resolves with the guard for all other routes. With `DESK_READING=private`, those that are registered later
+ * need a viewer, unless they have their own `onRequest` or are marked as open or public.
+ */
 export async function registerLogin(
   app: HttpServer,
   services: LoginServices,
 ): Promise<{ guard: Guard; signUp: SignUp }> {
   const refusals = createRefusals(services);
   app.addHook('onClose', () => refusals.close());
-  const guard = await createSessionGuard(app, { ...services, refusals });
-  const signUp = await registerLoginRoute(app, { ...services, refusals, guard });
-  registerSessionRoutes(app, { ...services, refusals, guard });
+  const { pool, login } = services;
+  const sessions = await createSessions(app, pool, login.signingSecret);
+  // Sessions come last: a proxy may forward its own bearer token, which they would refuse.
+  const doors = [createTokenDoor(pool), ...(login.outside ? [login.outside] : []), sessions.door];
+  const guard = createGuard(doors, refusals, login.reading);
+  if (login.reading === 'private')
+    app.addHook('onRoute', (route) => {
+      if (!route.config?.isOpen && !route.config?.isPublic) route.onRequest ??= guard.reading;
+    });
+  const signUp = await registerLoginRoute(app, { ...services, refusals, guard, sessions });
+  registerSessionRoutes(app, { ...services, refusals, guard, sessions });
   registerAudit(app, { ...services, guard });
   return { guard, signUp };
 }
@@ -55,17 +76,23 @@ export const Credentials = strict('Credentials', {
   password: Type.String({ minLength: 1, maxLength: 1_000 }),
 });
 export const Session = named('Session', {
-  name: Type.String(),
-  role: Type.Enum([...USER_ROLES]),
-  expires_at: Time('When the token expires'),
+  name: Type.String({ description: 'As in the audit log. It begins with `via` and a colon, if that is set.' }),
+  role: Type.Enum([...ROLES]),
+  via: Type.Optional(
+    Type.Enum([...VIAS], {
+      description: 'An API token, single sign-on, or the host application. Missing after a login with a password.',
+    }),
+  ),
+  expires_at: Type.Optional(Time('When the token expires. Missing if `via` is sso or host')),
   token: Type.Optional(Type.String({ description: 'Send it as `Authorization: Bearer <token>`.' })),
 });
 
-const shownSession = ({ name, role, expiresAt }: Pick<SessionOfUser, 'name' | 'role' | 'expiresAt'>) => ({
+const shownSession = ({ name, role, via, expiresAt }: Pick<Actor, 'name' | 'role' | 'via' | 'expiresAt'>) => ({
   name,
   role,
+  ...(via && { via }),
   // Tokens expire at a whole second.
-  expires_at: new Date(Math.floor(expiresAt.getTime() / 1000) * 1000).toISOString(),
+  ...(expiresAt && { expires_at: new Date(Math.floor(expiresAt.getTime() / 1000) * 1000).toISOString() }),
 });
 
 /** Milliseconds after the login until which it can be renewed, and after its last token until the session is deleted. */
@@ -84,7 +111,7 @@ const COUNTED = 20_000;
 
 /** `POST /v0/login` exchanges a name and a password for a token. */
 async function registerLoginRoute(app: HttpServer, services: RouteServices): Promise<SignUp> {
-  const { pool, passwords, login, refusals, guard } = services;
+  const { pool, passwords, login, refusals, sessions } = services;
 
   // Limits the attempts per minute and process, for each address and for each name.
   await app.register(rateLimit, { global: false, cache: COUNTED });
@@ -115,12 +142,13 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
       await forgetSessions(client, new Date(Date.now() - REMEMBERED), FORGET_AT_ONCE);
       return true;
     });
-    return isOpen ? { ...shownSession(session), token: guard.tokenOf(session) } : undefined;
+    return isOpen ? { ...shownSession(session), token: sessions.tokenOf(session) } : undefined;
   };
 
   app.post(
     '/v0/login',
     {
+      config: { isOpen: true },
       schema: {
         tags: ['login'],
         summary: 'Log in',
@@ -157,8 +185,14 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
 }
 
 /** `GET /v0/session`, `POST /v0/session/renew` and `POST /v0/logout` read, extend and end a session. */
-function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard }: RouteServices): void {
+function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard, sessions }: RouteServices): void {
   const onRequest = guard.requireRole('customer');
+  const sessionOf = (request: FastifyRequest): SessionOfUser => {
+    const actor = guard.actorOf(request);
+    if (actor.via === undefined) return actor.session;
+    const message = `${actor.name} has not logged in with a password, so there is no session to renew or end.`;
+    throw new ApiError(403, 'NO_SESSION', message);
+  };
   app.get(
     '/v0/session',
     {
@@ -168,7 +202,7 @@ function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard }
         if ((await guard.userOf(request, reply)) === undefined)
           throw new ApiError(401, 'NOT_LOGGED_IN', 'You are not logged in. Get a token from POST /v0/login.');
       },
-      schema: { tags: ['login'], summary: 'Show the current session', response: { 200: Session } },
+      schema: { tags: ['login'], summary: 'Show who is logged in', response: { 200: Session } },
     },
     (request) => shownSession(guard.actorOf(request)),
   );
@@ -185,7 +219,7 @@ function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard }
     },
     async (request, reply) => {
       void reply.header('cache-control', 'no-store');
-      const session = guard.actorOf(request);
+      const session = sessionOf(request);
       const expiresAt = endOfToken(login, session.renewableUntil);
       const isRenewed =
         expiresAt.getTime() > Date.now() && (await onDestination(() => renewSession(pool, session.id, expiresAt)));
@@ -194,7 +228,7 @@ function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard }
         throw refusals.refuse(request, new ApiError(401, 'SESSION_ENDED', message), session.name);
       }
       const renewed = { ...session, expiresAt };
-      return { ...shownSession(renewed), token: guard.tokenOf(renewed) };
+      return { ...shownSession(renewed), token: sessions.tokenOf(renewed) };
     },
   );
   app.post(
@@ -209,7 +243,7 @@ function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard }
       },
     },
     async (request, reply) => {
-      const { id, name, role } = guard.actorOf(request);
+      const { id, name, role } = sessionOf(request);
       await onDestination(() =>
         inTransaction(pool, async (client) => {
           await endSession(client, id);

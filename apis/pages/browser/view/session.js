@@ -64,7 +64,7 @@ function createSession({ clock, everySecond }) {
   });
   everySecond(() => {
     // The expiry can only be checked against the server's time.
-    if (!current || !clock.isKnown()) return;
+    if (!current?.expires_at || !clock.isKnown()) return;
     const now = performance.now();
     const endsAt = now + Date.parse(current.expires_at) - clock.now();
     if (now >= endsAt) set(undefined, 'ended');

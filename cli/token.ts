@@ -1,0 +1,36 @@
+import { Command, Option } from 'commander';
+import type { ApiToken } from '../db/destination/api-tokens.ts';
+import { loadProjectSettings } from '../runtime/data-folder.ts';
+
+function load() {
+  loadProjectSettings();
+  return import('../apis/web/login/token-command.ts');
+}
+
+export const token = new Command('token').description('manages the API tokens of programs');
+
+token
+  .command('create')
+  .description('creates a token and prints it once')
+  .argument('<name>', 'its name in the audit log, such as that of the program')
+  .addOption(
+    new Option('--role <role>', 'a sender can only send messages, and a viewer can only read')
+      .choices(['sender', 'viewer', 'operator'])
+      .makeOptionMandatory(),
+  )
+  .option('--expires <time>', 'how long it is valid, such as 12h, 90d or 1y', '90d')
+  .action(async (name: string, options: { role: ApiToken['role']; expires: string }) =>
+    (await load()).printNewToken(process.env, name, options),
+  );
+
+token
+  .command('list')
+  .description('lists the tokens, with their expiry and last use')
+  .option('--json', 'prints JSON')
+  .action(async (options: { json?: boolean }) => (await load()).printTokens(process.env, options));
+
+token
+  .command('revoke')
+  .description('makes a token invalid in all processes')
+  .argument('<name>')
+  .action(async (name: string) => (await load()).printRevocation(process.env, name));
