@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { causeKey, causeOf } from './cause.ts';
+import { hashOf } from './body.ts';
+import { causeKey, causeOf, causeUnder } from './cause.ts';
 
 const causesOf = (messages: readonly string[]) => messages.map(causeOf);
 
@@ -62,7 +63,7 @@ const SAME: [name: string, cause: string, messages: string[]][] = [
   ],
   [
     'a row that the destination refuses',
-    'new row for relation … violates check constraint …',
+    'new row for relation "orders" violates check constraint "orders_price_check"',
     ['new row for relation "orders" violates check constraint "orders_price_check"'],
   ],
   [
@@ -183,4 +184,53 @@ test('the key depends on cause, kind and reason only', () => {
   expect(causeKey('invalid_message', 'invalid_message', 'why 77')).toBe(key);
   expect(causeKey('attempts_exhausted', 'invalid_message', 'why 5')).not.toBe(key);
   expect(causeKey('invalid_message', 'transient', 'why 5')).not.toBe(key);
+});
+
+test.each([
+  'null value in column "address_line_2" of relation "shop.customers" violates not-null constraint',
+  'column "First name" of relation "people" does not exist',
+  'value for domain email violates check constraint "email_check1"',
+  'type "citext" does not exist',
+  "Cannot read properties of undefined (reading 'email')",
+  "Cannot destructure property 'zip' of 'data.address' as it is undefined.",
+  'The "path" argument must be of type string. Received undefined',
+  "must have required property 'sha256'",
+  'Unrecognized key: "nickname"',
+  'Invalid key: Expected "email" but received undefined',
+  'Request failed with status code 401',
+  'the mail provider answered 503',
+  'HTTP 429: slow down',
+  'mail: 502 Bad Gateway',
+])('a cause keeps names and HTTP statuses: %s', (message) => {
+  expect(causeOf(message)).toBe(message);
+});
+
+test.each([
+  ['invalid input value for enum mood: "ada"', 'invalid input value for enum mood: …'],
+  ['invalid input syntax for type integer: "ada"', 'invalid input syntax for type integer: …'],
+  ['Key (name, city)=(Ada (Dr.), London) already exists.', 'Key (name, city)=(…) already exists.'],
+  ['Failing row contains (1, Ada, null).', 'Failing row contains (…).'],
+  ['Failing row contains (1, Ada, cut of', 'Failing row contains (…'],
+  ['relation "events_2026_01" does not exist', 'relation "events_#_01" does not exist'],
+  ["Cannot read properties of null (reading 'cus_8f3a9b2c')", "Cannot read properties of null (reading 'cus_#')"],
+  ["Cannot read properties of null (reading 'ada@example.com')", 'Cannot read properties of null (reading …)'],
+  ["Cannot create property 'id' on string 'Ada'", "Cannot create property 'id' on string …"],
+  ['no such text: "see the field \'ada\', status 404"', 'no such text: …'],
+  ['Invalid type: Expected number but received "Ada"', 'Invalid type: Expected number but received …'],
+  [
+    JSON.stringify([{ code: 'invalid_type', path: ['items', 3, 'sku'], received: 'Ada' }], null, 2),
+    '[ { "code": "invalid_type", "path": [ "items", #, "sku" ], …: … } ]',
+  ],
+  ['status 503 for customer 404 after 500 ms', 'status 503 for customer # after # ms'],
+  ['the query returned 500 rows', 'the query returned # rows'],
+  ['status 4041', 'status #'],
+])('a cause loses the values next to names: %s', (message, cause) => {
+  expect(causeOf(message)).toBe(cause);
+});
+
+test('a key from before 1.3.0 is shown with the text that all of its letters share', () => {
+  const death = { reason: 'attempts_exhausted', errorKind: 'transient', errorMessage: 'status 401 for "ada"' };
+  const released = hashOf('attempts_exhausted\ntransient\nstatus # for …');
+  expect(causeUnder(released, death)).toBe('status # for …');
+  expect(causeUnder(causeKey(death.reason, death.errorKind, death.errorMessage), death)).toBe('status 401 for …');
 });
