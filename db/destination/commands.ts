@@ -19,6 +19,9 @@ export interface Command {
   body?: Buffer;
 }
 
+/** An operation lists its largest kinds. Messages of unknown kinds can have any number of names. */
+const MOST_KINDS = 1_000;
+
 const conditionFor = (act: Act, { filter, messageIds }: Selection) =>
   conditionOfAct(act, { ...filter, message_ids: messageIds }, 1);
 
@@ -33,16 +36,21 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
   const { act, selection, actor, comment, rate, maxDeadShare, body = null } = command;
   const { filter = null, messageIds = null } = selection;
   const { sql, values } = conditionFor(act, selection);
-  const count = `select count(*)::int as total from ingestion.messages m where ${sql}`;
-  const [{ total } = { total: 0 }] = await rowsOf<{ total: number }>(client, count, values);
+  const count = `select m.kind, count(*)::int as letters from ingestion.messages m where ${sql} group by 1`;
+  const counts = await rowsOf<{ kind: string; letters: number }>(client, count, values);
+  const total = counts.reduce((sum, { letters }) => sum + letters, 0);
   if (total === 0 && act !== 'rebuild') return undefined;
   const id = randomUUID();
+  const kinds = counts
+    .sort((a, b) => b.letters - a.letters)
+    .slice(0, MOST_KINDS)
+    .map(({ kind }) => kind);
   // Releases before 1.3.0 would ignore `kinds` and act on the letters of all kinds. An empty list of IDs makes them skip every letter.
   const storedIds = filter?.kinds ? [] : messageIds;
   await client.query(
-    `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total)
-     values ($1, $2, $3, $4, $5, $6, $7, $8, $9, case when $9::float8 is not null then 1 end, $10)`,
-    [id, act, actor, comment, filter && JSON.stringify(filter), storedIds, body, rate, maxDeadShare, total],
+    `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds)
+     values ($1, $2, $3, $4, $5, $6, $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11)`,
+    [id, act, actor, comment, filter && JSON.stringify(filter), storedIds, body, rate, maxDeadShare, total, kinds],
   );
   const given = Object.entries({
     comment,
@@ -123,7 +131,7 @@ export interface Preview {
   count: number;
   sources: { source: string; count: number }[];
   kinds: { kind: string; count: number }[];
-  causes: { causeKey: string; errorMessage: string; count: number }[];
+  causes: { causeKey: string; reason: string; errorKind: string; errorMessage: string; count: number }[];
 }
 
 /** Describes the letters that a command would select now. Aborting `givenUp` cancels the query in the database too. */
@@ -156,10 +164,10 @@ async function readPreview(client: PoolClient, act: Act, selection: Selection): 
             coalesce((select json_agg(k order by k.kind)
                         from (select kind, sum(count)::int as count from fitting group by 1) k), '[]') as kinds,
             coalesce((select json_agg(c) from (
-              select f.cause_key as "causeKey", (select error_message from ingestion.messages where message_id = f.example) as "errorMessage",
-                     f.count
+              select f.cause_key as "causeKey", e.reason, e.error_kind as "errorKind", e.error_message as "errorMessage", f.count
                 from (select cause_key, sum(count)::int as count, (array_agg(example))[1] as example from fitting
-                       group by 1 order by 2 desc, 1 limit 20) f) c), '[]') as causes
+                       group by 1 order by 2 desc, 1 limit 20) f
+                     join ingestion.messages e on e.message_id = f.example order by f.count desc, f.cause_key) c), '[]') as causes
        from fitting`,
     values,
   );

@@ -97,7 +97,7 @@ function groupsOf(rows: readonly Known[]) {
     .map(({ causeKey, all }) => ({
       causeKey,
       letters: all.length,
-      sources: [...new Set(all.map(({ source }) => source))]
+      parts: [...new Set(all.map(({ source }) => source))]
         .sort()
         .map((source) => ({ source, letters: count(all, source) })),
       firstDiedAt: all[0]?.died_at,

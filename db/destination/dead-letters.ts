@@ -1,4 +1,4 @@
-import { causeOf } from '../../messages/cause.ts';
+import { causeUnder } from '../../messages/cause.ts';
 import type { DeadLetterReason, KeptMessage } from '../../messages/message.ts';
 import { type Pool, rowsOf } from '../pool.ts';
 import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from './messages.ts';
@@ -23,10 +23,11 @@ export interface DeadLetterFilter {
 
 type Condition = DeadLetterFilter & { message_ids?: readonly string[] | null | undefined };
 
-const CONDITIONS: Record<keyof Condition, (value: string) => string> = {
+const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => string> = {
   state: (value) => `m.state = ${value}`,
   source: (value) => `m.source = ${value}`,
-  kinds: (value) => `m.kind = any (${value}::text[])`,
+  // With `any`, the index would not return the letters in the order of their death.
+  kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
   reason: (value) => `m.reason = ${value}`,
   cause_key: (value) => `m.cause_key = ${value}::uuid`,
   product: (value) => `array_to_tsvector(ingestion.words_of(m.title)) @@ ingestion.words_query(${value})`,
@@ -38,7 +39,7 @@ const CONDITIONS: Record<keyof Condition, (value: string) => string> = {
 /** Returns a condition on `messages m` with its parameter values. Parameter numbers start at `first`. */
 export function conditionOf(asked: Condition, first: number): { sql: string; values: unknown[] } {
   const fields = (Object.keys(CONDITIONS) as (keyof Condition)[]).filter((field) => (asked[field] ?? null) !== null);
-  const conditions = fields.map((field, index) => CONDITIONS[field](`$${first + index}`));
+  const conditions = fields.map((field, index) => CONDITIONS[field](`$${first + index}`, asked));
   return { sql: ['m.died_at is not null', ...conditions].join(' and '), values: fields.map((field) => asked[field]) };
 }
 
@@ -109,20 +110,24 @@ export async function findDeadLetter(
   return (await rowsOf<DeadLetterRow>(pool, text, [messageId, ...values]))[0];
 }
 
-/** Counts the letters of each kind, sorted by name. */
-export const countLettersByKind = (pool: Pool): Promise<{ kind: string; dead: number; discarded: number }[]> =>
+type LetterCount = Pick<DeadLetterRow, 'kind' | 'source' | 'state' | 'reason'> & { letters: number };
+
+/** Counts the letters that can be opened, of the given kinds or of all. In the totals, those that retention has deleted have no cause. */
+export const countLetters = (pool: Pool, kinds?: readonly string[]): Promise<LetterCount[]> =>
   rowsOf(pool, {
-    name: 'count_letters_by_kind',
-    text: `select kind, coalesce(sum(messages) filter (where state = 'dead'), 0)::float8 as dead,
-                  coalesce(sum(messages) filter (where state = 'discarded'), 0)::float8 as discarded
-             from ${TOTALS_NOW} t where state in ('dead', 'discarded') group by kind having sum(messages) > 0 order by kind`,
+    name: 'count_letters',
+    text: `select kind, source, state, reason, sum(messages)::float8 as letters from ${TOTALS_NOW} t
+            where (state = 'dead' or state = 'discarded' and cause_key is not null) and ($1::text[] is null or kind = any ($1))
+            group by 1, 2, 3, 4 having sum(messages) > 0`,
+    values: [kinds],
   });
 
 export interface LetterGroup {
   causeKey: string;
   cause: string;
   letters: number;
-  sources: { source: string; letters: number }[];
+  /** Its letters by source and kind. */
+  parts: { source: string; kind: string; letters: number }[];
   reason: DeadLetterReason;
   errorKind: string;
   firstDiedAt: Date;
@@ -135,7 +140,7 @@ export interface GroupPlace {
   causeKey: string;
 }
 
-type CountedGroup = Pick<LetterGroup, 'causeKey' | 'letters' | 'sources'>;
+type CountedGroup = Pick<LetterGroup, 'causeKey' | 'letters' | 'parts'>;
 
 /** Largest first. Reads the totals, unless the filter contains times or words. In that case it counts the matching letters. */
 export async function readLetterGroups(
@@ -147,12 +152,12 @@ export async function readLetterGroups(
   const isTotal = [filter.product, filter.died_from, filter.died_before].every((field) => field === undefined);
   const { sql, values } = conditionOf(filter, 4);
   const counted = isTotal
-    ? `select cause_key, source, sum(messages) as letters from ${TOTALS_NOW} m
-        where m.cause_key is not null and ${sql.replace('m.died_at is not null', 'true')} group by 1, 2 having sum(messages) > 0`
-    : `select m.cause_key, m.source, count(*) as letters from ingestion.messages m where ${sql} group by 1, 2`;
+    ? `select cause_key, source, kind, sum(messages) as letters from ${TOTALS_NOW} m
+        where m.cause_key is not null and ${sql.replace('m.died_at is not null', 'true')} group by 1, 2, 3 having sum(messages) > 0`
+    : `select m.cause_key, m.source, m.kind, count(*) as letters from ingestion.messages m where ${sql} group by 1, 2, 3`;
   const { rows: groups } = await pool.query<CountedGroup>(
     `select cause_key as "causeKey", sum(letters)::float8 as letters,
-            json_agg(json_build_object('source', source, 'letters', letters) order by source) as sources
+            json_agg(json_build_object('source', source, 'kind', kind, 'letters', letters) order by source, kind) as parts
        from (${counted}) c group by cause_key
      having $1::float8 is null or (-sum(letters), cause_key) > (-$1::float8, $2::uuid)
       order by sum(letters) desc, cause_key limit $3`,
@@ -176,7 +181,7 @@ async function describeGroup(
   return (
     last && {
       ...group,
-      cause: causeOf(last.errorMessage),
+      cause: causeUnder(group.causeKey, last),
       reason: last.reason,
       errorKind: last.errorKind,
       firstDiedAt: last.firstDiedAt,

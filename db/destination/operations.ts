@@ -46,6 +46,8 @@ export interface Operation {
   waitsFor: string | null;
   actor: string;
   comment: string | null;
+  /** The kinds of the letters that matched at the start. */
+  kinds: string[];
   filter: DeadLetterFilter | null;
   messageIds: string[] | null;
   body: Buffer | null;
@@ -70,7 +72,7 @@ export interface Operation {
 
 /** The totals count the messages that are stored or in progress since the operation. All others died again. */
 const SELECT = `
-  select o.id, o.act, o.state, o.waits_for as "waitsFor", o.actor, o.comment, o.filter, o.message_ids as "messageIds", o.body,
+  select o.id, o.act, o.state, o.waits_for as "waitsFor", o.actor, o.comment, o.kinds, o.filter, o.message_ids as "messageIds", o.body,
          o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
          coalesce(p.stored, 0) as stored, coalesce(p.under_way, 0) as "underWay",
@@ -93,13 +95,15 @@ export const readOperations = (
   pool: Pool,
   limit: number,
   after: { at: string; id: string } | undefined,
+  kinds?: readonly string[],
 ): Promise<(Operation & { place: string })[]> =>
   rowsOf(pool, {
     name: 'read_operations',
     text: `${SELECT}
      where (o.ordered_at, o.id) < (coalesce($1::timestamptz, 'infinity'), coalesce($2::uuid, '${LAST_ID}'))
+       and ($4::text[] is null or o.kinds && $4)
      order by o.ordered_at desc, o.id desc limit $3`,
-    values: [after?.at, after?.id, limit],
+    values: [after?.at, after?.id, limit, kinds],
   });
 
 export async function readRunning(pool: Pool, limit: number): Promise<string[]> {

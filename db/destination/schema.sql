@@ -308,6 +308,13 @@ RETURN array_remove(regexp_split_to_array(lower("left"(title, 256)), '[^[:alnum:
 CREATE OR REPLACE FUNCTION ingestion.words_query(words text) RETURNS tsquery LANGUAGE sql IMMUTABLE PARALLEL SAFE
 RETURN ((SELECT string_agg((quote_literal(word.word) || ':*'::text), ' & '::text) AS string_agg FROM unnest(ingestion.words_of(words_query.words)) word(word)))::tsquery;
 
+CREATE TABLE ingestion.activity (
+  kind text NOT NULL, consumer text NOT NULL, rate double precision NOT NULL, succeeded integer NOT NULL,
+  retrying integer NOT NULL, dead integer NOT NULL, active_at timestamp with time zone, in_flight integer NOT NULL,
+  oldest_at timestamp with time zone, seen_at timestamp with time zone NOT NULL DEFAULT now(),
+  CONSTRAINT activity_pkey PRIMARY KEY (kind, consumer)
+) WITH (fillfactor=50);
+
 CREATE TABLE ingestion.acts (
   operation uuid NOT NULL, message_id uuid NOT NULL, at timestamp with time zone NOT NULL DEFAULT now(),
   cycle integer NOT NULL, attempt integer NOT NULL, reason text, error_kind text, error_message text,
@@ -416,6 +423,7 @@ CREATE TABLE ingestion.messages (
 );
 CREATE INDEX messages_dead ON ingestion.messages USING btree (died_at, message_id) INCLUDE (state, source, reason, cause_key) WHERE (died_at IS NOT NULL);
 CREATE INDEX messages_dead_by_cause ON ingestion.messages USING btree (cause_key, state, died_at, message_id) INCLUDE (source) WHERE (died_at IS NOT NULL);
+CREATE INDEX messages_dead_by_kind ON ingestion.messages USING btree (kind, died_at, message_id) INCLUDE (state, source, reason, cause_key) WHERE (died_at IS NOT NULL);
 CREATE INDEX messages_dead_by_word ON ingestion.messages USING gin (array_to_tsvector(ingestion.words_of(title))) WHERE (died_at IS NOT NULL);
 CREATE INDEX messages_dead_in_group ON ingestion.messages USING btree (lane, died_at, message_id) WHERE ((state = 'dead'::text) AND (group_key <> ''::text));
 CREATE INDEX messages_dead_rows ON ingestion.messages USING btree (source) WHERE ((died_at IS NOT NULL) AND (row_key IS NOT NULL));
@@ -435,6 +443,7 @@ CREATE TABLE ingestion.operations (
   ordered_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(), finished_at timestamp with time zone,
   until timestamp with time zone NOT NULL DEFAULT clock_timestamp(), total integer NOT NULL,
   taken integer NOT NULL DEFAULT 0, after_died_at timestamp with time zone, after_message_id uuid,
+  kinds text[] NOT NULL DEFAULT '{}'::text[],
   CONSTRAINT operations_pkey PRIMARY KEY (id),
   CONSTRAINT operations_act_check CHECK ((act = ANY (ARRAY['redrive'::text, 'edit'::text, 'discard'::text, 'restore'::text, 'rebuild'::text]))),
   CONSTRAINT operations_max_dead_share_check CHECK (((max_dead_share >= (0)::double precision) AND (max_dead_share <= (1)::double precision))),

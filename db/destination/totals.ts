@@ -18,17 +18,21 @@ export interface Total {
 /** The totals and the changes that have not been added to them yet. Together they are exact at every commit. */
 export const TOTALS_NOW = '(select * from ingestion.totals union all select * from ingestion.totals_changes)';
 
-/** `withSteps`: kinds whose attempts count steps. Their totals have no attempt. */
-export const readTotals = (pool: Pool, withSteps: readonly string[] = []): Promise<Total[]> =>
+/** `withSteps`: kinds whose attempts count steps. Their totals have no attempt. Without `kinds`, it counts all messages. */
+export const readTotals = (
+  pool: Pool,
+  withSteps: readonly string[] = [],
+  kinds?: readonly string[],
+): Promise<Total[]> =>
   rowsOf(pool, {
     name: 'read_totals',
     text: `
       select source, state, attempt, reason, sum(messages)::float8 as messages, sum(amount)::text as amount
         from (select source, state, case when kind <> all ($1::text[]) then attempt end as attempt, reason, messages, amount
-                from ${TOTALS_NOW} n) t
+                from ${TOTALS_NOW} n where $2::text[] is null or kind = any ($2)) t
        group by source, state, attempt, reason
       having sum(messages) <> 0 or sum(amount) <> 0 order by source, state, attempt, reason`,
-    values: [withSteps],
+    values: [withSteps, kinds],
   });
 
 /** `failed` counts dead and discarded messages, and `filtered` the rows that a filter keeps in their source. */

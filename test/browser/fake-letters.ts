@@ -161,6 +161,7 @@ export function groupsOf(letters: readonly ListedLetter[]): Static<typeof Letter
       first_died_at: died[0] ?? '',
       last_died_at: died.at(-1) ?? '',
       sources: countBy(members, ({ source }) => source).map(([source, of]) => ({ source, count: of })),
+      kinds: countBy(members, ({ kind }) => kind).map(([kind, count]) => ({ kind, count })),
       example: {
         message_id: first.message_id,
         title: first.title,

@@ -36,6 +36,7 @@ function startOperation(letters: readonly MadeUpLetter[], ordered: Ordered): Mad
     ...{ canaryStep: ordered.maxDeadShare == null ? null : 1, canaryTaken: 0, canaryDead: 0 },
     ...{ orderedAt: new Date(), finishedAt: null },
     ...{ total: letters.length, taken: 0, stored: 0, underWay: 0, deadAgain: 0 },
+    kinds: [...new Set(letters.map(({ kind }) => kind))],
     left: [...letters].sort((a, b) => (a.died_at ?? '').localeCompare(b.died_at ?? '')),
     acted: [],
   };
@@ -249,6 +250,7 @@ export function registerMadeUpOperations(app: HttpServer, desk: MadeUpDesk, logi
 const shown = (operation: MadeUpOperation) =>
   shownOperation(
     operation,
+    config.kinds,
     operation.acted.findLast(({ message }) => message.state === 'dead_again')?.message.error_message,
   );
 

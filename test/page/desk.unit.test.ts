@@ -94,6 +94,7 @@ const operation = (
   stopped_by: null,
   actor: 'ana',
   comment: null,
+  kinds: ['order'],
   filter: null,
   rate: null,
   canary: null,

@@ -17,7 +17,7 @@ async function setUp(known = kinds) {
   onTestFinished(() => desk.stop());
   const { app, ask } = await serve((server) => {
     registerCommands(server, { kinds: known, deskPool: desk.pool, guard: openGuard });
-    registerOperations(server, { pool: desk.pool, guard: openGuard });
+    registerOperations(server, { kinds: known, pool: desk.pool, guard: openGuard });
   });
   const refused = async (status: number, code: string, url: string, payload?: object) => {
     const { code: said, message } = await ask(ErrorAnswer, status, 'POST', url, payload);
@@ -80,6 +80,10 @@ test('an operation can be started, read, paused, resumed and cancelled, and is i
   expect(first.operations.map(({ id }) => id)).toEqual([rebuild.id, discard.id]);
   const second = await ask(OperationPage, 200, 'GET', `/v0/operations?after=${encodeURIComponent(first.next ?? '')}`);
   expect(second).toMatchObject({ operations: [{ id: redrive.id }], next: null });
+  // The discard selected its letter by ID.
+  expect(discard.kinds).toEqual(['order']);
+  expect((await ask(OperationPage, 200, 'GET', '/v0/operations?kind=order')).operations).toHaveLength(3);
+  expect((await ask(OperationPage, 200, 'GET', '/v0/operations?kind=invoice')).operations).toEqual([]);
   expect(await desk.query('select actor, action from audit order by id')).toEqual(
     ['redrive', 'pause', 'resume', 'cancel', 'discard', 'rebuild'].map((action) => ({ actor: 'ada', action })),
   );

@@ -13,13 +13,14 @@ import { readMessages, withLargeBody } from '../../../db/destination/messages.ts
 import { TAKES } from '../../../db/destination/operations.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { claimedMessageId, fieldsOf, MAX_BODY_BYTES, parsedOfKept } from '../../../messages/body.ts';
-import { causeOf } from '../../../messages/cause.ts';
+import { causeUnder } from '../../../messages/cause.ts';
 import type { AnyKind, Kinds } from '../../../messages/kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { type Received, receivedOf } from '../../../messages/received.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
+import { byKind, sumOf } from '../by-kind.ts';
 import { LetterFilter, readLetterFilter } from './filter.ts';
 import { bodyOf, onDestination, plainText } from '../requests.ts';
 import { MessageParams, named, shown, strict, Uuid } from '../schemas.ts';
@@ -141,7 +142,7 @@ export function registerCommands(
     onDestination(async () => {
       const operation = await startOperation(pool, command);
       if (operation === undefined) throw await nothingFits(pool, command);
-      return shownOperation(operation);
+      return shownOperation(operation, kinds);
     });
 
   for (const { act, body, summary } of COMMANDS) {
@@ -164,8 +165,12 @@ export function registerCommands(
       );
       return {
         ...counted,
-        kinds: counted.kinds.map((one) => ({ ...one, sends_back: kinds.get(one.kind)?.sendsBack !== undefined })),
-        causes: causes.map((cause) => ({ ...shown(cause), cause: causeOf(cause.errorMessage) })),
+        kinds: byKind(counted.kinds, kinds).map(([kind, own]) => ({
+          kind,
+          count: sumOf(own, 'count'),
+          sends_back: kinds.get(kind)?.sendsBack !== undefined,
+        })),
+        causes: causes.map((cause) => ({ ...shown(cause), cause: causeUnder(cause.causeKey, cause) })),
       };
     });
   }
@@ -199,7 +204,7 @@ export function registerCommands(
       });
     });
     if ('refused' in operation) throw refusalOf(messageId, cycle, operation);
-    return reply.code(202).send(shownOperation(operation));
+    return reply.code(202).send(shownOperation(operation, kinds));
   });
 }
 

@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { startOperation } from '../../../db/destination/commands.ts';
+import { kindsOf } from '../../../messages/kind.ts';
+import { order as orderKind } from '../../../orders/kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { installedBroker } from '../../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../../http/errors.ts';
@@ -10,12 +12,12 @@ import { LetterDetails } from './letter.ts';
 
 const LETTERS = '/v0/dead-letters';
 
-async function setUp() {
+async function setUp(known = kinds) {
   const desk = await createDeskWithLetters(installedBroker());
   onTestFinished(() => desk.stop());
   const { ask } = await serve((app) =>
     registerDeadLetters(app, {
-      kinds,
+      kinds: known,
       lanes,
       ...{ pool: desk.pool, guard: openGuard, logger: silent, maxAttempts: 5, attemptLogTtl: 600_000 },
       attemptLog: { attemptsOf: () => Promise.resolve([]) },
@@ -191,4 +193,28 @@ test('invalid queries are refused, and filters that can never match find nothing
     expect((await letters(query)).dead_letters, query).toEqual([]);
     if (!query.startsWith('after')) expect((await groups(query)).groups, query).toEqual([]);
   }
+});
+
+test('causes and counts name their kinds, and letters under an alias belong to the current name', async () => {
+  const { desk, ask, groups, letters } = await setUp(kindsOf({ ...orderKind, aliases: ['sale'] }));
+  const [sale, invoice] = await desk.addLetters(4, { error: 'the provider answered 503' });
+  await desk.addLetters(1, { error: 'the provider answered 401' });
+  await desk.query(`update messages set kind = 'sale' where message_id = $1`, [sale]);
+  await desk.query(`update messages set kind = 'invoice' where message_id = $1`, [invoice]);
+
+  expect((await groups()).groups).toMatchObject([
+    {
+      cause: 'the provider answered 503',
+      kinds: [
+        { kind: 'invoice', count: 1 },
+        { kind: 'order', count: 3 },
+      ],
+    },
+    { cause: 'the provider answered 401', kinds: [{ kind: 'order', count: 1 }] },
+  ]);
+  expect((await letters('kind=sale')).dead_letters).toHaveLength(4);
+  expect(await ask(LetterSummary, 200, 'GET', `${LETTERS}/summary?kind=order`)).toMatchObject({
+    kinds: [{ kind: 'order', dead: 4, discarded: 0 }],
+    reasons: [{ reason: 'attempts_exhausted', dead: 4 }],
+  });
 });

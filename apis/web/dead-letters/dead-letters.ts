@@ -1,19 +1,20 @@
 import Type, { type Static } from 'typebox';
 import {
-  countLettersByKind,
+  countLetters,
   findDeadLetter,
   readDeadLetters,
   readLetterGroups,
   type DeadLetterRow,
   type LetterGroup as KnownGroup,
 } from '../../../db/destination/dead-letters.ts';
+import type { Kinds } from '../../../messages/kind.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { byKind, groupedBy, KindQuery, namesAsked, sumOf } from '../by-kind.ts';
 import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { readShownTotals } from '../totals/totals.ts';
 import { filterFields, readLetterFilter } from './filter.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
 
@@ -33,6 +34,8 @@ export const LetterSummary = named('LetterSummary', {
 const summarySchema = {
   tags,
   summary: 'Count dead letters by source, kind, state and reason',
+  description: 'With `kind`, only `queue` still counts the letters of all kinds.',
+  querystring: KindQuery,
   response: { 200: LetterSummary },
 };
 
@@ -48,6 +51,7 @@ export const LetterGroup = named('LetterGroup', {
   sources: Type.Array(Type.Object({ source: Type.String(), count: Type.Integer() }), {
     description: 'Sorted by name.',
   }),
+  kinds: Type.Array(Type.Object({ kind: Type.String(), count: Type.Integer() }), { description: 'Sorted by name.' }),
   example: Type.Object({
     message_id: Type.String(),
     title: nullable(Type.String(), 'Null if the body has none.'),
@@ -63,7 +67,8 @@ const groupsSchema = {
   tags,
   summary: 'Group dead letters by cause, largest group first',
   description:
-    'A cause is an error message without the parts that vary between messages: IDs, numbers and quoted texts.',
+    'A cause is an error message without the values that vary between messages: IDs, numbers and quoted texts. It keeps names of ' +
+    'tables, columns and fields, and HTTP statuses.',
   querystring: GroupQuery,
   response: { 200: LetterGroupPage },
 };
@@ -90,17 +95,22 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
   const { kinds, pool, queues, guard } = services;
   const onRequest = guard.reading;
 
-  app.get('/v0/dead-letters/summary', { onRequest, schema: summarySchema }, async () => {
-    const [totals, byKind, queue] = await Promise.all([
-      onDestination(() => readShownTotals(pool, kinds)),
-      onDestination(() => countLettersByKind(pool)),
+  app.get('/v0/dead-letters/summary', { onRequest, schema: summarySchema }, async ({ query }) => {
+    const [counts, queue] = await Promise.all([
+      onDestination(() => countLetters(pool, namesAsked(query.kind, kinds))),
       queues.readyIn(DEAD_LETTER_QUEUE),
     ]);
+    const inState = (some: typeof counts, wanted: string) => some.filter(({ state }) => state === wanted);
+    const statesOf = (some: typeof counts) => ({
+      dead: sumOf(inState(some, 'dead'), 'letters'),
+      discarded: sumOf(inState(some, 'discarded'), 'letters'),
+    });
+    const byReason = groupedBy(inState(counts, 'dead'), ({ reason }) => reason);
     return {
-      as_of: totals.as_of,
-      sources: totals.sources.filter(({ dead, discarded }) => dead + discarded > 0),
-      kinds: byKind,
-      reasons: totals.dead_by_reason.map(({ reason, count }) => ({ reason, dead: count })),
+      as_of: new Date().toISOString(),
+      sources: groupedBy(counts, ({ source }) => source).map(([source, own]) => ({ source, ...statesOf(own) })),
+      kinds: byKind(counts, kinds).map(([kind, own]) => ({ kind, ...statesOf(own) })),
+      reasons: byReason.map(([reason, own]) => ({ reason, dead: sumOf(own, 'letters') })),
       queue: queue ?? null,
     };
   });
@@ -112,7 +122,7 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     if (filter === undefined) return { groups: [], next: null };
     const groups = await onDestination(() => readLetterGroups(pool, filter, limit + 1, place));
     const { page, next } = pageOf(groups, limit, (last) => writeCursor(last.letters, last.causeKey));
-    return { groups: page.map(shownGroup), next };
+    return { groups: page.map((group) => shownGroup(group, kinds)), next };
   });
 
   app.get('/v0/dead-letters', { onRequest, schema: lettersSchema }, async ({ query }) => {
@@ -134,9 +144,10 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
 
 const shownLetter = (row: DeadLetterRow): Static<typeof Letter> => ({ ...shown(row), ...titled(row.title) });
 
-const shownGroup = (group: KnownGroup): Static<typeof LetterGroup> => ({
+const shownGroup = ({ parts, ...group }: KnownGroup, kinds: Kinds): Static<typeof LetterGroup> => ({
   ...shown(group),
   count: group.letters,
-  sources: group.sources.map(({ source, letters }) => ({ source, count: letters })),
+  sources: groupedBy(parts, ({ source }) => source).map(([source, own]) => ({ source, count: sumOf(own, 'letters') })),
+  kinds: byKind(parts, kinds).map(([kind, own]) => ({ kind, count: sumOf(own, 'letters') })),
   example: { ...shown(group.example), ...titled(group.example.title) },
 });

@@ -2,8 +2,9 @@
 import Type, { type Static } from 'typebox';
 import type { DeadLetterFilter } from '../../../db/destination/dead-letters.ts';
 import { isPlain } from '../../../messages/failure.ts';
-import { type Kinds, namesOf } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/kind.ts';
 import { invalidRequest } from '../../http/errors.ts';
+import { KindAsked, namesAsked } from '../by-kind.ts';
 import { RELEASED } from '../released/fields.ts';
 import { strict, TimeAsked, Uuid } from '../schemas.ts';
 
@@ -21,9 +22,7 @@ export const Reason = Type.Enum([
 export const filterFields = {
   state: Type.Optional(LetterState),
   source: Type.Optional(Type.String({ minLength: 1, maxLength: 63 })),
-  kind: Type.Optional(
-    Type.String({ minLength: 1, maxLength: 255, description: 'The name of a kind of message. Its aliases match too.' }),
-  ),
+  kind: KindAsked,
   reason: Type.Optional(Reason),
   cause_key: Type.Optional(Uuid('The `cause_key` of a group.')),
   title: Type.Optional(
@@ -44,10 +43,10 @@ export function readLetterFilter({ title, kind, ...asked }: LetterFilter, kinds:
     throw invalidRequest('"product" is a deprecated name of "title". Send only "title".');
   const { source, product = title, cause_key, died_from, died_before } = asked;
   if (![source, kind, product].every((text = '') => isPlain(text))) return undefined;
-  const known = kinds.get(kind ?? '');
+  const names = namesAsked(kind, kinds);
   return {
     ...asked,
-    ...(kind !== undefined && { kinds: known ? namesOf(known) : [kind] }),
+    ...(names && { kinds: names }),
     ...(product !== undefined && { product }),
     ...(cause_key !== undefined && { cause_key: cause_key.toLowerCase() }),
     ...(died_from !== undefined && { died_from: readTime('died_from', died_from) }),

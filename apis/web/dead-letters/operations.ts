@@ -9,14 +9,16 @@ import {
   type Operation as KnownOperation,
   type StateChange,
 } from '../../../db/destination/operations.ts';
+import type { Kinds } from '../../../messages/kind.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { currentName, KindAsked, namesAsked } from '../by-kind.ts';
 import type { Services } from '../services.ts';
 import { LetterFilter } from './filter.ts';
 import { Death } from './letter.ts';
 import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
-import { After, Limit, named, Next, nullable, PageQuery, shown, strict, Time, Uuid } from '../schemas.ts';
+import { After, Limit, named, Next, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 
 const tags = ['desk'];
 const params = Type.Object({ id: Uuid('ID of the operation.') });
@@ -40,6 +42,9 @@ export const Operation = named('Operation', {
   ),
   actor: Type.String(),
   comment: nullable(Type.String(), 'The comment, or the reason for a discard.'),
+  kinds: Type.Array(Type.String(), {
+    description: 'The kinds of its messages, sorted by name. Empty if a release before 1.3.0 started it.',
+  }),
   filter: nullable(LetterFilter, 'Null if messages were selected by ID.'),
   rate: nullable(Type.Integer(), 'Maximum number of messages per second. Null if unlimited.'),
   canary: nullable(
@@ -78,7 +83,7 @@ export const OperationPage = named('OperationPage', {
 const operationsSchema = {
   tags,
   summary: 'List the operations of the desk, newest first',
-  querystring: PageQuery,
+  querystring: Type.Object({ kind: KindAsked, after: After, limit: Limit }, { additionalProperties: false }),
   response: { 200: OperationPage },
 };
 
@@ -118,15 +123,22 @@ const CHANGES: Record<StateChange, string> = {
 };
 
 /** `GET /v0/operations`, `/{id}` and `/{id}/messages`; `POST /v0/operations/{id}/pause`, `resume` and `cancel`. */
-export function registerOperations(app: HttpServer, { pool, guard }: Pick<Services, 'pool' | 'guard'>): void {
+export function registerOperations(
+  app: HttpServer,
+  { pool, guard, kinds }: Pick<Services, 'pool' | 'guard' | 'kinds'>,
+): void {
   const withError = async (operation: KnownOperation) =>
-    shownOperation(operation, operation.state === 'stopped' ? await readWorstError(pool, operation.id) : undefined);
+    shownOperation(
+      operation,
+      kinds,
+      operation.state === 'stopped' ? await readWorstError(pool, operation.id) : undefined,
+    );
   const onRequest = guard.reading;
 
-  app.get('/v0/operations', { onRequest, schema: operationsSchema }, async ({ query: { limit, after } }) => {
+  app.get('/v0/operations', { onRequest, schema: operationsSchema }, async ({ query: { kind, limit, after } }) => {
     const place = readCursor(after, ['time', 'id'], (at, id) => ({ at, id }));
     return onDestination(async () => {
-      const rows = await readOperations(pool, limit + 1, place);
+      const rows = await readOperations(pool, limit + 1, place, namesAsked(kind, kinds));
       const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.place, last.id));
       return { operations: await Promise.all(page.map(withError)), next };
     });
@@ -175,12 +187,13 @@ const unknown = (id: string) =>
   new ApiError(404, 'OPERATION_UNKNOWN', `There is no operation ${id}. GET /v0/operations lists all of them.`);
 
 /** `worstError` is the most frequent error of the messages that failed again. */
-export function shownOperation(operation: KnownOperation, worstError?: string): Static<typeof Operation> {
+export function shownOperation(operation: KnownOperation, kinds: Kinds, worstError?: string): Static<typeof Operation> {
   const { state, filter, total, taken, deadAgain, canaryTaken, canaryDead, maxDeadShare } = operation;
   const waiting = state === 'done' ? 0 : Math.max(0, total - taken);
   return {
     ...shown({ ...operation, messageIds: null, body: null }),
     kind: operation.act,
+    kinds: [...new Set(operation.kinds.map((name) => currentName(name, kinds)))].sort(),
     filter: filter && { ...askedFilter(filter), ...(filter.product !== undefined && titled(filter.product)) },
     started_at: operation.orderedAt.toISOString(),
     stopped_by:

@@ -6,6 +6,7 @@ import { pause } from '../../../runtime/abort.ts';
 import { keepRunning } from '../../../runtime/keep-running.ts';
 import { type Logger, reasonOf } from '../../../runtime/logger.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { KindQuery, namesAsked } from '../by-kind.ts';
 import type { Feed } from '../feed/feed.ts';
 import type { WebMetrics } from '../metrics.ts';
 import { webPartsOf } from '../plugin.ts';
@@ -14,14 +15,25 @@ import { type SourceTotals, Totals } from '../schemas.ts';
 
 /** `GET /v0/totals`: the number of messages in each state. */
 export function registerTotals(app: HttpServer, { pool, kinds }: { pool: Pool; kinds: Kinds }): void {
-  const schema = { tags: ['messages'], summary: 'Count messages by source and state', response: { 200: Totals } };
-  app.get('/v0/totals', { schema }, () => onDestination(() => readShownTotals(pool, kinds)));
+  const schema = {
+    tags: ['messages'],
+    summary: 'Count messages by source and state',
+    description: 'With `kind`, `next_due_at` is null.',
+    querystring: KindQuery,
+    response: { 200: Totals },
+  };
+  app.get('/v0/totals', { schema }, ({ query }) =>
+    onDestination(() => readShownTotals(pool, kinds, namesAsked(query.kind, kinds))),
+  );
 }
 
 /** Rejects with the database error. */
-export async function readShownTotals(pool: Pool, kinds: Kinds): Promise<Totals> {
+export async function readShownTotals(pool: Pool, kinds: Kinds, only?: readonly string[]): Promise<Totals> {
   const withSteps = [...kinds.values()].flatMap((kind) => (kind.steps ? namesOf(kind) : []));
-  const [totals, nextDue] = await Promise.all([readTotals(pool, withSteps), readNextDue(pool)]);
+  const [totals, nextDue] = await Promise.all([
+    readTotals(pool, withSteps, only),
+    only ? undefined : readNextDue(pool),
+  ]);
   return shownTotals(totals, nextDue, new Date());
 }
 
