@@ -4,7 +4,7 @@ import {
   BodyError,
   DEEPEST_NESTING,
   fieldsOf,
-  idOfName,
+  MAX_BODY_BYTES,
   isDeeperThan,
   MAX_KEPT_BYTES,
   MAX_PAYLOAD_BYTES,
@@ -19,8 +19,9 @@ import type { Lanes } from './lanes.ts';
 import { timeOf } from './later.ts';
 import { placementOf, usesLine } from './line.ts';
 import { type Arrived, type Dead, newMessage } from './message.ts';
-import { writeEnvelope } from './outgoing.ts';
+import { idOfReceived, writeEnvelope } from './outgoing.ts';
 import type { Metadata, Received } from './received.ts';
+import { keptTitleOfBody } from './title.ts';
 
 /** `json` is embedded in the envelope as it is, so it must come from `decodeJson`. */
 export type Payload = { json: string; data: unknown } | { data: unknown } | { error: string };
@@ -82,21 +83,23 @@ export function decodeJson(bytes: Buffer | string): { json: string; data: unknow
 /** Does not validate the data. A consumer does, so that an invalid message becomes a dead letter like any other. */
 export function arrivalOf(incoming: Incoming): Arrival {
   const { kind, source, key, id, payload, metadata, traceparent, redelivered = false, dead } = incoming;
-  const idsOfKey = (name: string) => idOfName(JSON.stringify(['received', name, key]));
   const [messageId = timeOrderedId(Date.now(), randomUUID()), ...formerIds] =
-    id !== undefined ? [id] : key === undefined ? [] : namesOf(kind).map(idsOfKey);
+    id !== undefined ? [id] : key === undefined ? [] : namesOf(kind).map((name) => idOfReceived(name, key));
   const described = 'error' in payload ? { ...metadata, error: payload.error } : metadata;
   // A message without a type becomes a dead letter, because it may be one that the kind wants.
   const isIgnored = !dead && metadata.type !== undefined && kind.handles?.(described) === false;
   const body = isIgnored ? undefined : bodyOf(messageId, incoming);
   const isTooLarge = body !== undefined && body.length > MAX_KEPT_BYTES;
   const death = dead ?? (isTooLarge ? deathBySize(incoming.bytes.length) : undefined);
+  // A title may need the schema of the kind, so a large payload gets its title from its first attempt.
+  const hasTitle = body !== undefined && body.length <= MAX_BODY_BYTES && !death && 'data' in payload;
   return {
     messageId,
     kind: kind.name,
     source,
     traceparent,
     body: () => body,
+    keptTitle: hasTitle ? keptTitleOfBody(kind, { data: payload.data, received: metadata }) : undefined,
     formerIds,
     isIgnored,
     redelivered,

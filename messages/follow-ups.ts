@@ -11,6 +11,7 @@ import { groupOf, NO_GROUP } from './line.ts';
 import type { Attempt, FollowUp, Message, Outcome } from './message.ts';
 import { envelopeOf, idOfKey } from './outgoing.ts';
 import type { FollowUpOptions, Send } from './send.ts';
+import { keptTitleOfBody } from './title.ts';
 
 /** The source of all follow-ups in the books. */
 export const FOLLOW_UP_SOURCE = 'follow-up';
@@ -69,12 +70,23 @@ export function collectFollowUps(parent: Message, sending: Sending, earlier = NO
       throw new BodyError(
         `an attempt can send at most ${MOST_FOLLOW_UPS} messages, with ${MOST_MEBIBYTES} MiB in total. Send a few messages that each send a part`,
       );
-    const group = kind.group ? groupOf(kind, kind.read(parseBody(body))) : NO_GROUP;
+    const parsed = parseBody(body);
+    const group = kind.group ? groupOf(kind, kind.read(parsed)) : NO_GROUP;
+    const keptTitle = keptTitleOfBody(kind, parsed);
     const placement = { lane: sending.laneOf(kind.name), group, at };
     traceparent ??= sending.spanOf(parent);
     bytes += body.length;
     const sentAt = performance.now();
-    followUps.push({ messageId, kind: kind.name, body, placement, traceparent, options: { ...options }, sentAt });
+    followUps.push({
+      messageId,
+      kind: kind.name,
+      body,
+      keptTitle,
+      placement,
+      traceparent,
+      options: { ...options },
+      sentAt,
+    });
     return messageId;
   }
 

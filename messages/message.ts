@@ -77,6 +77,8 @@ export interface Arrived {
   version?: Version | undefined;
   /** Undefined unless the message uses the line. Once it has a row, only a lease runs it. */
   placement?: Placement | undefined;
+  /** Only set if its sender has worked it out. See `keptTitleOf`. */
+  keptTitle?: string | undefined;
 }
 
 interface Known extends Arrived, Position {
@@ -116,6 +118,7 @@ export interface FollowUp {
   messageId: string;
   kind: string;
   body: Buffer;
+  keptTitle?: string | undefined;
   placement: Placement;
   traceparent: string;
   options: FollowUpOptions;
@@ -179,6 +182,7 @@ const messageFrom = (arrived: Arrived, content: Content | undefined) =>
     largeBytes: undefined as Message['largeBytes'],
     version: arrived.version,
     placement: arrived.placement,
+    keptTitle: arrived.keptTitle,
     content,
     progress: undefined as Message['progress'],
     followsFailure: undefined as Message['followsFailure'],

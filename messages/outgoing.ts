@@ -39,6 +39,25 @@ export type Notice =
 export const idOfKey = ({ system, kind, key }: { system: string; kind: string; key: string }): string =>
   idOfName(JSON.stringify({ system, type: kind, key }));
 
+/** The ID of a webhook, or of a message from another program's queue. */
+export const idOfReceived = (kind: string, key: string): string => idOfName(JSON.stringify(['received', kind, key]));
+
+/** The source name of messages received over HTTP. They exist only in the destination, not in a source database. */
+export const HTTP_SOURCE = 'storefront';
+
+/** The ID of the first message that a user has sent over HTTP with a key or, without one, with a body. */
+export const idOfRequest = (kind: string, owner: string | undefined, name: object): string =>
+  idOfName(JSON.stringify([kind, owner ?? null, name]));
+
+/** 2^48, the first number that does not fit into the beginning of a message ID. */
+const TOO_LARGE = 281_474_976_710_656;
+
+/** The number with which the ID of a source row begins. It is 0 unless its key begins with an integer. */
+export function numberOfRow(key: readonly string[]): number {
+  const number = Number(key[0]);
+  return Number.isSafeInteger(number) && number >= 0 && number < TOO_LARGE ? number : 0;
+}
+
 /** The body of a message as an object, for senders that validate it. */
 export function envelopeOf(message: Omit<Outgoing, 'kind' | 'json' | 'body'>): Record<string, unknown> {
   const { id, source, row, data, notice, received, sendAt } = message;

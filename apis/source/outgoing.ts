@@ -11,7 +11,7 @@ import {
   timeOrderedId,
 } from '../../messages/body.ts';
 import { parseJson } from '../../messages/json.ts';
-import { type Outgoing, writeEnvelope } from '../../messages/outgoing.ts';
+import { numberOfRow, type Outgoing, writeEnvelope } from '../../messages/outgoing.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { mapRow } from './map.ts';
@@ -113,12 +113,6 @@ export function messageOfSent({ messageId: id, kind, data, sendAt, cancels }: Se
   return { ...whole, notice: { refused_by_source: refused, beginning } };
 }
 
-/** 2^48, the first number that does not fit into the beginning of a message ID. */
-const TOO_LARGE = 281_474_976_710_656;
-
 /** The same row always gets the same ID. Those of numbered rows ascend, because random ones would cost the destination more. */
-export function rowMessageId(namespace: string, key: readonly string[]): string {
-  const number = Number(key[0]);
-  const isNumbered = Number.isSafeInteger(number) && number >= 0 && number < TOO_LARGE;
-  return timeOrderedId(isNumbered ? number : 0, JSON.stringify([namespace, ...key]));
-}
+export const rowMessageId = (namespace: string, key: readonly string[]): string =>
+  timeOrderedId(numberOfRow(key), JSON.stringify([namespace, ...key]));

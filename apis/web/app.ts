@@ -13,6 +13,7 @@ import { type LoginServices, registerLogin } from './login/routes.ts';
 import { registerCommands } from './dead-letters/commands.ts';
 import { registerOperations } from './dead-letters/operations.ts';
 import { registerMessageDetails } from './messages/details.ts';
+import { registerSearch } from './messages/search.ts';
 import { receivingSourcesOf, type RouteContext, webPartsOf } from './plugin.ts';
 import { registerReleasedRoutes } from './released/routes.ts';
 import { onDestination } from './requests.ts';
@@ -71,6 +72,7 @@ export async function createApp(
   for (const part of parts) part.routes?.(app, { ...desk, accept, query, signUp });
   const added = parts.flatMap(({ details }) => details ?? []);
   registerReleasedRoutes(app, registerMessageDetails(app, desk, added));
+  registerSearch(app, desk);
   registerTotals(app, services);
   registerDeadLetters(app, desk);
   registerCommands(app, desk);

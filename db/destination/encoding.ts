@@ -1,5 +1,6 @@
 import { escapeUnicode, type Failure } from '../../messages/failure.ts';
 import type { Arrived, Attempt, Dead } from '../../messages/message.ts';
+import { keptTitleOf } from '../../messages/title.ts';
 import { lacksCharacter } from '../errors.ts';
 
 /**
@@ -40,8 +41,10 @@ export function escapeMessage<Some extends Omit<Arrived, 'messageId' | 'body'>>(
   withNames: boolean,
 ): Some {
   const { kind, source, version, placement } = message;
+  const title = keptTitleOf(message);
   return {
     ...message,
+    keptTitle: title && escapeUnicode(title),
     ...(withNames && { kind: escapeUnicode(kind), source: escapeUnicode(source) }),
     version: version && { ...version, key: version.key && escapeUnicode(version.key) },
     placement: placement && { ...placement, group: escapeUnicode(placement.group) },

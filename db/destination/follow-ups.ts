@@ -51,9 +51,11 @@ async function withoutDuplicates(client: PoolClient, children: readonly Child[])
   return children.filter(({ messageId, options }) => options.key === undefined || unused.delete(messageId));
 }
 
-/** The encoding of the database may lack a character of a group. That must not end the transaction, so such a write gets a savepoint. */
+/** The encoding of the database may lack a character of a group or a title. That must not end the transaction, so such a write gets a savepoint. */
 function insertChildren(client: PoolClient, children: readonly Child[]): Promise<string[]> {
-  const names = children.map(({ kind, placement }) => kind + (placement?.group ?? '')).join('');
+  const names = children
+    .map(({ kind, placement, keptTitle = '' }) => kind + keptTitle + (placement?.group ?? ''))
+    .join('');
   if (escapeUnicode(names) === names) return insertWaiting(client, children);
   return writeOrEscape(children, escapeMessage, async (some) => {
     await client.query('savepoint ingestion_follow_ups');

@@ -4,6 +4,7 @@ import type { FailureKind } from '../../messages/failure.ts';
 import { NO_GROUP } from '../../messages/line.ts';
 import type { Arrived, DeadLetterReason, KeptMessage, Message, MessageState } from '../../messages/message.ts';
 import type { Progress } from '../../messages/steps.ts';
+import { keptTitleOf } from '../../messages/title.ts';
 import { rememberingAll } from '../../runtime/remembering.ts';
 import { bulkOf, type Columns } from '../bulk.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClient } from '../pool.ts';
@@ -230,7 +231,7 @@ const REQUESTED: Columns<Waiting> = {
   ...ARRIVED,
   owner: ['text', ({ owner }) => owner],
   request_hash: ['uuid', ({ requestHash }) => requestHash],
-  title: ['text', ({ title }) => title],
+  title: ['text', (message) => message.title ?? keptTitleOf(message)],
 };
 const WAITING = bulkOf<Waiting>({ ...REQUESTED, ...PLACEMENT });
 const REQUESTED_NAMES = Object.keys(REQUESTED).join(', ');

@@ -80,7 +80,7 @@ const COLUMNS: Columns<Given> = {
   error_message: ['text', ({ arrival }) => arrival.dead?.error.message],
   error_stack: ['text', ({ arrival }) => arrival.dead?.error.stack],
   cause_key: ['uuid', ({ arrival: { dead } }) => dead && causeKey(dead.reason, dead.error.kind, dead.error.message)],
-  title: ['text', ({ arrival }) => arrival.dead?.title],
+  title: ['text', ({ arrival }) => arrival.dead?.title ?? arrival.keptTitle],
   traceparent: ['text', ({ arrival }) => arrival.traceparent],
   body: ['bytea', ({ arrival, isCandidate }) => (isCandidate ? arrival.body() : undefined)],
 };

@@ -415,7 +415,7 @@ CREATE TABLE ingestion.messages (
   error_kind text, error_message text, cause_key uuid, title text, operation uuid, owner text, request_hash uuid,
   first_seen_at timestamp with time zone NOT NULL DEFAULT now(),
   changed_at timestamp with time zone NOT NULL DEFAULT now(), reused_as uuid, version bigint, content uuid,
-  row_key text, error_stack text, follows_failure boolean, lane text, group_key text COLLATE "C",
+  row_key text, error_stack text, follows_failure boolean, lane text, group_key text COLLATE "C", failures text,
   CONSTRAINT messages_pkey PRIMARY KEY (message_id),
   CONSTRAINT messages_check CHECK (((due_at IS NOT NULL) = (state = 'waiting'::text))),
   CONSTRAINT messages_check1 CHECK (((died_at IS NOT NULL) = (state = ANY (ARRAY['dead'::text, 'discarded'::text])))),

@@ -6,6 +6,7 @@ import { bulkOf } from '../bulk.ts';
 import { inTransaction, type Pool, rowsOf } from '../pool.ts';
 import { replaceBodies } from './bodies.ts';
 import { escapeDead, writeOrEscape } from './encoding.ts';
+import { failureLineOf, withFailure } from './failures.ts';
 
 /** Hashes in the form of UUIDs. */
 export interface LetterHashes {
@@ -90,6 +91,16 @@ const DEATHS = bulkOf<NextDeath>({
   error_stack: ['text', ({ dead }) => dead.error.stack],
   cause_key: ['uuid', ({ dead }) => causeKey(dead.reason, dead.error.kind, dead.error.message)],
   title: ['text', ({ dead }) => dead.title],
+  failure: [
+    'text',
+    ({ before, dead }) =>
+      failureLineOf({
+        message: before,
+        outcome: { state: 'dead', ...dead },
+        endedAt: new Date(),
+        durationMs: undefined,
+      }),
+  ],
   body_hash: ['uuid', ({ hashes }) => hashes.body],
   id_hash: ['uuid', ({ hashes }) => hashes.id],
   death_hash: ['uuid', ({ hashes }) => hashes.death],
@@ -110,7 +121,8 @@ export const settleDeaths = (pool: Pool, deaths: readonly NextDeath[]): Promise<
             update ingestion.messages m
                set state = 'dead', attempt = m.attempt + 1, deaths = 0, revision = m.revision + 1, changed_at = now(), due_at = null,
                    died_at = now(), reason = g.reason, error_kind = g.error_kind, error_message = g.error_message,
-                   error_stack = g.error_stack, cause_key = g.cause_key, title = g.title
+                   error_stack = g.error_stack, cause_key = g.cause_key, title = g.title,
+                   failures = ${withFailure('g.failure')}
               from given g where m.message_id = g.message_id and m.state = g.was and m.cycle = g.cycle and m.attempt = g.attempt
             returning m.message_id
           )

@@ -1,11 +1,13 @@
 import type { QueryResult } from 'pg';
 import { causeKey } from '../../messages/cause.ts';
 import type { Attempt } from '../../messages/message.ts';
+import { keptTitleOf } from '../../messages/title.ts';
 import { bulkOf, type Columns, columnsVia } from '../bulk.ts';
 import { isDatabaseError } from '../errors.ts';
 import { commitAfter, type Pool, type PoolClient, rowsOf, withClient } from '../pool.ts';
 import { runTogether, type Statement } from '../together.ts';
 import { copyBodies, dropBodies, keepBodies, keepProgress, replaceBodies } from './bodies.ts';
+import { failureLineOf, withFailure } from './failures.ts';
 import { acceptFollowUps } from './follow-ups.ts';
 import { ARRIVED, byMessageId, REPLACES_ARRIVED } from './messages.ts';
 import { keepForRepeats } from './repeats.ts';
@@ -113,13 +115,14 @@ const OUTCOME: Columns<Attempt> = {
   reason: ['text', ({ outcome }) => (outcome.state === 'dead' ? outcome.reason : undefined)],
   error_kind: ['text', ({ outcome }) => outcome.error?.kind],
   error_message: ['text', ({ outcome }) => outcome.error?.message],
-  error_stack: ['text', ({ outcome }) => (outcome.state === 'dead' ? outcome.error.stack : undefined)],
+  error_stack: ['text', ({ outcome }) => outcome.error?.stack],
   cause_key: [
     'uuid',
     ({ outcome }) =>
       outcome.state === 'dead' ? causeKey(outcome.reason, outcome.error.kind, outcome.error.message) : undefined,
   ],
-  title: ['text', ({ outcome }) => (outcome.state === 'dead' ? outcome.title : undefined)],
+  title: ['text', ({ message, outcome }) => (outcome.state === 'dead' ? outcome.title : keptTitleOf(message))],
+  failures: ['text', failureLineOf],
 };
 const FIRST_ATTEMPT: Columns<Attempt> = {
   ...columnsVia(({ message }: Attempt) => message, ARRIVED),
@@ -164,7 +167,8 @@ const insertMessages = (rows: ReturnType<typeof newRowsOf>, attempts: readonly A
       on conflict (message_id) do update
          set state = excluded.state, attempt = 1, deaths = 0, revision = m.revision + 1, changed_at = now(),
              due_at = excluded.due_at, died_at = excluded.died_at, reason = excluded.reason, error_kind = excluded.error_kind,
-             error_message = excluded.error_message, error_stack = excluded.error_stack, cause_key = excluded.cause_key, title = excluded.title
+             error_message = excluded.error_message, error_stack = excluded.error_stack, cause_key = excluded.cause_key,
+             title = coalesce(excluded.title, m.title), failures = excluded.failures
        where m.state = 'waiting' and m.cycle = 0 and m.attempt = 0 and m.version is not distinct from excluded.version
          and m.content is not distinct from excluded.content`,
   values: rows.values(attempts),
@@ -182,7 +186,8 @@ const POSITION: Columns<Attempt> = {
 const TAKES_OUTCOME = `state = i.state, deaths = 0, revision = m.revision + 1, changed_at = now(),
              due_at = now() + i.delay * interval '1 ms', died_at = case when i.state = 'dead' then now() end, reason = i.reason,
              error_kind = i.error_kind, error_message = i.error_message, error_stack = i.error_stack,
-             cause_key = i.cause_key, title = coalesce(i.title, m.title)`;
+             cause_key = i.cause_key, title = case when i.state <> 'deleted' then coalesce(i.title, m.title) end,
+             failures = case when i.state in ('waiting', 'dead') then ${withFailure('i.failures')} end`;
 const outcomeSince = (began: number): Columns<Attempt> => ({
   delay: ['int8', (attempt) => dueIn(attempt, began)],
   ...OUTCOME,

@@ -22,7 +22,7 @@ const RowPage = Type.Object({
   next: Type.Union([Type.String(), Type.Null()], { description: 'Pass it as `after` to get the next page.' }),
 });
 
-/** `/v0/rows`: list the rows of attached tables, and publish them again. */
+/** `/v0/rows`: list the rows of attached tables, name their IDs, and publish them again. */
 export function registerRows(app: HttpServer, { pool, database, openTables }: SourceServices): void {
   const listSchema = {
     tags: ['process'],
@@ -60,6 +60,30 @@ export function registerRows(app: HttpServer, { pool, database, openTables }: So
       })),
       next: next ? JSON.stringify(next) : null,
     };
+  });
+  const idsSchema = {
+    tags: ['process'],
+    summary: 'Work out the message IDs of a key',
+    description: 'Names the ID that a row with this key has or would have, for each table and kind. It reads no rows.',
+    body: Type.Object(
+      {
+        key: Type.Array(Type.String(), {
+          maxItems: 512,
+          description: 'The values of the key. For a key of one column, they are joined by spaces.',
+        }),
+      },
+      { additionalProperties: false },
+    ),
+    response: { 200: Type.Object({ rows: Type.Array(Type.Pick(Row, ['table', 'kind', 'message_id'])) }) },
+  };
+  app.post('/v0/rows/ids', { schema: idsSchema }, async ({ body }) => {
+    database.requirePrepared();
+    const rows = (await openTables()).tables.flatMap(({ shape, targets }) => {
+      const key = shape.key.length === 1 ? [body.key.join(' ')] : body.key;
+      if (key.length !== shape.key.length) return [];
+      return targets.map((target) => ({ table: shape.name, kind: target.type, message_id: messageIdOf(target, key) }));
+    });
+    return { rows };
   });
   const publishSchema = {
     tags: ['process'],

@@ -1,6 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import { type LetterDetails as KnownDetails, readLetterDetails } from '../../../db/destination/dead-letters.ts';
+import { readTrail } from '../../../db/destination/failures.ts';
 import { FOLLOW_UP_SOURCE } from '../../../messages/follow-ups.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
@@ -154,10 +155,12 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
       readLetter(request, reply),
       readHistory(attemptLog, messageId, logger),
     ]);
-    const known = { kinds, messageId, message: letter, records, maxAttempts, ttl, now: new Date() };
+    const trail = await onDestination(() => readTrail(pool, messageId));
+    const known = { kinds, messageId, message: letter, trail, records, maxAttempts, ttl, now: new Date() };
     const details = messageDetails(known);
     return {
       ...shownDetails(letter, kinds),
+      ...(letter.reason === 'canceled' && { error_stack: null }),
       ...(await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
       ...(await readShownStanding(letter, request, services)),
       sends_back: kinds.get(letter.kind)?.sendsBack !== undefined,

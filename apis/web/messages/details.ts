@@ -1,6 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static, type TProperties, type TSchema } from 'typebox';
 import type { AttemptLog } from '../../../db/attempt-log/attempt-log.ts';
+import { type FailedAttempt, readTrail, type Trail } from '../../../db/destination/failures.ts';
 import { readMessages } from '../../../db/destination/messages.ts';
 import { AttemptOutcome, StepRecord, stepRecordOf, type AttemptRecord } from '../../../messages/attempt-record.ts';
 import { isRecorded, outcomeOf, recordedOf, recordsOnlyFailures } from '../../../messages/record.ts';
@@ -25,9 +26,10 @@ import { readRelatives, Relatives } from './relatives.ts';
 export const TimelineAttempt = named('TimelineAttempt', {
   cycle: Type.Integer(),
   attempt: Type.Integer(),
-  record: Type.Enum(['recorded', 'expired', 'not_yet', 'unavailable', 'omitted'], {
+  record: Type.Enum(['recorded', 'kept', 'expired', 'not_yet', 'unavailable', 'omitted'], {
     description:
-      'recorded: read from the attempt log. expired: deleted from the log after ATTEMPT_LOG_TTL. not_yet: not written to the ' +
+      'recorded: read from the attempt log. kept: a failed attempt that is not in the log, read from the destination. ' +
+      'expired: deleted from the log after ATTEMPT_LOG_TTL. not_yet: not written to the ' +
       'log yet. unavailable: the log does not respond. omitted: its kind only records failures and the attempts that follow them. ' +
       'Without a record, only the data in the destination is returned.',
   }),
@@ -64,6 +66,9 @@ export const MessageDetails = named('MessageDetails', {
   next_attempt_at: nullable(Type.String(), 'When the next attempt is due. Only set in state waiting.'),
   reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled`.'),
   error: nullable(Failure, 'The last error, unless the message is stored.'),
+  stack: Type.Optional(
+    Type.String({ description: 'The type, code and stack of that error and of its causes, if the handler threw it.' }),
+  ),
   line: Type.Optional(Standing),
   max_attempts: Type.Integer(),
   history: Type.Enum(['complete', 'expired', 'unavailable', 'failures_only'], {
@@ -82,7 +87,8 @@ export const detailsSchema = <Details extends TSchema>(details: Details) => ({
   summary: 'Show the state of a message and all its attempts',
   description:
     'Works for every message with at least one finished attempt. State and position come from the destination database, the ' +
-    'timeline from the attempt log, which deletes old records. If the log is unavailable, the rest is still returned. ' +
+    'timeline from the attempt log, which deletes old records. Until a message succeeds, the destination keeps its latest failed attempts, too. ' +
+    'If the log is unavailable, the rest is still returned. ' +
     'With `DESK_READING=login`, anonymous users only see stored messages that were never dead letters, and neither their parents nor their follow-ups.',
   params: MessageParams,
   response: {
@@ -117,14 +123,14 @@ export function registerMessageDetails(
 
   const read: ReadDetails = async (request, reply, unknownCode) => {
     const messageId = request.params.message_id.toLowerCase();
-    const [messages, records] = await Promise.all([
-      onDestination(() => readMessages(pool, [messageId])),
+    const [[messages, trail], records] = await Promise.all([
+      onDestination(async () => [await readMessages(pool, [messageId]), await readTrail(pool, messageId)] as const),
       readHistory(attemptLog, messageId, logger),
     ]);
     const message = messages.get(messageId);
     // A waiting message may become a dead letter at any moment, so it needs the same protection.
     if (message?.state !== 'stored' || message.cycle > 0) await guard.reading.call(app, request, reply);
-    const known = { kinds, messageId, message, records, maxAttempts, ttl, now: new Date() };
+    const known = { kinds, messageId, message, trail, records, maxAttempts, ttl, now: new Date() };
     const details = messageDetails(known);
     if (details !== undefined) {
       // Knowing the ID of a message must not reveal those of others, which may be meant for someone else.
@@ -180,6 +186,7 @@ export interface KnownMessage {
   kinds: Kinds;
   messageId: string;
   message: KeptMessage | undefined;
+  trail?: Trail;
   records: readonly AttemptRecord[] | undefined;
   maxAttempts: number;
   /** Milliseconds until the log deletes a record. */
@@ -193,7 +200,8 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
   if (!message && !records?.length) return undefined;
   const timeline = timelineOf(known);
   const { body, record, title } = contentOf(known);
-  // The body and the records of a stored message are deleted after a while, and its title with them.
+  const stack = stackOf(known);
+  // The body and the records of a stored message are deleted after a while, and its row only keeps a title that its kind has given it.
   const isPruned = message?.state === 'stored' && body === undefined;
   return {
     message_id: messageId,
@@ -206,11 +214,16 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
     next_attempt_at: message?.dueAt?.toISOString() ?? null,
     reason: message?.reason ?? null,
     error: message?.error ?? null,
+    ...(stack !== undefined && { stack }),
     max_attempts: maxAttemptsOf(known.kinds, message?.kind ?? '', known.maxAttempts),
     history: historyOf(known, timeline),
     timeline,
   };
 }
+
+/** Canceling a message replaces its error, but leaves the stack in its row. */
+const stackOf = ({ message, trail }: KnownMessage): string | undefined =>
+  message?.error && message.reason !== 'canceled' ? trail?.errorStack : undefined;
 
 /** A copied row without a body or a record is still known by its key. */
 function titleOfKey({ kinds, message }: KnownMessage): string | undefined {
@@ -220,22 +233,25 @@ function titleOfKey({ kinds, message }: KnownMessage): string | undefined {
 }
 
 /** What is left of a message's content: its parsed body, the last record of an attempt that could read it, and its title. */
-export function contentOf({ kinds, message, records }: KnownMessage) {
+export function contentOf({ kinds, message, trail, records }: KnownMessage) {
   const kept = message?.body();
   const body: unknown = kept && parsedOf(kept);
   const record = records?.findLast((one) => titleOfRecord(one) !== undefined || one.origin !== undefined);
   const ofBody = message && body !== undefined ? titleOf(message.kind, body, kinds) : undefined;
-  return { body, record, title: ofBody ?? (record && titleOfRecord(record)) };
+  return { body, record, title: ofBody ?? (record && titleOfRecord(record)) ?? trail?.title };
 }
 
 /** Milliseconds by which records may arrive out of order, because several recorders write them. */
 const ON_ITS_WAY = 60_000;
 
-function timelineOf({ kinds, message, records, ttl, now }: KnownMessage): TimelineAttempt[] {
+function timelineOf({ kinds, message, trail, records, ttl, now }: KnownMessage): TimelineAttempt[] {
   const timeline = (records ?? []).map(recorded);
   if (!message) return timeline;
-  const inCycle = (records ?? []).filter(({ cycle }) => cycle === message.cycle);
-  const ends = new Map(inCycle.map((one) => [one.processing.processing_attempts, Date.parse(one.processed_at)]));
+  const logged = new Set(timeline.map(({ cycle, attempt }) => `${cycle} ${attempt}`));
+  for (const failure of trail?.failures ?? [])
+    if (!logged.has(`${failure.cycle} ${failure.attempt}`)) timeline.push(kept(failure, message));
+  const inCycle = timeline.filter(({ cycle }) => cycle === message.cycle);
+  const ends = new Map(inCycle.map(({ attempt, at }) => [attempt, Date.parse(at ?? '')]));
   let endedBefore = message.settledAt.getTime();
   let timeout = ttl;
   for (let attempt = message.attempt; attempt >= 1; attempt -= 1) {
@@ -267,6 +283,23 @@ const recorded = (record: AttemptRecord): TimelineAttempt => ({
   ...(record.version !== undefined && { version: record.version }),
 });
 
+function kept(failure: FailedAttempt, message: KeptMessage): TimelineAttempt {
+  const { cycle, attempt, endedAt, delay, durationMs, consumer, error, version, step } = failure;
+  const isLast = cycle === message.cycle && attempt === message.attempt && message.reason !== 'canceled';
+  return {
+    ...{ cycle, attempt, consumer, ...step },
+    record: 'kept',
+    outcome: delay === null ? 'dead' : 'retrying',
+    at: endedAt.toISOString(),
+    duration_ms: durationMs,
+    info: null,
+    // The history shortens long errors.
+    error: (isLast && message.error) || error,
+    next_attempt_at: delay === null ? null : new Date(endedAt.getTime() + delay).toISOString(),
+    ...(version !== null && { version }),
+  };
+}
+
 /** Describes an attempt without a record. The outcome of the last one is known. Without steps, all earlier ones failed. */
 function missing(message: KeptMessage, attempt: number, record: TimelineAttempt['record'], kinds: Kinds) {
   // The row of a canceled message no longer describes its last attempt.
@@ -295,8 +328,8 @@ function historyOf(
 ): MessageDetails['history'] {
   if (records === undefined) return 'unavailable';
   if (message && recordsOnlyFailures(kinds.get(message.kind))) return 'failures_only';
-  // Only the log knows how many attempts an earlier cycle had.
+  // The row does not say how many attempts an earlier cycle had, but the oldest ones are deleted first.
   const cycle = message?.cycle ?? 0;
-  const earlier = new Set(timeline.flatMap((one) => (one.cycle < cycle ? [one.cycle] : [])));
+  const earlier = new Set(timeline.flatMap((one) => (one.cycle < cycle && one.attempt === 1 ? [one.cycle] : [])));
   return earlier.size < cycle || timeline.some(({ record }) => record === 'expired') ? 'expired' : 'complete';
 }

@@ -3,7 +3,7 @@ export interface ListedMessage {
   messageId: string;
   kind: string;
   source: string;
-  /** The title in its row, which only dead letters and requests have. */
+  /** The title in its row. Earlier releases only wrote one for dead letters and requests. */
   title: string | null;
   /** Only read if the row has no title, and null if it is large. */
   body: Buffer | null;

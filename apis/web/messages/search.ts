@@ -1,0 +1,147 @@
+import Type, { type Static } from 'typebox';
+import { findInGroups, type Found, readFound, searchMessages } from '../../../db/destination/search.ts';
+import { type Kinds, namesOf } from '../../../messages/kind.ts';
+import { titleOfRow } from '../../../messages/source-table.ts';
+import type { HttpServer } from '../../http/http-server.ts';
+import { isMessageId, onDestination, plainText, readCursor, writeCursor } from '../requests.ts';
+import { After, named, nullable, strict, Time } from '../schemas.ts';
+import type { Services } from '../services.ts';
+import { idsOfKey, idsOfRow, type KeyServices, wordsOf } from './keys.ts';
+
+/** Milliseconds for which one request reads the table. */
+const SEARCH_TIME = 1_000;
+
+const STATES = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
+
+const SearchQuery = strict('SearchQuery', {
+  q: Type.Optional(
+    Type.String({
+      minLength: 1,
+      maxLength: 512,
+      description:
+        'An ID, a key, the key of a group, or parts of a title. For a source row, the values of its key, separated by spaces. They may follow the name of its kind.',
+    }),
+  ),
+  kind: Type.Optional(
+    Type.String({ minLength: 1, maxLength: 255, description: 'The name of a kind of message. Its aliases match too.' }),
+  ),
+  state: Type.Optional(Type.Enum([...STATES])),
+  after: After,
+  limit: Type.Integer({ default: 20, minimum: 1, maximum: 100, description: 'Messages per page.' }),
+});
+
+export const FoundMessage = named('FoundMessage', {
+  message_id: Type.String(),
+  kind: Type.String(),
+  source: Type.String(),
+  state: Type.Enum([...STATES]),
+  title: nullable(Type.String(), 'Null if the destination has kept none.'),
+  matched: nullable(Type.Enum(['id', 'key', 'group', 'title']), 'The part that matches `q`. Null without `q`.'),
+  attempt: Type.Integer({ description: 'The last finished attempt of this cycle, or 0.' }),
+  changed_at: Time('When it last changed'),
+  next_attempt_at: nullable(Type.String(), 'When the next attempt is due. Only set in state waiting.'),
+  reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled`.'),
+});
+export type FoundMessage = Static<typeof FoundMessage>;
+
+export const FoundPage = named('FoundPage', {
+  messages: Type.Array(FoundMessage, {
+    description: 'Matches by ID and key come first. The others are roughly newest first.',
+  }),
+  next: nullable(Type.String(), 'Pass it as `after` to continue. Null when all messages have been searched.'),
+  searched: Type.Number({ description: 'The share of all messages that has been searched so far, from 0 to 1.' }),
+  keys_searched: Type.Boolean({
+    description:
+      'False without the login of a viewer. The search then leaves out groups, and all keys except those of copied rows.',
+  }),
+});
+export type FoundPage = Static<typeof FoundPage>;
+
+const schema = {
+  tags: ['messages'],
+  summary: 'Find messages in any state by ID, key or title',
+  description:
+    'A request searches for about a second, so a page may be empty although it has a `next`. A message that is still in the broker ' +
+    'cannot be found yet, and one that changes during the search may be missed.',
+  querystring: SearchQuery,
+  response: { 200: FoundPage },
+};
+
+/** `GET /v0/messages`. */
+export function registerSearch(app: HttpServer, services: KeyServices & Pick<Services, 'guard'>): void {
+  const { pool, kinds, guard } = services;
+
+  /** Resolves with the IDs that can be found without reading the table. */
+  async function lookUp(text: string, rowKey: string, mayReadKeys: boolean, limit: number) {
+    const [ofKey = [], ofRow = [], ofGroup = []] = await Promise.all<string[] | Promise<string[]>>([
+      mayReadKeys ? idsOfKey(services, text) : [],
+      mayReadKeys && rowKey === text ? [] : idsOfRow(services, rowKey),
+      mayReadKeys ? onDestination(() => findInGroups(pool, text, limit)) : [],
+    ]);
+    return { ofId: isMessageId(text) ? [text.toLowerCase()] : [], ofKey, ofRow, ofGroup };
+  }
+
+  app.get('/v0/messages', { onRequest: guard.reading, schema }, async (request): Promise<FoundPage> => {
+    const { kind, state, limit } = request.query;
+    const text = plainText('q', request.query.q)?.trim() ?? '';
+    const from = readCursor(request.query.after, ['number', 'number'], (page, item) => ({
+      page: Number(page),
+      item: Number(item),
+    }));
+    const filter = { kinds: kind === undefined ? undefined : allNamesOf(kinds, kind), state };
+    // Keys come from the data of messages. Those of copied rows are their titles, which need no login.
+    const mayReadKeys = await guard.isViewer(request);
+    const words = wordsOf(text);
+    const row = rowOf(words, kinds, mayReadKeys);
+
+    const known = new Map<string, FoundMessage>();
+    if (text !== '') {
+      const { ofId, ofKey, ofRow, ofGroup } = await lookUp(text, row.values.join(' '), mayReadKeys, limit);
+      const ids = [...ofId, ...ofKey, ...ofRow, ...ofGroup];
+      for (const one of await onDestination(() => readFound(pool, ids, filter))) {
+        const id = one.messageId;
+        const isKey = ofKey.includes(id) || (ofRow.includes(id) && (row.kinds?.includes(one.kind) ?? true));
+        const matched = ofId.includes(id) ? 'id' : isKey ? 'key' : ofGroup.includes(id) ? 'group' : undefined;
+        if (matched && known.size < limit) known.set(id, shown(one, matched, kinds));
+      }
+    }
+    const first = from ? [] : [...known.values()];
+    if (first[0]?.matched === 'id') return { messages: first, next: null, searched: 1, keys_searched: mayReadKeys };
+
+    const search = { ...filter, words, group: mayReadKeys ? text : undefined, row, except: [...known.keys()] };
+    const { found, next, share } = await onDestination(() =>
+      searchMessages(pool, search, { from, limit: limit - first.length, time: SEARCH_TIME }),
+    );
+    return {
+      messages: [...first, ...found.map((one) => shown(one, text === '' ? null : one.matched, kinds))],
+      next: next ? writeCursor(next.page, next.item) : null,
+      searched: Math.floor(share * 1000) / 1000,
+      keys_searched: mayReadKeys,
+    };
+  });
+}
+
+function allNamesOf(kinds: Kinds, name: string): string[] {
+  const kind = kinds.get(name);
+  return kind ? namesOf(kind) : [name];
+}
+
+/** Reads the words as the key of a source row. As in the title of a copied row, the first one may name its kind. */
+function rowOf(words: readonly string[], kinds: Kinds, mayReadKeys: boolean) {
+  const [name = '', ...rest] = words;
+  const named = rest.length > 0 ? kinds.get(name) : undefined;
+  if (mayReadKeys) return named ? { values: rest, kinds: namesOf(named) } : { values: words, kinds: undefined };
+  const copies = (named ? [named] : [...kinds.values()]).filter(({ sink }) => sink === 'copy');
+  return { values: named ? rest : words, kinds: copies.flatMap(namesOf) };
+}
+
+function shown(found: Found, matched: FoundMessage['matched'], kinds: Kinds): FoundMessage {
+  const { messageId, kind, source, state, title, rowKey, attempt, changedAt, dueAt, reason } = found;
+  const isCopy = rowKey !== null && kinds.get(kind)?.sink === 'copy';
+  return {
+    ...{ message_id: messageId, kind, source, state, matched, attempt, reason },
+    title: title ?? (isCopy ? titleOfRow(kind, JSON.parse(rowKey) as Record<string, string>) : null),
+    changed_at: changedAt.toISOString(),
+    next_attempt_at: dueAt?.toISOString() ?? null,
+  };
+}

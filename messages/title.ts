@@ -1,0 +1,28 @@
+// The titles that the destination keeps, so that operators can search for messages in any state.
+import { LONGEST_TITLE, titleOf } from './content.ts';
+import { storableText } from './failure.ts';
+import type { AnyKind } from './kind.ts';
+import type { Message } from './message.ts';
+import { fullTypeOf, type Metadata, receivedOf } from './received.ts';
+
+/** A kind without a function `title` names its messages after itself and their type, which is not worth storing. */
+const unlessDefault = (title: unknown, { name }: AnyKind, metadata: Metadata | undefined): string | undefined =>
+  typeof title !== 'string' || title === name || (metadata && title === `${name} ${fullTypeOf(metadata) ?? ''}`)
+    ? undefined
+    : storableText(title, LONGEST_TITLE);
+
+/** The title to keep for a body that has not been validated. Never throws. */
+export const keptTitleOfBody = (kind: AnyKind, body: unknown): string | undefined =>
+  unlessDefault(titleOf(kind.name, body, new Map([[kind.name, kind]])), kind, receivedOf(body));
+
+/** The title to keep for a message. It does not parse the body. Copies have none, because their key says the same. Never throws. */
+export function keptTitleOf(known: Partial<Pick<Message, 'keptTitle' | 'content'>>): string | undefined {
+  const { keptTitle: title, content } = known;
+  if (title !== undefined || !content || !('message' in content) || content.kind.verbatim) return title;
+  const { kind, message, metadata } = content;
+  try {
+    return unlessDefault(kind.record(message).title ?? kind.title(message), kind, metadata);
+  } catch {
+    return undefined;
+  }
+}
