@@ -24,10 +24,12 @@ export {
   type GroupKey,
   type Handler,
   type HttpRoute,
+  type KeepOptions,
   type Kind,
   type Kinds,
   type LaneOptions,
   type LimitOptions,
+  type ProjectKeepOptions,
   type RetryOptions,
   type TableKind,
 } from './messages/kind.ts';

@@ -2,10 +2,11 @@ import { closestMatch } from 'leven';
 import type { TSchema } from 'typebox';
 import { fieldsOf } from '../messages/body.ts';
 import { faultsOfHidden } from '../messages/hide.ts';
-import { type AnyKind, type Kinds, kindsOf } from '../messages/kind.ts';
+import { type AnyKind, type Kinds, KindsByName, kindsOf, type ProjectKeepOptions } from '../messages/kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { EVENTS, type Listener } from '../messages/listener.ts';
 import { pluginsOf } from '../messages/plugin.ts';
+import { faultsOfKeep } from '../messages/retention.ts';
 import { policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import type { ConfiguredSource, SourceTables } from '../messages/source-table.ts';
 import { configuredTablesOf, kindsOfPatterns } from '../messages/table-patterns.ts';
@@ -57,6 +58,8 @@ export interface ConfigDefinition {
   listeners?: readonly Listener[];
   /** Where web processes report dead letters and other trouble, such as `[slack(process.env.SLACK_URL)]`. */
   notify?: readonly Channel[];
+  /** How long finished messages stay, such as `{ stored: '30d', discarded: '90d' }`. By default forever. A kind can override it. */
+  keep?: ProjectKeepOptions | 'forever';
   /** Defaults for settings. Environment variables take precedence, and secrets belong there. */
   settings?: Settings;
   programs?: Readonly<Record<string, Program>>;
@@ -77,7 +80,7 @@ export interface Config {
   readonly warnings: readonly string[];
 }
 
-const OPTIONS = ['kinds', 'sources', 'listeners', 'notify', 'settings', 'programs', 'compose'];
+const OPTIONS = ['kinds', 'sources', 'listeners', 'notify', 'keep', 'settings', 'programs', 'compose'];
 
 /** Finds mistakes that the core cannot know about. The kinds have not been checked yet. */
 type Rule = (kinds: readonly AnyKind[], sources: Readonly<Record<string, ConfiguredSource>>) => string[];
@@ -85,12 +88,13 @@ type Rule = (kinds: readonly AnyKind[], sources: Readonly<Record<string, Configu
 /** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
 export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
   const { kinds: listed = [], sources: given = {}, listeners = [], settings = {}, programs = {}, compose } = definition;
-  const { notify = [] } = definition;
+  const { notify = [], keep } = definition;
   const sources = Object.fromEntries(Object.entries(given).map(([name, source]) => [name, configured(source)]));
   const kinds = Array.isArray(listed) ? withKindsOfTables(listed, sources) : listed;
   const faults = [
     ...unknownOptions(definition, OPTIONS),
     ...faultsOfKinds(kinds),
+    ...faultsOfKeep(keep, Array.isArray(kinds) ? kinds : []),
     ...faultsOfSources(sources),
     ...rule(Array.isArray(kinds) ? kinds : [], sources),
     ...faultsOfTables(given),
@@ -106,7 +110,7 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
     ...warningsOfTables(given),
   ];
   return {
-    kinds: kindsOf(...kinds),
+    kinds: new KindsByName(kindsOf(...kinds), keep),
     sources,
     listeners,
     notify: configureChannels(notify),

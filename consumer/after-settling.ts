@@ -2,6 +2,7 @@ import { isRecorded, type RecordContext, recordLastAttempts, recordOfAttempt } f
 import { followUpsOf } from '../messages/follow-ups.ts';
 import type { Lanes } from '../messages/lanes.ts';
 import { type Attempt, type KeptMessage, messageAfter } from '../messages/message.ts';
+import { expirationOf } from '../messages/retention.ts';
 import { deadLetter } from '../rabbitmq/publications.ts';
 import type { Publication, Publish } from '../rabbitmq/publisher.ts';
 import { ticketsFor, type RetryTransport } from '../rabbitmq/tickets.ts';
@@ -56,7 +57,9 @@ function publicationsAfter(
 ): Promise<Publication[]> {
   // Computed first, so that `messages` can be freed while the records are written.
   const waiting = waitingOf(messages, context.lanes);
-  const letters = messages.filter(({ state }) => state === 'dead').map(deadLetter);
+  const letters = messages
+    .filter(({ state }) => state === 'dead')
+    .map((letter) => deadLetter(letter, expirationOf(context.kinds, letter.kind)));
   return record().then(() => [...ticketsAt(Math.max(knownAt, Date.now()), waiting, context), ...letters]);
 }
 

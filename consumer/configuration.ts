@@ -1,10 +1,11 @@
 import { userOf } from '../rabbitmq/connection.ts';
 import { brokerOf } from '../rabbitmq/declare.ts';
 import { LONGEST_DELAY } from '../messages/failure.ts';
-import { type AnyKind, type Kinds, KindsByName } from '../messages/kind.ts';
+import { type AnyKind, type Kinds, mapKinds } from '../messages/kind.ts';
 import { type Lane, lanesOf } from '../messages/lanes.ts';
 import type { Listener } from '../messages/listener.ts';
 import { checkForBroker } from '../messages/plugin.ts';
+import { checkRetention } from '../messages/retention.ts';
 import { delaysOf, policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import { listOrigins } from '../runtime/allowed-origins.ts';
 import { ConfigurationError, parseDuration, parseDurations, readConfiguration } from '../runtime/configuration.ts';
@@ -100,10 +101,11 @@ export const longestInFlight = ({
 /** Reads the settings for a consumer of these kinds, and combines them with what the kinds say. Throws a `ConfigurationError`. */
 export function setUpConsumer(env: NodeJS.ProcessEnv, given: Kinds, listeners: readonly Listener[] = []) {
   const configuration = readConsumerConfiguration(env);
+  checkRetention(given, env, 'consumer');
   checkForBroker(given, configuration.rabbitmq);
   const prepared = (kind: AnyKind): AnyKind =>
     (kind.plugins ?? []).reduce((one, { forConsumer }) => forConsumer?.(one, configuration) ?? one, kind);
-  const kinds: Kinds = new KindsByName([...given].map(([name, kind]) => [name, prepared(kind)]));
+  const kinds = mapKinds(given, prepared);
   const lanes = lanesOf(kinds);
   const unknown = configuration.lanes.filter((name) => !lanes.all.has(name));
   if (unknown.length > 0)

@@ -2,6 +2,7 @@ import { readWebConfiguration } from '../apis/web/configuration.ts';
 import { settingsFor } from '../config/settings.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import type { Kinds } from '../messages/kind.ts';
+import { checkRetention } from '../messages/retention.ts';
 import { ConfigurationError, readConfiguration, removedSettings } from '../runtime/configuration.ts';
 import { namesOf } from '../runtime/released-names.ts';
 import type { Report } from './finding.ts';
@@ -18,17 +19,20 @@ export function checkSettings(report: Report, env: NodeJS.ProcessEnv, kinds: Kin
 /** The processes also check settings that depend on each other. */
 const faultsOf = (env: NodeJS.ProcessEnv, kinds: Kinds): string[] => [
   ...new Set(
-    [readConsumerConfiguration, readWebConfiguration, () => readConfiguration(settingsFor(kinds), env)].flatMap(
-      (read) => {
-        try {
-          read(env);
-          return [];
-        } catch (error) {
-          if (!(error instanceof ConfigurationError)) throw error;
-          return error.message.split('\n');
-        }
-      },
-    ),
+    [
+      readConsumerConfiguration,
+      readWebConfiguration,
+      () => readConfiguration(settingsFor(kinds), env),
+      () => checkRetention(kinds, env, 'consumer'),
+    ].flatMap((read) => {
+      try {
+        read(env);
+        return [];
+      } catch (error) {
+        if (!(error instanceof ConfigurationError)) throw error;
+        return error.message.split('\n');
+      }
+    }),
   ),
 ];
 

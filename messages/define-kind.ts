@@ -41,6 +41,7 @@ type Passed =
   | 'ordered'
   | 'onDead'
   | 'retries'
+  | 'keep'
   | 'hide'
   | 'sample'
   | 'table'
@@ -129,7 +130,7 @@ const OPTIONS = optionsOf<AnyDefinition>({
   ...{ name: 1, aliases: 1, data: 1, upgrade: 1, title: 1, check: 1, handle: 1, on: 1, steps: 1, store: 1 },
   ...{ table: 1, columns: 1, hasNoMessageId: 1, key: 1, schema: 1, migrations: 1 },
   ...{ sample: 1, lane: 1, primary: 1, retries: 1, http: 1, from: 1, onDelete: 1, storeDeletion: 1 },
-  ...{ group: 1, ordered: 1, onDead: 1, later: 1, hide: 1 },
+  ...{ group: 1, ordered: 1, onDead: 1, later: 1, keep: 1, hide: 1 },
 });
 
 const ENVELOPE = {
@@ -192,6 +193,7 @@ export function defineKind(given: object): AnyKind {
     ...(onDead !== undefined && { onDead }),
     ...(primary && { primary }),
     ...(retries && { retries }),
+    ...(definition.keep !== undefined && { keep: definition.keep }),
     ...(definition.hide !== undefined && { hide: definition.hide }),
     template: (id, source) => envelopeOf({ id, source, data: exampleOf(jsonSchemaOf(data)) ?? {} }),
     ...(router && { handles: router.handles }),

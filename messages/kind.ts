@@ -68,6 +68,8 @@ export interface KindOptions {
   /** Whether a dead letter holds up the rest of its ordered group until it is redriven or discarded. By default `block`. */
   onDead?: 'block' | 'pass';
   retries?: RetryOptions;
+  /** How long its finished messages stay. What is not set comes from `keep` of the config. */
+  keep?: KeepOptions | 'forever' | undefined;
   /** Fields that the desk, the feed, notifications and logs never show, such as `email` or `card.number`. Names match at any depth. */
   hide?: readonly string[];
   /**
@@ -190,6 +192,19 @@ export interface RetryOptions {
   jitter?: number;
 }
 
+/** How long finished messages stay in the destination. Each time is `forever`, or a number with a unit, such as `30d`, `12h`, `5m` or `90s`. */
+export interface KeepOptions {
+  /** For messages that have succeeded. */
+  stored?: string | undefined;
+  /** For discarded and canceled messages, and for the copies in `dlq_queue`. */
+  discarded?: string | undefined;
+}
+
+export interface ProjectKeepOptions extends KeepOptions {
+  /** For the audit log and finished operations. By default, the longer of the other two. */
+  audit?: string | undefined;
+}
+
 export interface HttpRoute {
   path: string;
   /** The schema of the request body, which becomes `data` of the message. */
@@ -213,13 +228,29 @@ export interface HttpRoute {
 export type AnyKind = Kind<unknown, unknown>;
 
 /** The kinds of a config by name. `get` also finds a kind by one of its aliases. */
-export type Kinds = ReadonlyMap<string, AnyKind>;
+export type Kinds = ReadonlyMap<string, AnyKind> & {
+  /** The option `keep` of the config. */
+  readonly keep?: ProjectKeepOptions | 'forever' | undefined;
+};
 
 export class KindsByName extends Map<string, AnyKind> {
+  readonly keep: Kinds['keep'];
+
+  constructor(entries: Iterable<readonly [string, AnyKind]> = [], keep?: Kinds['keep']) {
+    super(entries);
+    this.keep = keep;
+  }
+
   override get(name: string): AnyKind | undefined {
     return super.get(name) ?? [...this.values()].find(({ aliases }) => aliases?.includes(name));
   }
 }
+
+export const mapKinds = (kinds: Kinds, change: (kind: AnyKind) => AnyKind): Kinds =>
+  new KindsByName(
+    [...kinds].map(([name, kind]) => [name, change(kind)]),
+    kinds.keep,
+  );
 
 /** All names that the messages of a kind may have. */
 export const namesOf = ({ name, aliases = [] }: AnyKind): string[] => [name, ...aliases];

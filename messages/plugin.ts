@@ -25,6 +25,8 @@ export interface Plugin {
   routeOptions?: readonly string[];
   /** It serves `http` of its kinds itself, as public routes that the intake port has, too. */
   servesRoutes?: true;
+  /** It needs the messages of its kinds for as long as their rows exist, so retention deletes only their history. */
+  keepsMessages?: true;
   /** Finds mistakes that only keep the web process from starting, such as a missing secret that no other process needs. */
   webFaults?: (kinds: Kinds) => string[];
   /** Finds names in a config that collide with ours. No process starts with them, because it would use what belongs to another program. */

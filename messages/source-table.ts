@@ -70,6 +70,7 @@ interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns'>> {
   /** By default, all copies share the lane `copies`. Without handlers, they do not block each other. */
   lane?: string | LaneOptions;
   retries?: RetryOptions;
+  keep?: AnyKind['keep'];
   /** Columns that are copied, but that the desk, the feed, notifications and logs never show. */
   hide?: readonly string[];
   /** An SQL file that creates the table in the destination if it does not exist. */
@@ -84,6 +85,7 @@ const OPTIONS = optionsOf<CopyOptions>({
   primary: 1,
   lane: 1,
   retries: 1,
+  keep: 1,
   hide: 1,
   schema: 1,
   create: 1,
@@ -113,6 +115,7 @@ export const copyOf =
       ...(aliases && { aliases }),
       ...(primary && { primary }),
       ...(retries && { retries }),
+      ...(options.keep !== undefined && { keep: options.keep }),
       ...(options.hide !== undefined && { hide: options.hide }),
       // It is not an option, but the config has to refuse it instead of ignoring it.
       ...(fieldsOf(options).ordered === true && { ordered: true }),

@@ -65,7 +65,7 @@ export const kindsOfPatterns = (source: string, configured: ConfiguredTables): A
   (configured.patterns ?? []).flatMap((found) =>
     found.entries.map((entry, n): AnyKind => {
       if (typeof entry.kind !== 'function') return entry.kind;
-      const { lane, retries }: Partial<AnyKind> = { ...entry.kind(filledIn(found.pattern, 'example')) };
+      const { lane, retries, keep }: Partial<AnyKind> = { ...entry.kind(filledIn(found.pattern, 'example')) };
       const refuse = () => {
         throw new BodyError(`${found.pattern} is a pattern of tables, and not a kind of message`);
       };
@@ -73,6 +73,7 @@ export const kindsOfPatterns = (source: string, configured: ConfiguredTables): A
         name: `${source}:${found.pattern}${n > 0 ? `#${n + 1}` : ''}`,
         ...(lane && { lane }),
         ...(retries && { retries }),
+        ...(keep !== undefined && { keep }),
         ...{ read: refuse, record: refuse, handle: refuse, title: () => undefined },
         standsFor: (system, table) =>
           system === source && patternOf(configured, table) === found ? targetOf(table, entry) : undefined,
@@ -89,7 +90,7 @@ export function learnKind(
   { source, table, kind: name }: { source: string; table: string; kind: string },
 ): AttachedTable | string | undefined {
   const all = [...kinds.values()];
-  for (const { standsFor, lane, retries } of all) {
+  for (const { standsFor, lane, retries, keep } of all) {
     const target = standsFor?.(source, table);
     if (target?.kind.name !== name) continue;
     const known = kinds.get(name);
@@ -101,7 +102,13 @@ export function learnKind(
       const shared = known ? `the kind "${name}"` : `the destination table ${rival.table ?? ''}`;
       return `${table} of source ${source} would get ${shared}, which ${other} already uses. Give the table an entry of its own with copyOf({ name: '...', table: '...' }), or leave it out with '${table}': []`;
     }
-    const kind = { ...target.kind, ...(lane && { lane }), ...(retries && { retries }), matched: { source, table } };
+    const kind = {
+      ...target.kind,
+      ...(lane && { lane }),
+      ...(retries && { retries }),
+      keep,
+      matched: { source, table },
+    };
     // This is the only place where the kinds of a running process change.
     (kinds as Map<string, AnyKind>).set(name, kind);
     return { ...target, kind };

@@ -7,6 +7,8 @@ import { orderLauncherSettings, orderSourceSettings, shopSettings } from './sett
 /** Products, revenue and the search in orders. The `schema` of its kind has to count products, as `table.sql` does. */
 export const ordersPlugin: Plugin = {
   name: 'orders',
+  // The lists of orders show their messages, too.
+  keepsMessages: true,
   launcher: ordersLauncher,
   faults: (kinds) =>
     [...kinds.values()]
@@ -36,6 +38,8 @@ export const ORDER_SOURCE: PluginSource = {
 /** The source of orders. It is a plugin of its own, because a project may store orders in a table that counts no products. */
 export const orderSourcePlugin: Plugin = {
   name: 'source of orders',
+  // Orders from before release 1.2.0 have no version, although their source still has them.
+  keepsMessages: true,
   settings: { ...orderSourceSettings, ...orderLauncherSettings },
   launcher: sourceLauncher,
   source: ORDER_SOURCE,

@@ -270,6 +270,20 @@ for (const { title, broker } of eachBroker()) {
       });
     }
 
+    test('copies in dlq_queue expire without a consumer, and the longest retention is accepted', async () => {
+      await declare();
+      const publisher = await createPublisher(connection);
+      const copy = (messageId: string, expiration: number) =>
+        deadLetter(
+          { messageId, kind: 'mail', source: 'app', cycle: 0, attempt: 1, body: () => Buffer.from('x') } as KeptMessage,
+          expiration,
+        );
+      await publisher.publishAll([copy('expired', 100), copy('kept', 3_650 * 86_400_000)], 180_000);
+      await eventually(async () => expect(await messagesIn(vhost.url, DEAD_LETTER_QUEUE.unprefixed)).toBe(1));
+      const left = await drain(vhost.url, DEAD_LETTER_QUEUE.unprefixed);
+      expect(left).toMatchObject([{ properties: { messageId: 'kept' } }]);
+    });
+
     test('a dead letter reaches dlq_queue with its original body and its reason, however long its texts are', async () => {
       await declare();
       const publisher = await createPublisher(connection);

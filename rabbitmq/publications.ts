@@ -12,8 +12,8 @@ const LONGEST_HEADER_TEXT = 200;
  */
 const LONGEST_NAME = 60;
 
-/** A dead letter with its original body, unless that is too large for our queues. Headers give its position and the reason. */
-export function deadLetter(message: KeptMessage): Publication {
+/** A dead letter with its original body, unless that is too large for our queues. Headers give its position and the reason. `expiration` is in milliseconds. */
+export function deadLetter(message: KeptMessage, expiration?: number): Publication {
   const { messageId, largeBytes } = message;
   const body = message.body();
   const isOmitted = body === undefined || (largeBytes ?? 0) > MAX_BODY_BYTES;
@@ -24,6 +24,7 @@ export function deadLetter(message: KeptMessage): Publication {
     mandatory: true,
     messageId,
     ...namesOf(message),
+    ...(expiration !== undefined && { expiration }),
     headers: {
       [HEADERS.attempt]: message.attempt,
       [HEADERS.cycle]: message.cycle,

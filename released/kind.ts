@@ -5,8 +5,8 @@ import {
   type AnyKind,
   type HttpRoute,
   type Kinds,
-  KindsByName,
   kindsOf as coreKindsOf,
+  mapKinds,
   type Query,
   type TableKind,
 } from '../messages/kind.ts';
@@ -72,8 +72,7 @@ export function adaptKind(kind: AnyKind): AnyKind {
   return result;
 }
 
-export const adaptKinds = (kinds: Kinds): Kinds =>
-  new KindsByName([...kinds].map(([name, kind]) => [name, adaptKind(kind)]));
+export const adaptKinds = (kinds: Kinds): Kinds => mapKinds(kinds, adaptKind);
 
 /** Lists kinds for `runConsumer`. Throws a `TypeError` for a reserved or duplicate name. */
 export const kindsOf = (...kinds: readonly AnyKind[]): Kinds => coreKindsOf(...kinds.map(adaptKind));

@@ -6,7 +6,7 @@ import type { Config } from '../config/define.ts';
 import type { Settings } from '../config/settings.ts';
 import type { Pool } from '../db/pool.ts';
 import { createPublisher, type Publisher, startConsumer, startWeb } from '../index.ts';
-import { type AnyKind, type Kinds, kindsOf } from '../messages/kind.ts';
+import { type AnyKind, type Kinds, mapKinds } from '../messages/kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import type { When } from '../messages/later.ts';
 import type { HostLogger } from '../runtime/logger.ts';
@@ -100,10 +100,9 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
     const query: TestQuery = async (text, values) =>
       ([await pool.query(text, values)].flat().at(-1)?.rows ?? []) as never[];
     await options.prepare?.({ query, env });
-    const kinds = await Promise.all(
-      [...isolated.kinds.values()].map((kind) => forPrivateBroker(kind, env.RABBITMQ_URL)),
-    );
-    const config = { ...isolated, kinds: kindsOf(...kinds), notify: [] };
+    const adapted = new Map<AnyKind, AnyKind>();
+    for (const kind of isolated.kinds.values()) adapted.set(kind, await forPrivateBroker(kind, env.RABBITMQ_URL));
+    const config = { ...isolated, kinds: mapKinds(isolated.kinds, (kind) => adapted.get(kind) ?? kind), notify: [] };
 
     const { logger, timeout = 60_000 } = options;
     const own = Object.entries(options.settings ?? {}).filter(([name]) => !namesOf(name).some((one) => one in env));
@@ -148,12 +147,7 @@ function isolate(config: Config, { keepDelays = false }: TestOptions): Config {
   const sources = Object.entries(config.sources).map(([name, source]) => [name, { ...source, port: 0 }] as const);
   const hurried = (kind: AnyKind): AnyKind =>
     kind.retries?.delays && !keepDelays ? { ...kind, retries: { ...kind.retries, delays: [SHORT_DELAY] } } : kind;
-  return {
-    ...config,
-    settings,
-    sources: Object.fromEntries(sources),
-    kinds: kindsOf(...[...config.kinds.values()].map(hurried)),
-  };
+  return { ...config, settings, sources: Object.fromEntries(sources), kinds: mapKinds(config.kinds, hurried) };
 }
 
 async function forPrivateBroker(given: AnyKind, rabbitmqUrl: string): Promise<AnyKind> {

@@ -4,12 +4,13 @@ import Type from 'typebox';
 import { type Acceptance, acceptRequest } from '../../db/destination/requests.ts';
 import { idOfName, isBodyError, MAX_BODY_BYTES, parseBody } from '../../messages/body.ts';
 import { readContent, titleOf } from '../../messages/content.ts';
-import type { AnyKind, HttpRoute, Query } from '../../messages/kind.ts';
+import { type AnyKind, type HttpRoute, namesOf, type Query } from '../../messages/kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { timeOf, type When } from '../../messages/later.ts';
 import { isScheduled, placementOf, usesLine } from '../../messages/line.ts';
 import { envelopeOf } from '../../messages/outgoing.ts';
 import { ordinaryRouteOf } from '../../messages/plugin.ts';
+import { retentionOf } from '../../messages/retention.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
 import { type Due, ticketsNow } from '../../rabbitmq/tickets.ts';
 import type { Logger } from '../../runtime/logger.ts';
@@ -67,8 +68,13 @@ function createAccept(services: Services): Accept {
     const name = key !== undefined ? { key } : kind.ordered ? { key: randomUUID() } : { body: given, asked };
     const bodyWith = (data: unknown) => (messageId: string) =>
       bodyOf(kind, envelopeOf({ id: messageId, source: HTTP_SOURCE, data }), refuse);
-    const idUnder = (type: string) => idOfName(JSON.stringify([type, owner ?? null, name]));
-    const requestId = idUnder(kind.name);
+    const idUnder = (type: string, ...period: number[]) =>
+      idOfName(JSON.stringify([type, owner ?? null, name, ...period]));
+    const periods = 'body' in name ? periodsOf(retentionOf(kinds, kind).stored) : [];
+    const requestId = idUnder(kind.name, ...periods.slice(0, 1));
+    const formerIds = namesOf(kind)
+      .flatMap((type) => [...periods.map((one) => idUnder(type, one)), idUnder(type)])
+      .filter((id) => id !== requestId);
     const requested = bodyWith(given);
     // Refuses an invalid body before it is completed.
     requested(requestId);
@@ -80,7 +86,7 @@ function createAccept(services: Services): Accept {
     const accepted = await onDestination(() =>
       acceptRequest(pool, {
         requestId,
-        formerIds: (kind.aliases ?? []).map(idUnder),
+        formerIds,
         message: {
           kind: kind.name,
           source: HTTP_SOURCE,
@@ -104,6 +110,15 @@ function createAccept(services: Services): Accept {
     }
     return { ...accepted, at };
   };
+}
+
+/**
+ * The current period of this length, and its neighbors. With a retention, the ID of a request without a key depends on the period. Otherwise,
+ * the same body would get the ID of a message that retention has deleted, and collide with the row that this message has stored.
+ */
+function periodsOf(length: number): number[] {
+  const current = Math.floor(Date.now() / length);
+  return length === Infinity ? [] : [current, current - 1, current + 1];
 }
 
 function requestedTime(when: When): Date | undefined {

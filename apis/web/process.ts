@@ -10,6 +10,7 @@ import { createUserSessions } from '../../db/destination/user-sessions.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { checkForBroker, checkForWeb } from '../../messages/plugin.ts';
+import { checkRetention } from '../../messages/retention.ts';
 import { recordInQueue } from '../../rabbitmq/attempt-records.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
@@ -66,6 +67,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
   const { warnings = [] } = config;
   const configuration = readWebConfiguration(env);
   checkForWeb(kinds);
+  checkRetention(kinds, env, 'web');
   checkForBroker(kinds, configuration.rabbitmq);
   const lanes = lanesOf(kinds);
   const { stopTimeout, destinationUrl, attemptLogUrl, attemptLogTtl, maxAttempts, rabbitmq, secretsFolder } =

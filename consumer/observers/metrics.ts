@@ -67,6 +67,15 @@ export function createConsumerMetrics(registry = createMetricsRegistry()) {
       'consumer_swept_retries_total',
       'Overdue messages that were queued again because their ticket was lost.',
     ),
+    retentionDeleted: counter(
+      'consumer_retention_deleted_total',
+      'Rows that retention has deleted, by table.',
+      'table',
+    ),
+    retentionEnded: gauge(
+      'consumer_retention_pass_ended_seconds',
+      'When retention last completed a pass through all tables, as a Unix time. 0 if it has not.',
+    ),
     recorded: counter('consumer_attempts_recorded_total', 'Attempt records written to the attempt log.'),
     recordsRefused: counter('consumer_attempt_records_refused_total', 'Attempt records that the attempt log rejected.'),
     missed: counter(

@@ -1,7 +1,6 @@
 import { registerPrefix, WrongPrefixError } from '../../db/destination/prefix.ts';
 import { prepareDestination } from '../../db/destination/prepare.ts';
 import { probeDestination } from '../../db/destination/probes.ts';
-import type { AttachedTable } from '../../messages/source-table.ts';
 import { RetryTransportUnavailableError } from '../../rabbitmq/tickets.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { reasonOf } from '../../runtime/logger.ts';
@@ -25,7 +24,6 @@ type Provided = 'firstBatch' | 'onOpen' | 'onSettled' | 'onOutage' | 'tables' | 
  */
 export function consumeWhilePossible(
   context: Omit<SessionContext, Provided> & {
-    attached: readonly AttachedTable[];
     /** Called whenever one of the reasons changes: why no messages are being stored, and why those of some tables are not. */
     onState: (outage: string | undefined, blocked: string | undefined) => void;
   },

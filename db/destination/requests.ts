@@ -2,7 +2,7 @@ import { hash, randomUUID } from 'node:crypto';
 import { escapeUnicode } from '../../messages/failure.ts';
 import { type Arrived, type MessageState, newMessage } from '../../messages/message.ts';
 import { lacksCharacter } from '../errors.ts';
-import { inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
+import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
 import { escapeMessage } from './encoding.ts';
 import { insertWaiting } from './messages.ts';
 
@@ -10,7 +10,7 @@ import { insertWaiting } from './messages.ts';
 export interface AcceptedRequest {
   /** Derived from the idempotency key, or from the body. The first message with this key has it as its ID. */
   requestId: string;
-  /** The IDs that the same request had under the aliases of its kind. */
+  /** Other IDs that the same request may have had, for example under the aliases of its kind. */
   formerIds?: readonly string[];
   message: Omit<Arrived, 'messageId' | 'body'>;
   /** The body as the client sent it, and as it is processed. */
@@ -60,7 +60,7 @@ export interface Acceptance {
   previous?: PreviousRequest;
 }
 
-function storeRequest(pool: Pool, request: AcceptedRequest): Promise<Acceptance> {
+async function storeRequest(pool: Pool, request: AcceptedRequest): Promise<Acceptance> {
   const {
     requestId: currentId,
     formerIds = [],
@@ -75,16 +75,20 @@ function storeRequest(pool: Pool, request: AcceptedRequest): Promise<Acceptance>
   // The stored body may differ from the requested one, and may be deleted or edited before the request is repeated.
   const requestHash = (messageId: string) =>
     hash('md5', Buffer.concat([requested(messageId), Buffer.from(when)]), 'hex');
-  return inTransaction(pool, async (client) => {
+  const accepted = await inTransaction<Acceptance | undefined>(pool, async (client) => {
     const requestId = formerIds.length === 0 ? currentId : await firstKnown(client, currentId, formerIds);
     const insert = async (messageId: string) => {
       const arrived = newMessage({ ...message, messageId, body: () => completed(messageId) });
       const inserted = await insertWaiting(client, [{ ...arrived, owner, requestHash: requestHash(messageId), title }]);
       return inserted.length > 0;
     };
-    if (await insert(requestId)) return { messageId: requestId };
+    if (requestId === currentId && (await insert(requestId))) return { messageId: requestId };
 
-    await client.query('select from ingestion.messages where message_id = $1 for update', [requestId]);
+    const isLocked = await hasRow(client, 'select from ingestion.messages where message_id = $1 for update', [
+      requestId,
+    ]);
+    // Retention has just deleted the first message.
+    if (!isLocked) return undefined;
     const [found] = await rowsOf<Omit<PreviousRequest, 'isSame' | 'failed'> & { hash: string | null }>(
       client,
       `select m.message_id as "messageId", m.state, m.first_seen_at as "receivedAt", replace(m.request_hash::text, '-', '') as hash
@@ -100,11 +104,13 @@ function storeRequest(pool: Pool, request: AcceptedRequest): Promise<Acceptance>
       if (repetition.hasKey || (isSame && !failed))
         return { messageId: found.messageId, previous: { ...previous, isSame, failed } };
     }
-    const messageId = randomUUID();
-    await insert(messageId);
+    // Later requests look for the current ID first, and may no longer know the former one.
+    let messageId = currentId;
+    if (requestId === currentId || !(await insert(currentId))) await insert((messageId = randomUUID()));
     await client.query('update ingestion.messages set reused_as = $2 where message_id = $1', [requestId, messageId]);
     return { messageId };
   });
+  return accepted ?? storeRequest(pool, request);
 }
 
 /** Resolves with the first of these IDs that a message has, or else with the current one. */

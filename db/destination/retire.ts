@@ -27,8 +27,9 @@ export async function retireMessages(pool: Pool, retired: Retired, isDryRun = fa
       `Some of the messages are not finished (waiting: ${counts.waiting}, dead letters: ${counts.dead}). Let a consumer finish those that ` +
         'wait, redrive or discard the dead letters at the desk, and try again',
     );
-  if (isDryRun) return counts.stored + counts.deleted + counts.discarded;
-  let done = 0;
+  // The messages of a table stay as long as their rows, so retention only affects a whole source.
+  let done = retired.includes ? 0 : await retireForgotten(pool, retired.source, isDryRun);
+  if (isDryRun) return done + counts.stored + counts.deleted + counts.discarded;
   for await (const page of pagesOf(pool, retired)) {
     // Without content, a message continues with the next version of its row if the table is published again.
     const { rowCount } = await pool.query(
@@ -43,6 +44,21 @@ export async function retireMessages(pool: Pool, retired: Retired, isDryRun = fa
     done += rowCount ?? 0;
   }
   return done;
+}
+
+/** Takes the messages that retention has deleted out of the totals, and resolves with their number. */
+async function retireForgotten(pool: Pool, source: string, isDryRun: boolean): Promise<number> {
+  const counted = `source = $1 and state <> 'deleted'`;
+  const [row] = await rowsOf<{ messages: number }>(
+    pool,
+    `with gone as (delete from ingestion.forgotten where ${counted} and not $2 returning *), subtracted as (
+       insert into ingestion.totals_changes (kind, source, state, attempt, reason, messages)
+       select kind, source, state, attempt, reason, -messages from gone
+     )
+     select coalesce(sum(messages), 0)::float8 as messages from ingestion.forgotten where ${counted}`,
+    [source, isDryRun],
+  );
+  return row?.messages ?? 0;
 }
 
 /** Forgets the descriptions of a source's tables, and what comparisons have found in them. `table` and `kind` limit that. */

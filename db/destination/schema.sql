@@ -367,6 +367,11 @@ CREATE TABLE ingestion.follow_ups (
 );
 CREATE INDEX follow_ups_of_parent ON ingestion.follow_ups USING btree (parent_id, cycle, attempt, call);
 
+CREATE TABLE ingestion.forgotten (
+  kind text NOT NULL, source text NOT NULL, state text NOT NULL, attempt integer, reason text, messages bigint NOT NULL,
+  CONSTRAINT forgotten_kind_source_state_attempt_reason_key UNIQUE NULLS NOT DISTINCT (kind, source, state, attempt, reason)
+);
+
 CREATE TABLE ingestion.groups (
   lane text COLLATE "C" NOT NULL, key text COLLATE "C" NOT NULL, head bigint, ready_at timestamp with time zone,
   rate_used_until timestamp with time zone, held_since timestamp with time zone, held_until timestamp with time zone,
@@ -468,6 +473,12 @@ CREATE TABLE ingestion.received_totals (
   source text NOT NULL, slot integer NOT NULL, received bigint NOT NULL, duplicates bigint NOT NULL,
   ignored bigint NOT NULL,
   CONSTRAINT received_totals_pkey PRIMARY KEY (source, slot)
+);
+
+CREATE TABLE ingestion.retention (
+  rules uuid NOT NULL, part text NOT NULL, page bigint NOT NULL, due_at timestamp with time zone NOT NULL,
+  ended_at timestamp with time zone,
+  CONSTRAINT retention_pkey PRIMARY KEY (rules)
 );
 
 CREATE TABLE ingestion.sent_letters (

@@ -22,14 +22,15 @@ export interface DestinationRow {
 }
 
 /** An edit is current if operators have begun all cycles since, because a new version would have begun one, too. */
+export const IS_EDITED = `
+  m.operation is not null and exists (
+    select from (select a.cycle, o.act, count(*) over (order by a.cycle desc) as cycles
+                   from ingestion.acts a join ingestion.operations o on o.id = a.operation
+                  where a.message_id = m.message_id and o.act in ('edit', 'redrive')) begun
+     where act = 'edit' and cycle + cycles = m.cycle)`;
+
 const MESSAGE = `
-  select json_build_object(
-           'state', m.state, 'version', m.version, 'content', replace(m.content::text, '-', ''),
-           'isEdited', m.operation is not null and exists (
-             select from (select a.cycle, o.act, count(*) over (order by a.cycle desc) as cycles
-                            from ingestion.acts a join ingestion.operations o on o.id = a.operation
-                           where a.message_id = m.message_id and o.act in ('edit', 'redrive')) begun
-              where act = 'edit' and cycle + cycles = m.cycle))
+  select json_build_object('state', m.state, 'version', m.version, 'content', replace(m.content::text, '-', ''), 'isEdited', ${IS_EDITED})
     from ingestion.messages m`;
 
 /** Reads messages together with their rows in `stored`, if the kind has such a table. */

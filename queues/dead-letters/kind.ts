@@ -13,7 +13,7 @@ import type { DeadLettersOptions } from './options.ts';
 
 const OPTIONS = optionsOf<DeadLettersOptions>({
   ...{ name: 1, aliases: 1, url: 1, source: 1 },
-  ...{ errorHeader: 1, returnTo: 1, watch: 1 },
+  ...{ errorHeader: 1, returnTo: 1, watch: 1, keep: 1 },
 });
 
 /** Each message in flight has a channel of its own. */
@@ -43,6 +43,7 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
     ...(aliases && { aliases }),
     lane: { name, concurrency: CONCURRENCY },
     retries: { attempts: 1 },
+    ...(options.keep !== undefined && { keep: options.keep }),
     steps: ['send', 'watch'],
     plugins: [queuesPlugin, deadLettersPlugin],
     reads: {

@@ -1,5 +1,6 @@
 // The public types of `deadLettersOf` and of imports.
 import type { ReturnTo } from '../../messages/from.ts';
+import type { AnyKind } from '../../messages/kind.ts';
 
 export interface DeadLettersOptions {
   /** The name of the kind and of its lane. By default, the name of the queue. */
@@ -18,6 +19,8 @@ export interface DeadLettersOptions {
   returnTo?: ReturnTo;
   /** How long a letter that was sent back must not die again before it counts as stored. By default `10s`. */
   watch?: string;
+  /** How long letters stay after they were sent back or discarded. */
+  keep?: AnyKind['keep'];
 }
 
 export interface ImportOptions {

@@ -19,6 +19,7 @@ import { recordLastAttempts } from '../../../messages/record.ts';
 import { claimedSource, MAX_KEPT_BYTES, parseBody } from '../../../messages/body.ts';
 import { ownIdsOf } from '../../../messages/content.ts';
 import { type Lanes, PRIMARY_LANE } from '../../../messages/lanes.ts';
+import { expirationOf } from '../../../messages/retention.ts';
 import { maxAttemptsOf } from '../../../messages/retries.ts';
 import { recordInQueue } from '../../../rabbitmq/attempt-records.ts';
 import { type BrokerConnection, BrokerUnavailableError } from '../../../rabbitmq/connection.ts';
@@ -151,7 +152,7 @@ async function publishBefore(
     const attemptsOf = (kind: string) => maxAttemptsOf(kinds, kind, maxAttempts);
     return recordLastAttempts(letters, { kinds, maxAttemptsOf: attemptsOf, record: recordInQueue(publish, ttl) }, ttl);
   }
-  const published = letters.map(deadLetter);
+  const published = letters.map((letter) => deadLetter(letter, expirationOf(kinds, letter.kind)));
   // Bypass the exchange: other queues that are bound to it already received these letters.
   return publish(
     act === 'rebuild' ? published.map((one) => ({ ...one, exchange: '', routingKey: DEAD_LETTER_QUEUE })) : published,

@@ -1,0 +1,142 @@
+// The statements of retention. They read ranges of pages, because an index on the time of a message would slow down every insert.
+import { type PoolClient, rowsOf } from '../../pool.ts';
+import { TOTALS_NOW } from '../totals.ts';
+import { IS_EDITED } from '../verifications.ts';
+
+/** All times are in milliseconds, and null means forever. */
+export interface Rules {
+  /** One entry for each name and alias of the kinds. `history` applies to the acts of messages that have succeeded. */
+  kinds: ({ kind: string } & Record<'stored' | 'deleted' | 'discarded' | 'history', number | null>)[];
+  /** For discarded messages of kinds that no consumer knows. */
+  unknown: number | null;
+  audit: number | null;
+}
+
+/** The tables, in the order of a pass. An operation goes after its acts. */
+export const PARTS = ['messages', 'acts', 'operations', 'audit', 'commands', 'descriptions'] as const;
+export type Part = (typeof PARTS)[number];
+
+/** Deletes what is too old from the pages `from` to `to`, excluding the latter. Resolves with the number of rows. */
+export async function forgetPages(
+  client: PoolClient,
+  part: Part,
+  rules: Rules,
+  { from, to }: { from: number; to: number },
+): Promise<number> {
+  const values = [`(${from},0)`, `(${to},0)`, rules.audit, rules.unknown, JSON.stringify(rules.kinds)];
+  const text = `
+    with given as (select $3::float8 as audit, $4::float8 as unknown),
+         rules as materialized (
+           select * from json_to_recordset($5) as r (kind text, stored float8, deleted float8, discarded float8, history float8)
+         ), ${STATEMENTS[part]}
+    select count(*)::int as rows from gone`;
+  return (await rowsOf<{ rows: number }>(client, text, values))[0]?.rows ?? 0;
+}
+
+const inPages = (row: string) => `${row}.ctid >= $1::tid and ${row}.ctid < $2::tid`;
+const ago = (milliseconds: string) => `now() - (${milliseconds}) * interval '1 ms'`;
+const AUDIT_BEGINS = ago('select audit from given');
+
+/** Deletes the rows that meet a condition. Rows that others have locked are left for the next pass, so retention never waits for them. */
+const deleteWhere = (table: string, row: string, condition: string, joins = '') => `
+  gone as (
+    delete from ingestion.${table} where ctid = any (array(
+      select ${row}.ctid from ingestion.${table} ${row} ${joins}
+       where ${inPages(row)} and ${condition} for update of ${row} skip locked
+    )) returning *
+  )`;
+
+/** An edit contains a body of its message. */
+const blankEdits = (acts: string) => `
+  edits as (
+    update ingestion.operations set body = null where id = any (array(select distinct operation from ${acts})) and body is not null
+  )`;
+
+const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters'].map(
+  (table) =>
+    `its_${table} as (delete from ingestion.${table} where message_id = any (array(select message_id from gone)))`,
+);
+
+/**
+ * A message with a version stays as long as its source has the row, because the next snapshot would process and count it again. That includes
+ * the rows outside a filter, whose messages are `deleted` but have a content.
+ */
+const AGE_OF_MESSAGE = `
+  case when m.state = 'deleted' then case when m.content is null then r.deleted end
+       when m.version is not null then null
+       when m.state = 'stored' then r.stored
+       when m.state <> 'discarded' then null
+       when r.kind is not null then r.discarded
+       when m.kind <> all (array(select unnest(kinds) from ingestion.lanes)) then (select unknown from given) end`;
+
+const IS_OLD_MESSAGE = `
+  m.changed_at < ${ago(AGE_OF_MESSAGE)}
+  and (m.lane is null or not exists (select from ingestion.line e where e.message_id = m.message_id offset 0))
+  -- The first message of an idempotency key is the only way to find its latest one.
+  and (m.reused_as is null or not exists (select from ingestion.messages n where n.message_id = m.reused_as offset 0))`;
+
+const STATEMENTS: Record<Part, string> = {
+  // A trigger deletes their bodies and subtracts them from the totals. They are added back without a cause, which hides them from the desk.
+  messages: `
+    ${deleteWhere('messages', 'm', IS_OLD_MESSAGE, 'left join rules r using (kind)')},
+    its_acts as (delete from ingestion.acts where message_id = any (array(select message_id from gone)) returning operation),
+    ${blankEdits('its_acts')}, ${WITH_MESSAGE.join(', ')},
+    counted as (
+      select kind, source, state, case when state = 'stored' then attempt end as attempt, reason, operation, count(*) as messages
+        from gone group by 1, 2, 3, 4, 5, 6
+    ), added_back as (
+      insert into ingestion.totals_changes (kind, source, state, attempt, reason, operation, messages) table counted
+    ), noted as (
+      insert into ingestion.forgotten as f select kind, source, state, attempt, reason, sum(messages) from counted group by 1, 2, 3, 4, 5
+      on conflict (kind, source, state, attempt, reason) do update set messages = f.messages + excluded.messages
+    )`,
+
+  // Without the acts of a current edit, `verify` would report the row as different.
+  acts: `
+    ${deleteWhere(
+      'acts',
+      'h',
+      `coalesce((select m.state in ('stored', 'deleted') and (h.at < ${ago('r.history')}) is true and not (m.version is not null and ${IS_EDITED})
+                   from ingestion.messages m left join rules r using (kind) where m.message_id = h.message_id),
+                h.at < ${AUDIT_BEGINS})`,
+    )}, ${blankEdits('gone')}`,
+
+  operations: deleteWhere(
+    'operations',
+    'o',
+    `o.finished_at < ${AUDIT_BEGINS} and not exists (select from ingestion.acts where operation = o.id offset 0)`,
+  ),
+
+  // The record of an erasure is the proof that it took place.
+  audit: deleteWhere('audit', 'a', `a.at < ${AUDIT_BEGINS} and a.action <> 'erase'`),
+
+  // `issued` is in microseconds. A canceled message needs its command for as long as its key can be used again.
+  commands: deleteWhere(
+    'commands',
+    'c',
+    `c.issued < extract(epoch from ${AUDIT_BEGINS}) * 1000000
+     and not (c.frees_key and exists (select from ingestion.messages where message_id = c.message_id offset 0))`,
+  ),
+
+  // A row names the description under which it was read, and cannot be stored without it.
+  descriptions: deleteWhere(
+    'descriptions',
+    'd',
+    `exists (select from ingestion.descriptions n
+              where (n.source, n.table_name, n.kind) = (d.source, d.table_name, d.kind) and n.sent_at > d.sent_at
+                and greatest(n.first_received_at, d.sent_at) < ${AUDIT_BEGINS} and (d.applied_to is null or n.applied_to = d.applied_to))
+     and not exists (select from ${TOTALS_NOW} t where source = d.source and (state = 'waiting' or cause_key is not null)
+                     having sum(messages) > 0)`,
+  ),
+};
+
+/** Merges the totals of deleted operations into those without an operation. If a message that names one changes later, the next pass merges that, too. */
+export async function mergeTotalsOfOperations(client: PoolClient): Promise<void> {
+  await client.query(`
+    insert into ingestion.totals_changes (kind, source, state, attempt, reason, cause_key, operation, messages)
+    select kind, source, state, attempt, reason, cause_key, moved.*
+      from (select kind, source, state, attempt, reason, cause_key, operation, sum(messages) as messages from ${TOTALS_NOW} t
+             where operation is not null and not exists (select from ingestion.operations where id = t.operation)
+             group by 1, 2, 3, 4, 5, 6, 7 having sum(messages) <> 0) t,
+           lateral (values (t.operation, -t.messages), (null, t.messages)) moved`);
+}

@@ -1,0 +1,72 @@
+import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
+import { forgetPages, mergeTotalsOfOperations, type Part, PARTS, type Rules } from './parts.ts';
+
+/** One step reads a megabyte, or up to about 7,000 messages. */
+const PAGES = 128;
+/** The pause after a step, as a multiple of its duration. Deleting has to keep up with new messages, but mere reading is not urgent. */
+const RESTS = { deleting: 3, reading: 20 };
+const LONGEST_REST = '5 s';
+/** The position of rules that no consumer has used for so long is deleted. */
+const ABANDONED = '7 days';
+const LOCK = 'order-ingestion retention';
+
+/** Identifies a pass, which all consumers with the same `id` share. `interval` is the time between two passes, in milliseconds. */
+export interface Pass {
+  id: string;
+  interval: number;
+  /** Called for each step. */
+  rules: (client: PoolClient, isFirst: boolean) => Promise<Rules>;
+}
+
+export interface Step {
+  /** Undefined if no step was due. */
+  deleted?: { part: Part; rows: number };
+  /** Milliseconds until the next step is due. */
+  dueIn: number;
+  /** When the latest pass was completed. */
+  endedAt: Date | null;
+}
+
+const TIMES = `extract(epoch from due_at - clock_timestamp())::float8 * 1000 as "dueIn", ended_at as "endedAt"`;
+
+/** Takes the next step of retention if it is due, in one short transaction. Resolves with undefined while another consumer takes one. */
+export const takeStep = (pool: Pool, { id, interval, rules }: Pass): Promise<Step | undefined> =>
+  inTransaction(pool, async (client) => {
+    if (!(await takesLock(client, LOCK))) return undefined;
+    const [found] = await rowsOf<Step & { part: string; page: number }>(
+      client,
+      `select part, page::float8, ${TIMES} from ingestion.retention where rules = $1`,
+      [id],
+    );
+    if (found && found.dueIn > 0) return { dueIn: found.dueIn, endedAt: found.endedAt };
+
+    const [first] = PARTS;
+    const part = PARTS.find((one) => one === found?.part) ?? first;
+    const from = found?.page ?? 0;
+    const to = from + PAGES;
+    const rows = await forgetPages(client, part, await rules(client, part === first && from === 0), { from, to });
+    const next = to < (await countPages(client, part)) ? part : PARTS[PARTS.indexOf(part) + 1];
+    if (next === undefined) await endPass(client);
+
+    const [times] = await rowsOf<Step>(
+      client,
+      `insert into ingestion.retention as r
+       values ($1, $2, $3, clock_timestamp() + coalesce($4 * interval '1 ms', least((clock_timestamp() - now()) * $5, '${LONGEST_REST}')),
+               case when $4 is not null then clock_timestamp() end)
+       on conflict (rules) do update
+          set part = excluded.part, page = excluded.page, due_at = excluded.due_at, ended_at = coalesce(excluded.ended_at, r.ended_at)
+       returning ${TIMES}`,
+      [id, next ?? first, next === part ? to : 0, next ? null : interval, rows > 0 ? RESTS.deleting : RESTS.reading],
+    );
+    return times && { ...times, deleted: { part, rows } };
+  });
+
+async function countPages(client: PoolClient, part: Part): Promise<number> {
+  const text = `select pg_relation_size($1) / current_setting('block_size')::float8 as pages`;
+  return (await rowsOf<{ pages: number }>(client, text, [`ingestion.${part}`]))[0]?.pages ?? 0;
+}
+
+async function endPass(client: PoolClient): Promise<void> {
+  await mergeTotalsOfOperations(client);
+  await client.query(`delete from ingestion.retention where due_at < now() - interval '${ABANDONED}'`);
+}

@@ -1,0 +1,128 @@
+// Reads and checks the option `keep` of a project and of its kinds.
+import ms, { type StringValue } from 'ms';
+import { ConfigurationError, parseDuration, readConfiguration } from '../runtime/configuration.ts';
+import { faultOfOptions } from '../runtime/options.ts';
+import { consumerSettings, webSettings } from '../runtime/settings.ts';
+import { fieldsOf } from './body.ts';
+import type { AnyKind, KeepOptions, Kinds, ProjectKeepOptions } from './kind.ts';
+import { ordinaryRouteOf } from './plugin.ts';
+
+const FOREVER = 'forever';
+const DURATION = /^[1-9]\d{0,8}(s|m|h|d)$/;
+/** RabbitMQ refuses a longer expiration. */
+const LONGEST = '3650d';
+const OF_KIND = ['stored', 'discarded'] as const;
+const OF_PROJECT = [...OF_KIND, 'audit'] as const;
+
+/** How long finished messages stay, in milliseconds. `Infinity` means forever. */
+export type Retention = Record<keyof KeepOptions, number>;
+
+const textOf = (keep: ProjectKeepOptions | typeof FOREVER | undefined, field: keyof ProjectKeepOptions) =>
+  keep === FOREVER ? FOREVER : keep?.[field];
+
+const millisecondsOf = (text = FOREVER): number => (text === FOREVER ? Infinity : ms(text as StringValue));
+
+/** The retention of a kind, or that of the project if no kind is given. */
+export function retentionOf({ keep }: Kinds, kind?: AnyKind): Retention {
+  const of = (field: keyof KeepOptions) => millisecondsOf(textOf(kind?.keep, field) ?? textOf(keep, field));
+  return { stored: of('stored'), discarded: of('discarded') };
+}
+
+/** How long operations and the audit log stay, in milliseconds. */
+export function auditRetentionOf(kinds: Kinds): number {
+  const text = textOf(kinds.keep, 'audit');
+  return text === undefined ? Math.max(...Object.values(retentionOf(kinds))) : millisecondsOf(text);
+}
+
+/** The shortest of all times in a config. It is `Infinity` if everything is kept. */
+export const shortestRetentionOf = (kinds: Kinds): number =>
+  Math.min(
+    auditRetentionOf(kinds),
+    ...[undefined, ...kinds.values()].flatMap((kind) => Object.values(retentionOf(kinds, kind))),
+  );
+
+export const hasRetention = (kinds: Kinds): boolean => shortestRetentionOf(kinds) < Infinity;
+
+/** A sentence to append to an error about a message or an operation that does not exist. It is empty if everything is kept. */
+export const retentionHint = (kinds: Kinds): string =>
+  hasRetention(kinds) ? ' If it was finished, retention may have deleted it.' : '';
+
+/**
+ * Milliseconds after which the broker drops the copy of a dead letter, or undefined if it does not. Messages only expire at the head of a
+ * queue, so no kind may keep its copies for longer than the project does.
+ */
+export function expirationOf(kinds: Kinds, kind: string): number | undefined {
+  const time = Math.min(retentionOf(kinds).discarded, retentionOf(kinds, kinds.get(kind)).discarded);
+  return time === Infinity ? undefined : time;
+}
+
+/** Finds mistakes in the form of `keep`. A config in JavaScript can have anything in place of a kind. */
+export const faultsOfKeep = (ofProject: unknown, kinds: readonly unknown[]): string[] => [
+  ...faultsOfFields(ofProject, OF_PROJECT),
+  ...kinds
+    .map(fieldsOf)
+    .flatMap(({ name, keep }) => faultsOfFields(keep, OF_KIND).map((fault) => `kind "${String(name)}": ${fault}`)),
+];
+
+function faultsOfFields(keep: unknown, fields: readonly string[]): string[] {
+  if (keep === FOREVER) return [];
+  if (typeof keep === 'string')
+    return [`keep must be '${FOREVER}', or an object such as { stored: '30d', discarded: '90d' }`];
+  if ('dead' in fieldsOf(keep))
+    return ['keep.dead is not an option, because dead letters stay until they are redriven or discarded. Remove it'];
+  const fault = faultOfOptions('keep', keep, fields);
+  if (fault !== undefined) return [fault];
+  return Object.entries(fieldsOf(keep)).flatMap(([field, text]) => {
+    if (text === undefined || text === FOREVER) return [];
+    if (typeof text !== 'string' || !DURATION.test(text))
+      return `keep.${field} must be '${FOREVER}', or a number with the unit d, h, m (minutes) or s, such as '30d'`;
+    return millisecondsOf(text) > ms(LONGEST) ? `keep.${field} must be at most '${LONGEST}', or else '${FOREVER}'` : [];
+  });
+}
+
+/** Throws a `ConfigurationError` if messages would be deleted while the settings of a process rely on them to recognize duplicates. */
+export function checkRetention(kinds: Kinds, env: NodeJS.ProcessEnv, process: 'web' | 'consumer'): void {
+  if (!hasRetention(kinds)) return;
+  const faults = [
+    ...faultsOfRepeatedRequests(kinds, env),
+    ...(process === 'consumer' ? faultsOfLateAttempts(kinds, env) : []),
+  ];
+  if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
+}
+
+/** Finds kinds whose messages would be deleted while their HTTP requests still count as repetitions. */
+function faultsOfRepeatedRequests(kinds: Kinds, env: NodeJS.ProcessEnv): string[] {
+  const { IDEMPOTENCY_KEY_TTL, REPEATED_BODY_TTL } = webSettings;
+  const settings = readConfiguration({ IDEMPOTENCY_KEY_TTL, REPEATED_BODY_TTL }, env);
+  const overHttp = [...kinds.values()].filter(ordinaryRouteOf);
+  return Object.entries(settings).flatMap(([name, text]) =>
+    shorterThan(parseDuration(text), kinds, overHttp).map(
+      (option) =>
+        `${option}, but ${name} is ${text}, so a repeated request could be processed twice. Keep messages longer, or lower ${name} ` +
+        'for web processes and consumers',
+    ),
+  );
+}
+
+/** Finds kinds whose messages would be deleted while another consumer may still settle the same attempt. */
+function faultsOfLateAttempts(kinds: Kinds, env: NodeJS.ProcessEnv): string[] {
+  const { HANDLER_TIMEOUT, OUTAGE_HOLD } = consumerSettings;
+  const settings = readConfiguration({ HANDLER_TIMEOUT, OUTAGE_HOLD }, env);
+  const longest = parseDuration(settings.HANDLER_TIMEOUT) + parseDuration(settings.OUTAGE_HOLD);
+  return shorterThan(longest, kinds, [...kinds.values()]).map(
+    (option) =>
+      `${option}, but an attempt can take ${Math.ceil(longest / 1_000)}s (HANDLER_TIMEOUT plus OUTAGE_HOLD), so a late one could take ` +
+      'effect twice. Keep messages longer, or lower these settings',
+  );
+}
+
+/** Describes the options that give some of these kinds less than `time` milliseconds. */
+function shorterThan(time: number, kinds: Kinds, some: readonly AnyKind[]): string[] {
+  const options = some.flatMap((kind) =>
+    OF_KIND.filter((field) => retentionOf(kinds, kind)[field] < time).map((field) => {
+      const own = textOf(kind.keep, field);
+      return `${own === undefined ? '' : `kind "${kind.name}": `}keep.${field} is ${own ?? textOf(kinds.keep, field) ?? ''}`;
+    }),
+  );
+  return [...new Set(options)];
+}

@@ -1,0 +1,64 @@
+import { expect, test } from 'vitest';
+import { type ConfigDefinition, copyOf, defineConfig, defineKind, Type } from '../index.ts';
+import { github } from '../webhooks/index.ts';
+import { auditRetentionOf, checkRetention, expirationOf, hasRetention, retentionOf } from './retention.ts';
+import { learnKind } from './table-patterns.ts';
+
+const DAY = 86_400_000;
+const kindOf = (name: string, options: object = {}) =>
+  defineKind({ name, data: Type.Object({}), handle: () => undefined, ...options });
+const kindsWith = (keep: unknown, ...kinds: ReturnType<typeof kindOf>[]) =>
+  defineConfig({ kinds: [kindOf('plain'), ...kinds], keep } as ConfigDefinition).kinds;
+
+test('a project keeps everything by default, and a kind overrides the project field by field', () => {
+  expect(hasRetention(kindsWith(undefined))).toBe(false);
+  const kinds = kindsWith(
+    { stored: '30d', discarded: '90d' },
+    kindOf('mail', { keep: { discarded: '2d' } }),
+    kindOf('payment', { keep: 'forever' }),
+  );
+  expect([...kinds.values()].map((kind) => retentionOf(kinds, kind))).toEqual([
+    { stored: 30 * DAY, discarded: 90 * DAY },
+    { stored: 30 * DAY, discarded: 2 * DAY },
+    { stored: Infinity, discarded: Infinity },
+  ]);
+  expect(['mail', 'payment', 'unknown'].map((name) => expirationOf(kinds, name))).toEqual([
+    2 * DAY,
+    90 * DAY,
+    90 * DAY,
+  ]);
+  expect([kinds, kindsWith({ stored: '30d' })].map(auditRetentionOf)).toEqual([90 * DAY, Infinity]);
+});
+
+test('the tables that a pattern matches get its retention', () => {
+  const tables = { 'public.*': { kind: copyOf({ keep: { stored: '7d' } }) } };
+  const { kinds } = defineConfig({ sources: { shop: { url: undefined, tables } } });
+  expect(hasRetention(kinds)).toBe(true);
+  learnKind(kinds, { source: 'shop', table: 'public.carts', kind: 'carts' });
+  expect(retentionOf(kinds, kinds.get('carts')).stored).toBe(7 * DAY);
+});
+
+test.each([
+  ['30d', "keep must be 'forever', or an object"],
+  [{ store: '30d' }, 'keep.store is not an option. Did you mean stored?'],
+  [{ dead: '30d' }, 'dead letters stay'],
+  [{ stored: 30 }, "keep.stored must be 'forever', or a number with the unit"],
+  [{ stored: '0d' }, "keep.stored must be 'forever', or a number with the unit"],
+  [{ discarded: '4000d' }, "keep.discarded must be at most '3650d'"],
+])('keep: %j is refused', (keep, fault) => {
+  expect(() => kindsWith(keep)).toThrow(fault);
+  expect(() => kindsWith(undefined, kindOf('mail', { keep }))).toThrow('kind "mail": keep');
+});
+
+test('a retention is refused if it is too short to recognize duplicates', () => {
+  const kinds = kindsWith({ stored: '1h' }, kindOf('mail', { http: { path: '/mails' } }));
+  expect(() => checkRetention(kinds, {}, 'web')).toThrow('keep.stored is 1h, but IDEMPOTENCY_KEY_TTL is 24h');
+  checkRetention(kinds, { IDEMPOTENCY_KEY_TTL: '1h' }, 'consumer');
+
+  const http = { path: '/push', webhook: github({ secret: 'secret' }) };
+  const brief = kindsWith(undefined, kindOf('push', { http, keep: { discarded: '1m' } }));
+  checkRetention(brief, {}, 'web');
+  expect(() => checkRetention(brief, {}, 'consumer')).toThrow(
+    'kind "push": keep.discarded is 1m, but an attempt can take 90s',
+  );
+});
