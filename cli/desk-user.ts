@@ -12,7 +12,7 @@ export const deskUser = new Command('desk-user')
   });
 
 /** For `start`, which shows how to log in. */
-export const firstLogin = new Command('first-login').action(async () => {
+export const firstLogin = new Command('first-login').option('--token').action(async (options: { token?: boolean }) => {
   const { printFirstLogin } = await import('../apis/web/login/first-operator.ts');
-  process.exitCode = await printFirstLogin(process.env);
+  process.exitCode = await printFirstLogin(process.env, options);
 });

@@ -22,6 +22,7 @@ export async function loadSample(env: NodeJS.ProcessEnv, config: Config): Promis
   const { systems } = servicesOf(config);
   const byPort = systems.map(({ name, api }) => [name, api.url(Number(env[api.variable] || api.port), '')]);
   const all = running === env ? byPort : (running.SOURCE_API_URLS ?? '').split(',').map((api) => api.split('='));
+  const ask = askWith(running.SOURCE_API_TOKEN);
   const apis = all.filter(([system]) => systems.some(({ name }) => name === system));
   await Promise.all(
     apis.map(async ([system = '', url = '']) => {
@@ -40,13 +41,20 @@ export async function loadSample(env: NodeJS.ProcessEnv, config: Config): Promis
   console.log(`\nThe orders are published. ${atLast}`);
 }
 
-async function ask(method: string, url: string, body?: object): Promise<unknown> {
-  const json = body && { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
-  const answer = await fetch(url, { method, ...json }).catch((error: unknown) => {
-    throw new UserError(
-      `No answer to ${method} ${url} (${reasonOf(error)}). Is the system running (make start_with_logs)?`,
+const askWith =
+  (token: string | undefined) =>
+  async (method: string, url: string, body?: object): Promise<unknown> => {
+    const headers = {
+      ...(body && { 'content-type': 'application/json' }),
+      ...(token && { authorization: `Bearer ${token}` }),
+    };
+    const answer = await fetch(url, { method, headers, ...(body && { body: JSON.stringify(body) }) }).catch(
+      (error: unknown) => {
+        throw new UserError(
+          `No answer to ${method} ${url} (${reasonOf(error)}). Is the system running (make start_with_logs)?`,
+        );
+      },
     );
-  });
-  if (!answer.ok) throw new UserError(`${method} ${url} failed with status ${answer.status}: ${await answer.text()}`);
-  return answer.json();
-}
+    if (!answer.ok) throw new UserError(`${method} ${url} failed with status ${answer.status}: ${await answer.text()}`);
+    return answer.json();
+  };

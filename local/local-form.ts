@@ -8,10 +8,10 @@ import { addressesOf, addressTable, deskNote, readyText } from './addresses.ts';
 import { commandLine } from './command-line.ts';
 import { explainFailure } from './failure.ts';
 import { installForProject } from './install.ts';
-import { chooseNames, CONSUMER, layOut, ownUrlOf, type Project, servicesOf } from './layout.ts';
+import { chooseNames, CONSUMER, layOut, ownUrlOf, type Project, servicesOf, settingsOf } from './layout.ts';
 import { serverParts } from './local-servers.ts';
 import { nextStep } from './next-step.ts';
-import { type Launch, writeRunning } from './running.ts';
+import { apiTokenIn, type Launch, writeRunning } from './running.ts';
 import type { Service } from './service.ts';
 import { nodeProgram, startServer } from './services/node-program.ts';
 import { choosePorts, freePorts } from './services/ports.ts';
@@ -42,6 +42,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
   let consumers: number[] | undefined;
   /** The addresses that were shown last. */
   let shown: string | undefined;
+  let apiToken: string | undefined;
 
   const versionOf = (project: Project, env: NodeJS.ProcessEnv): Version => ({
     project: { ...withoutReplaced(project, env), names },
@@ -115,16 +116,18 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
     }));
     await startAll(parts, processes, signal);
 
-    const saved = writeRunning(system.running, settings, project);
     const addresses = JSON.stringify(system.running);
     if (addresses === shown) {
-      onReady({ settings: saved, screen, stop: signal });
+      onReady({ settings: writeRunning(system.running, settings, project, apiToken), screen, stop: signal });
       screen.say('The processes have restarted.');
       return;
     }
-    const firstLogin = await nodeProgram('first-login');
-    const login = await outputOf(process.execPath, firstLogin, { cwd: ROOT, env: shared, timeout: 30_000 });
+    const firstLogin = [...(await nodeProgram('first-login')), '--token'];
+    const withDestination = withBothNames(overriding(shared, settingsOf(system.running)));
+    const login = await outputOf(process.execPath, firstLogin, { cwd: ROOT, env: withDestination, timeout: 30_000 });
     signal.throwIfAborted();
+    apiToken = apiTokenIn(login, screen.say);
+    const saved = writeRunning(system.running, settings, project, apiToken);
     const table = addressesOf(system.running, password, deskNote(env, login));
     onReady({ settings: saved, screen, stop: signal });
     if (shown === undefined)

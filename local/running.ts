@@ -75,11 +75,12 @@ function readLock(file: string): (Launcher & { id: string }) | undefined {
   }
 }
 
-/** Writes the addresses of the running system to the data folder, as settings for a shell or for `node --env-file`. Returns them. */
+/** Writes the addresses of the running system to the data folder, as settings for a shell or for `node --env-file`. Returns them. `apiToken` is for the commands. */
 export function writeRunning(
   running: readonly Running[],
-  { folder, textOf }: LauncherSettings,
+  { folder, textOf, SOURCE_API_TOKEN }: LauncherSettings,
   project: Project,
+  apiToken?: string,
 ): NodeJS.ProcessEnv {
   const apis = running.flatMap(({ service: { system }, url }) => (system === undefined ? [] : `${system}=${url}`));
   const { url: BALANCE_URL = '' } = running.find(({ service }) => isWeb(service)) ?? {};
@@ -90,6 +91,8 @@ export function writeRunning(
     ...settingsOf(running),
     BALANCE_URL,
     SOURCE_API_URLS: apis.join(','),
+    ...(SOURCE_API_TOKEN && { SOURCE_API_TOKEN }),
+    ...(apiToken && { API_TOKEN: apiToken }),
     ...Object.fromEntries(saved),
   };
   const lines = Object.entries(withBothNames(settings)).map(
@@ -97,6 +100,14 @@ export function writeRunning(
   );
   writeFileSync(join(folder, ADDRESS_FILE), lines.join(''), { mode: 0o600 });
   return settings;
+}
+
+/** The API token in the output of `first-login --token`. If it could not be created, the user is told why. */
+export function apiTokenIn(answer: string, say: Screen['say']): string | undefined {
+  const { token, tokenFault } = (answer.startsWith('{') ? JSON.parse(answer) : {}) as Partial<Record<string, string>>;
+  if (tokenFault !== undefined)
+    say(`Commands such as status may need API_TOKEN, because no token could be created for them: ${tokenFault}`);
+  return token;
 }
 
 export const removeRunning = (folder: string): void => rmSync(join(folder, ADDRESS_FILE), { force: true });

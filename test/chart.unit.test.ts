@@ -37,7 +37,7 @@ const ofBoth = {
 /** The settings that the containers of each component read. */
 const READ: Record<string, TProperties> = {
   consumer: { ...ofBoth, ...consumerSettings, ...pick('PAYMENT_URL') },
-  storefront: { ...ofBoth, ...webSettings },
+  storefront: { ...ofBoth, ...webSettings, ...pick('SOURCE_API_TOKEN') },
   'source-api': {
     ...processSettings,
     ...databaseSettings,

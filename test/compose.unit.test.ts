@@ -93,6 +93,7 @@ const settingsOf = new Map<string, TProperties>([
       ...destinationSettings,
       ...attemptLogSettings,
       ...webSettings,
+      SOURCE_API_TOKEN: sourceSettings.SOURCE_API_TOKEN,
     },
   ],
   ['consumer', settingsOfConsumer],

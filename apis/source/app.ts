@@ -6,14 +6,15 @@ import { PAGE_POLICY } from '../pages/files.ts';
 import { ServerUnavailableError } from './inlet.ts';
 import { registerProcess } from './routes/process.ts';
 import type { SourceServices } from './source.ts';
+import { requireToken } from './token.ts';
 import { describeStopped } from './trouble.ts';
 import { registerVerification } from './verification.ts';
 
 /** The API of one source system, built but not listening. */
 export async function createApp(
-  services: SourceServices & { registry: Registry; logger: Logger; allowedOrigins?: readonly string[] },
+  services: SourceServices & { registry: Registry; logger: Logger; allowedOrigins?: readonly string[]; token?: string },
 ) {
-  const { system, database, lease, api } = services;
+  const { system, database, lease, api, token } = services;
   const app = await createHttpServer({
     ...services,
     api: {
@@ -36,6 +37,7 @@ export async function createApp(
     translateError,
     contentSecurityPolicy: PAGE_POLICY,
   });
+  if (token) requireToken(app, token);
   await api.routes(app, services);
   registerProcess(app, services);
   registerVerification(app, services);

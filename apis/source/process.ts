@@ -17,6 +17,7 @@ import {
 import { databaseSettings, processSettings, rabbitmqSettings, sourceSettings } from '../../runtime/settings.ts';
 import { createMetricsRegistry } from '../../runtime/meters.ts';
 import { openTracing } from '../../runtime/tracing.ts';
+import { exposureOfSource } from '../http/exposure.ts';
 import { createApp } from './app.ts';
 import { attachedSource } from './attached.ts';
 import { watchBacklog } from './backlog.ts';
@@ -56,7 +57,7 @@ export function sourceService(
   );
   const rabbitmq = brokerOf(configuration);
   checkForBroker(kinds, rabbitmq);
-  const { SYSTEM: system, SOURCE_DATABASE_URL, HTTP_HOST, HTTP_PORT } = configuration;
+  const { SYSTEM: system, SOURCE_DATABASE_URL, HTTP_HOST, HTTP_PORT, SOURCE_API_TOKEN: token } = configuration;
   const stopTimeout = parseDuration(configuration.STOP_TIMEOUT);
 
   const open = async (host: Host): Promise<Address> => {
@@ -85,7 +86,16 @@ export function sourceService(
 
     const allowedOrigins = listOrigins(configuration);
     const prefix = configuration.RABBITMQ_PREFIX;
-    const app = await createApp({ ...context, ...source, database, publishing, prefix, registry, allowedOrigins });
+    const app = await createApp({
+      ...context,
+      ...source,
+      database,
+      publishing,
+      prefix,
+      registry,
+      allowedOrigins,
+      token,
+    });
     closers.push('the HTTP server', async () => {
       // An idle client must not keep the process from stopping.
       const timer = setTimeout(() => app.server.closeAllConnections(), stopTimeout / 4);
@@ -100,6 +110,8 @@ export function sourceService(
     const stopping = new AbortController();
     closers.push('the preparation of the database and the start of automatic runs', () => stopping.abort());
     await app.listen({ host: HTTP_HOST, port: HTTP_PORT });
+    const exposure = exposureOfSource(HTTP_HOST, token);
+    if (exposure) logger.warn(exposure);
     const publish = async (): Promise<void> => {
       const stop = stopping.signal;
       host.onState('the source database is not ready');

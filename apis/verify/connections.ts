@@ -35,7 +35,7 @@ export async function withSources<T>(
   work: (opened: Opened) => Promise<T>,
 ): Promise<T> {
   const { SOURCE_API_URLS } = webSettings;
-  const apis = listSourceApis(readConfiguration({ SOURCE_API_URLS }, env).SOURCE_API_URLS);
+  const apis = listSourceApis(readConfiguration({ SOURCE_API_URLS }, env).SOURCE_API_URLS, env.SOURCE_API_TOKEN);
   const logger = createLogger('verify', { LOG_LEVEL: 'silent', LOG_FORMAT: 'json' });
   const closers = createClosers(logger);
   const { signal: stop } = new AbortController();

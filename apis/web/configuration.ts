@@ -10,8 +10,10 @@ import {
   destinationSettings,
   processSettings,
   rabbitmqSettings,
+  sourceSettings,
   webSettings,
 } from '../../runtime/settings.ts';
+import { createSsoDoor, faultOfSso } from './login/sso.ts';
 
 /** Reads the settings of a web process; durations become milliseconds. Throws a `ConfigurationError` with all faults. */
 export function readWebConfiguration(env: NodeJS.ProcessEnv) {
@@ -23,10 +25,12 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
       ...destinationSettings,
       ...attemptLogSettings,
       ...webSettings,
+      SOURCE_API_TOKEN: sourceSettings.SOURCE_API_TOKEN,
     },
     env,
     [
       ({ TRUSTED_PROXIES }) => faultOfProxies(TRUSTED_PROXIES),
+      faultOfSso,
       ({ INTAKE_PORT, WEB_HTTP_PORT }) =>
         INTAKE_PORT && INTAKE_PORT === WEB_HTTP_PORT
           ? `INTAKE_PORT is ${INTAKE_PORT}, which is the main port of the web process. Choose another one`
@@ -49,7 +53,7 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
     migrates: settings.MIGRATE === 'on',
     attemptLogUrl: settings.ATTEMPT_LOG_URL,
     attemptLogTtl: parseDuration(settings.ATTEMPT_LOG_TTL),
-    sourceApis: listSourceApis(settings.SOURCE_API_URLS),
+    sourceApis: listSourceApis(settings.SOURCE_API_URLS, settings.SOURCE_API_TOKEN),
     verifyInterval: parseDuration(settings.VERIFY_INTERVAL),
     allowedOrigins: listOrigins(settings),
     deskUrl: settings.DESK_URL.replace(/\/+$/, '') || undefined,
@@ -63,6 +67,7 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
       reading: settings.DESK_READING,
       sessionTtl: parseDuration(settings.DESK_SESSION_TTL),
       loginsPerMinute: settings.DESK_LOGINS_PER_MINUTE,
+      outside: createSsoDoor(settings),
     },
     secretsFolder: resolve(deskFolder(env)),
     signingSecret: settings.DESK_SIGNING_SECRET || undefined,
@@ -88,13 +93,15 @@ export interface SourceApi {
   system: string;
   /** Without a trailing slash. */
   url: string;
+  /** Setting SOURCE_API_TOKEN. */
+  token?: string;
 }
 
 /** The APIs in setting SOURCE_API_URLS. If a name is repeated, the first URL wins. */
-export function listSourceApis(setting: string): SourceApi[] {
+export function listSourceApis(setting: string, token = ''): SourceApi[] {
   const all = setting.split(',').flatMap((part) => {
     const [system = '', url = ''] = part.trim().split('=');
-    return url === '' ? [] : [{ system, url: url.replace(/\/+$/, '') }];
+    return url === '' ? [] : [{ system, url: url.replace(/\/+$/, ''), ...(token && { token }) }];
   });
   return all.filter((api, at) => all.findIndex(({ system }) => system === api.system) === at);
 }

@@ -51,7 +51,9 @@ export async function refuseCopyOntoItself(config: Config, destination: string |
 /** Shows how far the copies have come, until they are complete or the system stops. */
 export async function showFirstCopy(config: Config, { settings, screen, stop }: ReadySystem): Promise<void> {
   const names = copyingSourcesOf(config).map(({ name }) => name);
-  const apis = listSourceApis(settings.SOURCE_API_URLS ?? '').filter(({ system }) => names.includes(system));
+  const apis = listSourceApis(settings.SOURCE_API_URLS ?? '', settings.SOURCE_API_TOKEN).filter(({ system }) =>
+    names.includes(system),
+  );
   const url = settings.DESTINATION_DATABASE_URL;
   // A Compose file need not publish these ports.
   if (names.length === 0 || apis.length < names.length || !url) return;

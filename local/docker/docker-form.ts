@@ -11,7 +11,7 @@ import { addressesOf, deskNote, readyText } from '../addresses.ts';
 import { commandLine } from '../command-line.ts';
 import { chooseNames, isWeb, numbered } from '../layout.ts';
 import { nextStep } from '../next-step.ts';
-import { type Launch, writeRunning } from '../running.ts';
+import { apiTokenIn, type Launch, writeRunning } from '../running.ts';
 import { logFolder } from '../settings.ts';
 import { ProcessError } from '../services/process.ts';
 import { checkStore, STORE_QUERY } from '../store-check.ts';
@@ -69,10 +69,10 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     // Listed again: if a Compose file publishes a range of ports, Docker has chosen from it.
     const now = (await compose.listContainers({ env, signal: stop })).filter(compose.isRunning);
     const running = compose.publishedBy(now, config, password);
-    const saved = writeRunning(running, settings, config);
-    const asking = ['compose', 'exec', '-T', names.web, 'order-ingestion', 'first-login'];
+    const asking = ['compose', 'exec', '-T', names.web, 'order-ingestion', 'first-login', '--token'];
     const { stdout: login } = await runDocker(asking, { env, signal: stop });
     stop.throwIfAborted();
+    const saved = writeRunning(running, settings, config, apiTokenIn(login, screen.say));
     const addresses = addressesOf(running, password, deskNote(env, login, `docker compose exec ${names.web} cat`));
     const consumers = now.filter(({ Service }) => Service === 'consumer').length;
     const what = consumers === 1 ? 'consumer' : `${consumers} consumers`;

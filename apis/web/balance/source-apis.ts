@@ -53,30 +53,34 @@ export async function readSource(api: SourceApi): Promise<SourceAnswer> {
 
 /** Rejects with an `ApiError` (503) if the API does not respond within `timeout` milliseconds, or if the response does not match the schema. */
 export async function ask<S extends TSchema>(
-  { url }: SourceApi,
+  { url, token }: SourceApi,
   path: string,
   schema: S,
   { body, timeout = 3_000, stop }: { body?: object; timeout?: number; stop?: AbortSignal } = {},
 ): Promise<Static<S>> {
   let why: string;
+  let isRefused = false;
   const either = follow(AbortSignal.timeout(timeout), ...(stop ? [stop] : []));
   try {
-    const request = body && {
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify(body),
+    const headers = {
+      ...(body && { 'content-type': 'application/json' }),
+      ...(token && { authorization: `Bearer ${token}` }),
     };
-    const answer = await fetch(`${url}${path}`, { ...request, signal: either.signal });
+    const request = body && { method: 'POST', body: JSON.stringify(body) };
+    const answer = await fetch(`${url}${path}`, { ...request, headers, signal: either.signal });
     const content: unknown = await (answer.ok ? answer.json() : answer.json().catch(() => undefined));
     if (answer.ok && Value.Check(schema, content)) return content;
     const { message } = fieldsOf(content);
     const said = typeof message === 'string' ? ` (${message})` : '';
     why = answer.ok ? 'is not the API of a source' : `responds with status ${answer.status}${said}`;
+    isRefused = answer.status === 401;
   } catch (error) {
     why = `does not respond: ${reasonOf(error)}`;
   } finally {
     either.release();
   }
-  const message = `The API of the source is unavailable: ${url} ${why}. Try again later.`;
+  const message = isRefused
+    ? `The API of the source at ${url} requires ${token ? 'another' : 'a'} token. Set SOURCE_API_TOKEN to the same value as for the source.`
+    : `The API of the source is unavailable: ${url} ${why}. Try again later.`;
   throw new ApiError(503, 'SOURCE_API_UNAVAILABLE', message);
 }

@@ -160,12 +160,17 @@ export const LONGEST_INTERVAL = 5_000;
 /** Milliseconds between pings. A client that has not answered by the next ping is disconnected. */
 export const PING_INTERVAL = 15_000;
 
+/** Milliseconds between checks of the login of a client, with `DESK_READING=private`. */
+export const LOGIN_CHECK_INTERVAL = 30_000;
+
 /** WebSocket close codes. Those from 4000 on are specific to this feed. */
 export const CLOSE_CODES = {
   /** The server is shutting down. Reconnect. */
   going_away: 1001,
   /** The client sent an invalid hello, or a second frame. */
   bad_frame: 4400,
+  /** With `DESK_READING=private`: the login is no longer valid. Reconnect with a valid token. */
+  login_ended: 4401,
   no_hello: 4408,
   /** The client reads too slowly. Reconnect. */
   too_slow: 4429,

@@ -3,6 +3,7 @@ import { Compile } from 'typebox/compile';
 import type { Logger } from '../../../runtime/logger.ts';
 import { ApiError } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import type { Guard } from '../login/guard.ts';
 import type { WebMetrics } from '../metrics.ts';
 import type { Feed } from './feed.ts';
 import {
@@ -10,6 +11,7 @@ import {
   Hello,
   HELLO_TIMEOUT,
   LARGEST_CLIENT_FRAME,
+  LOGIN_CHECK_INTERVAL,
   PING_INTERVAL,
   SHORTEST_INTERVAL,
 } from './messages.ts';
@@ -18,8 +20,8 @@ const validator = Compile(Hello);
 
 export type FeedServices = { feed: Feed; clients: FeedClients; metrics: WebMetrics; maxClients: number };
 
-/** Serves the feed at `GET /ws`. The client sends one hello and then receives frames (see `messages.ts`). */
-export async function registerFeedSocket(app: HttpServer, services: FeedServices): Promise<void> {
+/** Serves the feed at `GET /ws`, with a `guard` only to viewers. The client sends one hello and then receives frames (see `messages.ts`). */
+export async function registerFeedSocket(app: HttpServer, services: FeedServices, guard?: Guard): Promise<void> {
   const { clients, metrics, maxClients } = services;
   await app.register(websocket, {
     // Compressing every frame for every client costs more than it saves.
@@ -31,6 +33,7 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
     method: 'GET',
     url: '/ws',
     schema: { hide: true },
+    ...(guard && { onRequest: guard.requireRole('viewer') }),
     preValidation: (_request, _reply, done) => {
       if (clients.count() >= maxClients) {
         metrics.refused.inc({ why: 'too_many' });
@@ -47,12 +50,24 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
       void reply.header('upgrade', 'websocket');
       throw new ApiError(426, 'UPGRADE_REQUIRED', 'The feed at /ws needs a WebSocket connection. See docs/feed.md.');
     },
-    wsHandler: (socket) => serve(socket, services),
+    wsHandler: (socket, request) => {
+      serve(socket, services);
+      if (guard) closeUnless(socket, () => guard.isStillViewer(request));
+    },
   });
   app.addHook('preClose', (done) => {
     clients.closeAll();
     done();
   });
+}
+
+/** Closes the socket after a logout, an expiry or a revocation. It stays open while the login cannot be checked, so that the page can report an outage. */
+function closeUnless(socket: WebSocket, isAllowed: () => Promise<boolean>): void {
+  const check = async () => {
+    if (!(await isAllowed().catch(() => true))) socket.close(CLOSE_CODES.login_ended, 'the login has ended');
+  };
+  const timer = setInterval(() => void check(), LOGIN_CHECK_INTERVAL);
+  socket.on('close', () => clearInterval(timer));
 }
 
 function serve(socket: WebSocket, { feed, clients, metrics }: FeedServices): void {

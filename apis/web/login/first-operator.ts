@@ -1,6 +1,8 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { chmod, link, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import ms from 'ms';
+import { useToken } from '../../../db/destination/api-tokens.ts';
 import {
   addUser,
   changeUser,
@@ -13,9 +15,12 @@ import {
 } from '../../../db/destination/users.ts';
 import { inTransaction } from '../../../db/pool.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
+import { reasonOf } from '../../../runtime/logger.ts';
 import { readWebConfiguration } from '../configuration.ts';
 import { generatePassword } from './passwords.ts';
 import type { LoginServices } from './routes.ts';
+import { withTokens } from './token-command.ts';
+import { createToken, generateToken, hashOfToken, revokeToken } from './tokens.ts';
 
 /**
  * Ensures that there is a user who can log in. If there is none, creates the first operator with the given password, or with
@@ -59,19 +64,48 @@ export async function ensureFirstOperator(
 /**
  * Prints the login of the first operator as one line of JSON, to keep the password out of the log. The first time, the line
  * contains `password`, later `file`, where the password is stored. `isSet` means that it comes from the settings. If none of
- * these is present, the password has been changed. Resolves with the exit code.
+ * these is present, the password has been changed. With `token`, the line also has an operator's API token, or `tokenFault`. Resolves
+ * with the exit code.
  */
-export async function printFirstLogin(env: NodeJS.ProcessEnv): Promise<number> {
+export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } = {}): Promise<number> {
   try {
     const { secretsFolder, operator } = readWebConfiguration(env);
     const login = operator.password === undefined ? await generatedLogin(secretsFolder) : { isSet: true };
-    process.stdout.write(`${JSON.stringify({ user: operator.name, ...login })}\n`);
+    const forCommands =
+      token &&
+      (await tokenOfStart(env, secretsFolder).then(
+        (text) => ({ token: text }),
+        (error: unknown) => ({ tokenFault: reasonOf(error) }),
+      ));
+    process.stdout.write(`${JSON.stringify({ user: operator.name, ...login, ...forCommands })}\n`);
     return 0;
   } catch (error) {
     if (!(error instanceof ConfigurationError)) throw error;
     process.stderr.write(`${error.message}\n`);
     return 1;
   }
+}
+
+/** In milliseconds. A system may run for months, so it never starts with a token that is about to expire. */
+const START_TOKEN = { lifetime: ms('2y'), leastLeft: ms('1y') };
+
+/** The token with which the commands on this machine reach the system. It is reused, and replaced if it was revoked or is old. */
+function tokenOfStart(env: NodeJS.ProcessEnv, folder: string): Promise<string> {
+  return withTokens(env, async (pool, actor) => {
+    const held = await readSecret(folder, SECRET_FILES.startToken);
+    const known = held === undefined ? undefined : await useToken(pool, hashOfToken(held));
+    if (held !== undefined && known?.state === 'valid') {
+      if (known.expiresAt.getTime() - Date.now() > START_TOKEN.leastLeft) return held;
+      await revokeToken(pool, known.name, actor);
+    }
+    await rm(join(folder, SECRET_FILES.startToken), { force: true });
+    // The file comes first, so that a folder that cannot be written leaves no token behind.
+    const token = await readOrMakeSecret(folder, SECRET_FILES.startToken, generateToken);
+    // Several machines may use one destination.
+    const name = `start-${randomBytes(3).toString('hex')}`;
+    const expiresAt = new Date(Date.now() + START_TOKEN.lifetime);
+    return createToken(pool, { name, role: 'operator', expiresAt }, actor, token);
+  });
 }
 
 async function generatedLogin(folder: string): Promise<{ password?: string; file?: string }> {
@@ -88,6 +122,8 @@ export const SECRET_FILES = {
   operatorPassword: 'operator-password',
   /** Exists once that password has been shown. */
   shown: 'operator-password.shown',
+  /** The API token that `start` passes to the other commands. */
+  startToken: 'start-token',
 };
 
 /** In characters. HS256 needs 256 bits. */

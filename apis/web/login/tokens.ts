@@ -14,6 +14,8 @@ const PREFIX = 'oit_';
 /** Milliseconds for which a process reuses the lookup of a valid token. */
 const REUSED_FOR = 1_000;
 
+export const generateToken = (): string => PREFIX + randomBytes(32).toString('hex');
+
 /** A token has 256 random bits, so it needs neither a salt nor a slow hash. */
 export const hashOfToken = (token: string): Buffer => createHash('sha256').update(token).digest();
 
@@ -52,8 +54,12 @@ export function createTokenDoor(pool: Pool): Door {
 }
 
 /** Resolves with the new token, which cannot be read again. Rejects with a `CodedError` if the name is taken. `actor` is for the audit log. */
-export async function createToken(pool: Pool, wanted: NewToken, actor: string): Promise<string> {
-  const token = PREFIX + randomBytes(32).toString('hex');
+export async function createToken(
+  pool: Pool,
+  wanted: NewToken,
+  actor: string,
+  token = generateToken(),
+): Promise<string> {
   const { name, role, expiresAt } = wanted;
   await inTransaction(pool, async (client) => {
     if (!(await addToken(client, hashOfToken(token), wanted)))
