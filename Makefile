@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help start_with_logs stop clean logs sample balance check test test-more servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy soak faults screenshots
+.PHONY: help start_with_logs stop clean logs sample balance check test test-more servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy bench-retention soak faults screenshots
 LOCAL := @node local/bootstrap.js
 
 help: ## lists all commands
@@ -68,6 +68,9 @@ bench-intake: ## compares webhooks with a bare Fastify route, and an existing qu
 
 bench-copy: ## compares the copy of a table with Debezium and logical replication, about 15 minutes; needs Java 17, Maven and pgbench
 	@npm run --silent bench-copy && npm run --silent bench-figures
+
+bench-retention: ## checks for 20 minutes that every store levels off under a short retention, and that the books balance
+	@npm run --silent bench-retention
 
 faults: ## injects every fault while processing 20,000 orders, takes hours; results in docs/orders/faults.md
 	@npm run --silent faults && npm run --silent reliability-table

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
-import { countLettersByKind } from '../db/destination/dead-letters.ts';
+import { countLetters } from '../db/destination/dead-letters.ts';
 import { readOperation } from '../db/destination/operations.ts';
 import { takeStep } from '../db/destination/retention/step.ts';
 import { retireMessages } from '../db/destination/retire.ts';
@@ -127,9 +127,9 @@ test('finished messages go when their time is over, unless something still needs
   expect(left.sort()).toEqual(Object.keys(staying).sort());
   for (const table of ['message_bodies', 'follow_ups', 'commands', 'sent_letters'])
     expect(await column(`select message_id from ingestion.${table}`), table).toEqual([]);
-  const offered = await countLettersByKind(pool);
+  const offered = await countLetters(pool);
   expect(offered.map(({ kind }) => kind)).not.toContain('unreadable');
-  expect(offered.find(({ kind }) => kind === 'mail')).toMatchObject({ dead: 1, discarded: 1 });
+  expect(offered.filter(({ kind }) => kind === 'mail').map(({ letters }) => letters)).toEqual([1, 1]);
 });
 
 test('history goes with its message or with time, and an operation keeps its progress until then', async () => {

@@ -67,6 +67,7 @@ export default defineConfig({
 ${lines.map((line) => `        ${line}\n`).join('')}      },
     },
   },
+  keep: { stored: '30d', discarded: '90d' },
 });
 `;
 }

@@ -1,4 +1,4 @@
 import { defineConfig } from 'order-ingestion';
 import { reading } from './kinds/reading.ts';
 
-export default defineConfig({ kinds: [reading] });
+export default defineConfig({ kinds: [reading], keep: { stored: '30d', discarded: '90d' } });

@@ -11,4 +11,5 @@ export default defineConfig({
       },
     },
   },
+  keep: { stored: '30d', discarded: '90d' },
 });

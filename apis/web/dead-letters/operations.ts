@@ -10,6 +10,7 @@ import {
   type StateChange,
 } from '../../../db/destination/operations.ts';
 import type { Kinds } from '../../../messages/kind.ts';
+import { retentionHint } from '../../../messages/retention.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { currentName, KindAsked, namesAsked } from '../by-kind.ts';
@@ -147,7 +148,7 @@ export function registerOperations(
   app.get('/v0/operations/:id', { onRequest, schema: operationSchema }, async ({ params: { id } }) =>
     onDestination(async () => {
       const operation = await readOperation(pool, id);
-      if (operation === undefined) throw unknown(id);
+      if (operation === undefined) throw unknown(id, kinds);
       return withError(operation);
     }),
   );
@@ -157,7 +158,7 @@ export function registerOperations(
     const place = readCursor(after, ['id'], (messageId) => messageId);
     const rows = await onDestination(async () => {
       const found = await readActed(pool, id, { state, after: place, limit: limit + 1 });
-      if (found.length === 0 && (await readOperation(pool, id)) === undefined) throw unknown(id);
+      if (found.length === 0 && (await readOperation(pool, id)) === undefined) throw unknown(id, kinds);
       return found;
     });
     const { page, next } = pageOf(rows, limit, ({ messageId }) => messageId);
@@ -174,7 +175,7 @@ export function registerOperations(
     app.post(`/v0/operations/:id/${change}`, { onRequest: mayChange, schema }, async (request) => {
       const { id } = request.params;
       const result = await onDestination(() => changeOperation(pool, id, change, guard.actorOf(request).name));
-      if (result === undefined) throw unknown(id);
+      if (result === undefined) throw unknown(id, kinds);
       const { operation, changed } = result;
       if (changed) return onDestination(() => withError(operation));
       const message = `The operation is ${operation.state}, so you cannot ${change} it.`;
@@ -183,8 +184,12 @@ export function registerOperations(
   }
 }
 
-const unknown = (id: string) =>
-  new ApiError(404, 'OPERATION_UNKNOWN', `There is no operation ${id}. GET /v0/operations lists all of them.`);
+const unknown = (id: string, kinds: Kinds) =>
+  new ApiError(
+    404,
+    'OPERATION_UNKNOWN',
+    `There is no operation ${id}. GET /v0/operations lists all of them.${retentionHint(kinds)}`,
+  );
 
 /** `worstError` is the most frequent error of the messages that failed again. */
 export function shownOperation(operation: KnownOperation, kinds: Kinds, worstError?: string): Static<typeof Operation> {

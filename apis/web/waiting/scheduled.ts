@@ -2,6 +2,7 @@ import Type from 'typebox';
 import { cancelMessage, runMessageNow } from '../../../db/destination/line/later.ts';
 import { readScheduled } from '../../../db/destination/waiting/scheduled.ts';
 import { namesOf } from '../../../messages/kind.ts';
+import { retentionHint } from '../../../messages/retention.ts';
 import { maxAttemptsOf } from '../../../messages/retries.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
@@ -110,7 +111,8 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
       const result = await onDestination<Awaited<ReturnType<typeof change>>>(() =>
         change(id, guard.actorOf(request).name, context),
       );
-      if (result === 'unknown') throw new ApiError(404, 'MESSAGE_UNKNOWN', `There is no message ${id}. Check the ID.`);
+      if (result === 'unknown')
+        throw new ApiError(404, 'MESSAGE_UNKNOWN', `There is no message ${id}. Check the ID.${retentionHint(kinds)}`);
       if (result === 'table_row')
         throw new ApiError(
           409,
