@@ -89,7 +89,7 @@ export async function* readRedrives(endput: Snapshot): AsyncGenerator<Filed<Redr
   }
 }
 
-/** Finds totals that differ from the rows that they count. */
+/** Finds totals that differ from the rows that they count, including those that retention has deleted. */
 export async function findWrongTotals(endput: Snapshot, hasOrders: boolean): Promise<Deviation[]> {
   const orders = `union all select system, 'stored', 0, 0, 0, sum(price) from public.orders group by system`;
   const totals = await endput.query<Record<'source' | 'state' | 'counted' | 'there' | 'amount' | 'worth', string>>(`
@@ -97,6 +97,7 @@ export async function findWrongTotals(endput: Snapshot, hasOrders: boolean): Pro
       from (select source, state, messages as counted, 0 as there, amount, 0 as worth from ingestion.totals
             union all select source, state, messages, 0, amount, 0 from ingestion.totals_changes
             union all select source, state, 0, count(*), 0, 0 from ingestion.messages group by source, state
+            union all select source, state, 0, messages, 0, 0 from ingestion.forgotten
             ${hasOrders ? orders : ''}) t
      group by source, state having sum(counted) <> sum(there) or (${hasOrders} and sum(amount) <> sum(worth))`);
   return totals.map(({ source, state, counted, there, amount, worth }) =>
