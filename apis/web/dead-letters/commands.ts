@@ -12,8 +12,9 @@ import {
 import { readMessages, withLargeBody } from '../../../db/destination/messages.ts';
 import { TAKES } from '../../../db/destination/operations.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { claimedMessageId, fieldsOf, MAX_BODY_BYTES, parsedOfKept } from '../../../messages/body.ts';
+import { claimedMessageId, fieldsOf, isBodyError, MAX_BODY_BYTES, parsedOfKept } from '../../../messages/body.ts';
 import { causeUnder } from '../../../messages/cause.ts';
+import { type Hide, maskOf, restoreHidden } from '../../../messages/hide.ts';
 import type { AnyKind, Kinds } from '../../../messages/kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { type Received, receivedOf } from '../../../messages/received.ts';
@@ -270,20 +271,23 @@ export function editOf(
 ): Pick<Edit, 'body' | 'row' | 'otherId'> {
   const { messageId } = letter;
   const { message_id: id } = fieldsOf(edited);
-  const given = { ...edited, ...(typeof id === 'string' && { message_id: id.toLowerCase() }) };
-  const refuse = (what: string) => new ApiError(400, 'ORDER_INVALID', `A consumer would reject this message: ${what}.`);
+  const kept = letter.body();
+  const original = kept && parsedOfKept(messageId, kept);
+  const kind = kinds.get(letter.kind);
+  const written = { ...edited, ...(typeof id === 'string' && { message_id: id.toLowerCase() }) };
+  const given = kind?.hide ? withHiddenValues(kind.hide, written, original) : written;
+  const mask = maskOf(kind?.hide ?? [], original);
+  const refuse = (what: string) =>
+    new ApiError(400, 'ORDER_INVALID', `A consumer would reject this message: ${mask(what)}.`);
   if (letter.progress) {
     const message =
       'Some steps of this message are already finished with its current body, so it cannot be edited. Redrive it to continue.';
     throw new ApiError(409, 'STEPS_DONE', message);
   }
-  const kind = kinds.get(letter.kind);
   if (kind === undefined) throw refuse(`there is no handler for messages of type "${letter.kind}"`);
   if (claimedMessageId(given) !== messageId) {
     throw refuse(`message_id has to stay ${messageId}`);
   }
-  const kept = letter.body();
-  const original = kept && parsedOfKept(messageId, kept);
   const claimed = claimedMessageId(original);
   const received = claimed === messageId ? receivedOf(original) : undefined;
   const body = received
@@ -298,7 +302,7 @@ export function editOf(
   const before = kind.identify?.(original) ?? {};
   const changed = Object.keys(before).find((name) => before[name] !== identity[name]);
   if (changed !== undefined) {
-    const was = `${changed} has to stay ${JSON.stringify(before[changed])}`;
+    const was = `${changed} has to stay ${mask(JSON.stringify(before[changed]))}`;
     const message = `An edit must not assign the message to another row: ${was}.`;
     throw new ApiError(400, 'ORDER_OF_ANOTHER_ROW', message);
   }
@@ -307,6 +311,14 @@ export function editOf(
     row: { table: kind.table ?? '', identity: kind.table === undefined || kind.hasNoMessageId ? {} : identity },
     otherId: claimed === messageId ? undefined : claimed,
   };
+}
+
+function withHiddenValues(hide: Hide, edited: object, original: unknown): object {
+  try {
+    return fieldsOf(restoreHidden(hide, edited, original));
+  } catch (error) {
+    throw isBodyError(error) ? invalidRequest(`${error.message}.`) : error;
+  }
 }
 
 /**

@@ -15,6 +15,7 @@ import {
   ReceivedField,
   ShownBody,
   splitBody,
+  withoutHidden,
 } from '../messages/content.ts';
 import { messageDetails, readHistory, TimelineAttempt } from '../messages/details.ts';
 import { readRelatives, Relatives } from '../messages/relatives.ts';
@@ -119,7 +120,7 @@ const downloadSchema = (summary: string) => ({
   },
 });
 const DOWNLOADS = {
-  body: downloadSchema('Download the complete body of a dead letter, as it is stored'),
+  body: downloadSchema('Download the complete body of a dead letter, as it is stored, but without hidden fields'),
   original: downloadSchema('Download the payload of a webhook or of a message from another queue, as it arrived'),
 };
 
@@ -148,7 +149,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
     return letter;
   }
 
-  const readContent = createContentReader(pool);
+  const readContent = createContentReader(pool, kinds);
   app.get('/v0/dead-letters/:message_id', { onRequest, schema: detailsSchema }, async (request, reply) => {
     const messageId = request.params.message_id.toLowerCase();
     const [letter, records] = await Promise.all([
@@ -183,7 +184,14 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
             ? 'The body was deleted after the message was stored.'
             : 'The body is too large, or has just changed. Read it from ingestion.message_bodies.',
         );
-      const bytes = part === 'body' ? body : originalOf(splitBody(messageId, body).received);
+      if (part === 'original' && kinds.get(letter.kind)?.hide)
+        throw new ApiError(
+          404,
+          'BODY_HIDDEN',
+          'Its kind hides fields, which the original would show. Download the body instead.',
+        );
+      const bytes =
+        part === 'body' ? withoutHidden(kinds, letter, body) : originalOf(splitBody(messageId, body).received);
       if (!bytes) {
         const why =
           'An original is only kept if it could not be decoded, or may have to be sent back. Download the body instead.';
@@ -210,7 +218,8 @@ function shownDetails(
   const isDead = state === 'dead' || state === 'discarded';
   const diedAt = isDead ? settledAt : events.at(-1)?.diedAt;
   // The bodies of an edit are returned as text, with invalid UTF-8 replaced.
-  const textOf = (body: Buffer | null) => body && splitBody(messageId, body).rest.toString();
+  const textOf = (body: Buffer | null) =>
+    body && splitBody(messageId, withoutHidden(kinds, letter, body)).rest.toString();
   return {
     ...shown({ ...letter, reason: letter.reason ?? null, body: null, content: null, events: [] }),
     error_kind: error?.kind ?? null,

@@ -4,7 +4,9 @@ import { MOST_BODY_BYTES } from '../../../db/destination/dead-letters.ts';
 import { withLargeBody } from '../../../db/destination/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { fieldsOf, limitOfKept, MAX_BODY_BYTES, parsedOf, parsedOfKept } from '../../../messages/body.ts';
+import { hideInBody } from '../../../messages/hide.ts';
 import { writeJson } from '../../../messages/json.ts';
+import type { Kinds } from '../../../messages/kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { fullTypeOf, type Received, receivedOf } from '../../../messages/received.ts';
 import { named, nullable } from '../schemas.ts';
@@ -110,9 +112,17 @@ export async function readWholeBody(pool: Pool, { message, size }: Sized): Promi
   ).body();
 }
 
-function contentOf(messageId: string, body: Buffer | undefined): ShownContent {
+type Named = Pick<KeptMessage, 'messageId' | 'kind'>;
+
+/** Masks the hidden fields in a body of this message. Every body that leaves the API passes through here. */
+export function withoutHidden(kinds: Kinds, { messageId, kind }: Named, body: Buffer): Buffer {
+  const hide = kinds.get(kind)?.hide;
+  return hide ? Buffer.from(writeJson(hideInBody(hide, parsedOfKept(messageId, body)))) : body;
+}
+
+function contentOf(kinds: Kinds, message: Named, body: Buffer | undefined): ShownContent {
   if (!body) return { body: null, received: null };
-  const { rest, received } = splitBody(messageId, body);
+  const { rest, received } = splitBody(message.messageId, withoutHidden(kinds, message, body));
   return { body: shownBytes(rest, MOST_BODY_BYTES), received: received ? shownReceived(received) : null };
 }
 
@@ -120,17 +130,17 @@ function contentOf(messageId: string, body: Buffer | undefined): ShownContent {
 const REMEMBERED = 8;
 
 /** Returns a function that shows the content of a message. It rejects with the error of the destination database. */
-export function createContentReader(pool: Pool): (sized: Sized) => Promise<ShownContent> {
+export function createContentReader(pool: Pool, kinds: Kinds): (sized: Sized) => Promise<ShownContent> {
   const remembered = new Map<string, ShownContent>();
   return async ({ message, size }) => {
     const { messageId, cycle } = message;
     const start = message.body();
-    if (size === null || start?.length === size) return contentOf(messageId, start);
-    if (start && !isReceived(messageId, start))
+    if (size === null || start?.length === size) return contentOf(kinds, message, start);
+    if (start && !isReceived(messageId, start) && !kinds.get(message.kind)?.hide)
       return { body: shownBytes(start, MOST_BODY_BYTES, size), received: null };
     // Only an edit changes the body of a received message, and it begins a new cycle.
     const key = `${messageId} ${cycle} ${size}`;
-    const content = remembered.get(key) ?? contentOf(messageId, await readWholeBody(pool, { message, size }));
+    const content = remembered.get(key) ?? contentOf(kinds, message, await readWholeBody(pool, { message, size }));
     remembered.set(key, content);
     for (const oldest of [...remembered.keys()].slice(0, -REMEMBERED)) remembered.delete(oldest);
     return content;

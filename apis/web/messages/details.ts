@@ -116,7 +116,10 @@ export type ReadDetails = (
 /** `GET /v0/messages/{message_id}`: the state of a message and its attempts. */
 export function registerMessageDetails(
   app: HttpServer,
-  services: Pick<Services, 'kinds' | 'pool' | 'attemptLog' | 'attemptLogTtl' | 'maxAttempts' | 'logger' | 'guard'>,
+  services: Pick<
+    Services,
+    'kinds' | 'pool' | 'attemptLog' | 'attemptLogTtl' | 'maxAttempts' | 'logger' | 'guard' | 'lanes'
+  >,
   additions: readonly AddedDetails[],
 ): ReadDetails {
   const { kinds, pool, attemptLog, attemptLogTtl: ttl, maxAttempts, logger, guard } = services;
@@ -155,7 +158,7 @@ export function registerMessageDetails(
       received: Type.Optional(Type.Boolean({ description: 'Adds the field `received`. Always requires a login.' })),
     }),
   };
-  const readContent = createContentReader(pool);
+  const readContent = createContentReader(pool, kinds);
   app.get('/v0/messages/:message_id', { schema }, async (request, reply) => {
     const isAsked = request.query.received === true;
     if (isAsked) await guard.requireRole('viewer').call(app, request, reply);

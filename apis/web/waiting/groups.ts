@@ -75,21 +75,19 @@ const heldSchema = {
 };
 
 /** `GET /v0/blocked-groups`, `/v0/blocked-groups/{message_id}/messages` and `/v0/held-groups`. */
-export function registerGroups(
-  app: HttpServer,
-  { pool, kinds, guard }: Pick<Services, 'pool' | 'kinds' | 'guard'>,
-): void {
+export function registerGroups(app: HttpServer, services: Pick<Services, 'pool' | 'kinds' | 'lanes' | 'guard'>): void {
+  const { pool, kinds, guard } = services;
   const onRequest = guard.reading;
 
   app.get('/v0/blocked-groups', { onRequest, schema: blockedSchema }, async (request) => {
     const { limit } = request.query;
     const after = readTimeCursor(request.query.after);
-    const keyOf = await keysFor(request, guard);
+    const keyOf = await keysFor(request, services);
     const rows = await onDestination(() => readBlockedGroups(pool, limit + 1, after));
     const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.died, last.messageId));
     const groups = page.map(({ lane, group, since, waiting, ...letter }) => ({
       ...shown({ lane, since, waiting }),
-      group: keyOf(group),
+      group: keyOf({ lane, group }),
       dead_letter: shown(letter),
     }));
     return { groups, next };
@@ -106,9 +104,9 @@ export function registerGroups(
   app.get('/v0/held-groups', { onRequest, schema: heldSchema }, async (request) => {
     const { limit } = request.query;
     const after = readCursor(request.query.after, ['number', 'number'], (held, place) => ({ held, place }));
-    const keyOf = await keysFor(request, guard);
+    const keyOf = await keysFor(request, services);
     const rows = await onDestination(() => readHeldGroups(pool, limit + 1, after));
     const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.held, last.place));
-    return { groups: page.map((one) => ({ ...shown(one), group: keyOf(one.group) })), next };
+    return { groups: page.map((one) => ({ ...shown(one), group: keyOf(one) })), next };
   });
 }

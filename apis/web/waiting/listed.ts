@@ -4,21 +4,30 @@ import Type from 'typebox';
 import type { ListedMessage } from '../../../db/destination/waiting/listed.ts';
 import { parsedOf } from '../../../messages/body.ts';
 import { titleOf } from '../../../messages/content.ts';
+import { HIDDEN } from '../../../messages/hide.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import { NO_GROUP } from '../../../messages/line.ts';
-import type { Guard } from '../login/guard.ts';
+import type { Placement } from '../../../messages/message.ts';
 import { readCursor } from '../requests.ts';
 import { nullable, Time } from '../schemas.ts';
+import type { Services } from '../services.ts';
 
 export const GroupKey = nullable(
   Type.String(),
   'The key of the group, or an empty text for no group. Keys come from the data of messages, so it is null without the login of a viewer.',
 );
 
-/** Resolves with a function that returns a key, or null if the sender of the request may not read it. */
-export async function keysFor(request: FastifyRequest, guard: Guard): Promise<(key: string) => string | null> {
+/**
+ * Resolves with a function that returns the key of a group, or null if the sender of the request may not read it. We cannot tell from which
+ * fields a key was made, so a lane shows none if one of its kinds hides fields.
+ */
+export async function keysFor(
+  request: FastifyRequest,
+  { guard, kinds, lanes }: Pick<Services, 'guard' | 'kinds' | 'lanes'>,
+): Promise<(placement: Pick<Placement, 'lane' | 'group'>) => string | null> {
   const mayRead = await guard.isViewer(request);
-  return (key) => (mayRead || key === NO_GROUP ? key : null);
+  const hiding = [...kinds.values()].flatMap(({ name, hide }) => (hide ? lanes.of(name) : []));
+  return ({ lane, group }) => (group === NO_GROUP ? group : !mayRead ? null : hiding.includes(lane) ? HIDDEN : group);
 }
 
 export const LISTED_FIELDS = {

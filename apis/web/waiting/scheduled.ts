@@ -77,7 +77,7 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
     const known = kinds.get(kind ?? '');
     const names = known ? namesOf(known) : kind === undefined ? undefined : [kind];
     const asked = { kinds: names, limit: limit + 1, after: readTimeCursor(request.query.after) };
-    const keyOf = await keysFor(request, guard);
+    const keyOf = await keysFor(request, services);
     const [rows, { scheduled }] = await onDestination(() => Promise.all([readScheduled(pool, asked), readLines()]));
     const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.due, last.messageId));
     const counts = new Map<string, number>();
@@ -86,7 +86,7 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
       messages: page.map((one) => ({
         ...shownListed(one, kinds),
         lane: one.lane,
-        group: keyOf(one.group),
+        group: keyOf(one),
         due_at: one.dueAt.toISOString(),
       })),
       next,

@@ -30,8 +30,8 @@ export type Standing = Static<typeof Standing>;
 export async function readShownStanding(
   message: KeptMessage | undefined,
   request: FastifyRequest,
-  { pool, guard }: Pick<Services, 'pool' | 'guard'>,
+  services: Pick<Services, 'pool' | 'guard' | 'kinds' | 'lanes'>,
 ): Promise<{ line?: Standing }> {
-  const standing = message?.placement && (await onDestination(() => readStanding(pool, message.messageId)));
-  return standing ? { line: { ...standing, group: (await keysFor(request, guard))(standing.group) } } : {};
+  const standing = message?.placement && (await onDestination(() => readStanding(services.pool, message.messageId)));
+  return standing ? { line: { ...standing, group: (await keysFor(request, services))(standing) } } : {};
 }
