@@ -1,5 +1,5 @@
 import Type from 'typebox';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { defineKind } from '../../messages/define-kind.ts';
 import { kindsOf } from '../../messages/kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
@@ -12,6 +12,7 @@ const { pool } = await openEndput();
 const common = { data: Type.Object({ id: Type.String() }), handle: () => undefined };
 const kinds = kindsOf(
   defineKind({ ...common, name: 'mail', http: { path: '/mail' } }),
+  defineKind({ ...common, name: 'ping', http: { path: '/ping' }, keep: { stored: '1d' } }),
   defineKind({ ...common, name: 'door', http: { path: '/door' }, group: ({ id }) => id, ordered: true }),
 );
 
@@ -82,4 +83,21 @@ test('a misspelled parameter is logged once', async () => {
   expect(warnings).toEqual([
     'in the query of POST /mail, dealy is not an option, so it is ignored. Did you mean delay?',
   ]);
+});
+
+test('with a retention, a repeated body is recognized at any time, and never gets the ID of a deleted message', async () => {
+  const { post } = await openIntake();
+  const clock = vi.spyOn(Date, 'now');
+  onTestFinished(() => clock.mockRestore());
+  const postOn = async (day: number) => {
+    clock.mockReturnValue(Date.UTC(2027, 0, day));
+    return (await post('/ping', 'a')).message_id;
+  };
+  const first = await postOn(1);
+  expect(await postOn(2)).toBe(first);
+  await pool.query(`update ingestion.messages set first_seen_at = now() - interval '1 day' where kind = 'ping'`);
+  const second = await postOn(2);
+  expect(await postOn(3)).toBe(second);
+  await pool.query(`delete from ingestion.messages where kind = 'ping'`);
+  expect(new Set([first, second, await postOn(3)]).size).toBe(3);
 });

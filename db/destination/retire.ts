@@ -27,9 +27,8 @@ export async function retireMessages(pool: Pool, retired: Retired, isDryRun = fa
       `Some of the messages are not finished (waiting: ${counts.waiting}, dead letters: ${counts.dead}). Let a consumer finish those that ` +
         'wait, redrive or discard the dead letters at the desk, and try again',
     );
-  // The messages of a table stay as long as their rows, so retention only affects a whole source.
-  let done = retired.includes ? 0 : await retireForgotten(pool, retired.source, isDryRun);
-  if (isDryRun) return done + counts.stored + counts.deleted + counts.discarded;
+  if (isDryRun) return counts.stored + counts.deleted + counts.discarded + (await retireForgotten(pool, retired, true));
+  let done = 0;
   for await (const page of pagesOf(pool, retired)) {
     // Without content, a message continues with the next version of its row if the table is published again.
     const { rowCount } = await pool.query(
@@ -43,11 +42,14 @@ export async function retireMessages(pool: Pool, retired: Retired, isDryRun = fa
     );
     done += rowCount ?? 0;
   }
-  return done;
+  // This comes last, because retention may delete messages in the meantime.
+  return done + (await retireForgotten(pool, retired, false));
 }
 
 /** Takes the messages that retention has deleted out of the totals, and resolves with their number. */
-async function retireForgotten(pool: Pool, source: string, isDryRun: boolean): Promise<number> {
+async function retireForgotten(pool: Pool, { source, includes }: Retired, isDryRun: boolean): Promise<number> {
+  // The messages of a table stay as long as their rows.
+  if (includes) return 0;
   const counted = `source = $1 and state <> 'deleted'`;
   const [row] = await rowsOf<{ messages: number }>(
     pool,
