@@ -19,9 +19,10 @@ export const keptTitleOfBody = (kind: AnyKind, body: unknown): string | undefine
 export function keptTitleOf(known: Partial<Pick<Message, 'keptTitle' | 'content'>>): string | undefined {
   const { keptTitle: title, content } = known;
   if (title !== undefined || !content || !('message' in content) || content.kind.verbatim) return title;
-  const { kind, message, metadata } = content;
+  const { kind, message, metadata, mask } = content;
   try {
-    return unlessDefault(kind.record(message).title ?? kind.title(message), kind, metadata);
+    const own = unlessDefault(kind.record(message).title ?? kind.title(message), kind, metadata);
+    return own && mask ? storableText(mask(own), LONGEST_TITLE) : own;
   } catch {
     return undefined;
   }

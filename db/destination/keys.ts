@@ -13,6 +13,16 @@ const MOST_OWNERS = 5_000;
  * this key. If an idempotency key was used again after it had expired, it finds the first and the latest message.
  */
 export async function findByKey(pool: Pool, kinds: Kinds, key: string): Promise<string[]> {
+  const rows = await rowsOf<(string | null)[]>(pool, {
+    rowMode: 'array',
+    text: 'select message_id, reused_as from ingestion.messages where message_id = any ($1::uuid[])',
+    values: [await possibleIdsOf(pool, kinds, key)],
+  });
+  return rows.flat().filter((id) => id !== null);
+}
+
+/** Resolves with the IDs that this key gives a message, for each kind and sender that the destination has counted. */
+export async function possibleIdsOf(pool: Pool, kinds: Kinds, key: string): Promise<string[]> {
   const senders = await rowsOf<{ kind: string; source: string }>(
     pool,
     `select distinct kind, source from ${TOTALS_NOW} t`,
@@ -26,12 +36,7 @@ export async function findByKey(pool: Pool, kinds: Kinds, key: string): Promise<
         : [idOfKey({ system: source, kind, key }), idOfReceived(kind, key)],
     );
   });
-  const rows = await rowsOf<(string | null)[]>(pool, {
-    rowMode: 'array',
-    text: 'select message_id, reused_as from ingestion.messages where message_id = any ($1::uuid[])',
-    values: [[...new Set(candidates)]],
-  });
-  return rows.flat().filter((id) => id !== null);
+  return [...new Set(candidates)];
 }
 
 /** Skips through the index from one owner to the next. */

@@ -1,7 +1,7 @@
 import Type, { type Static } from 'typebox';
 import { findInGroups, type Found, readFound, searchMessages } from '../../../db/destination/search.ts';
+import { titleOf } from '../../../messages/content.ts';
 import { type Kinds, namesOf } from '../../../messages/kind.ts';
-import { titleOfRow } from '../../../messages/source-table.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { isMessageId, onDestination, plainText, readCursor, writeCursor } from '../requests.ts';
 import { After, named, nullable, strict, Time } from '../schemas.ts';
@@ -131,7 +131,7 @@ function rowOf(words: readonly string[], kinds: Kinds, mayReadKeys: boolean) {
   const [name = '', ...rest] = words;
   const named = rest.length > 0 ? kinds.get(name) : undefined;
   if (mayReadKeys) return named ? { values: rest, kinds: namesOf(named) } : { values: words, kinds: undefined };
-  const copies = (named ? [named] : [...kinds.values()]).filter(({ sink }) => sink === 'copy');
+  const copies = (named ? [named] : [...kinds.values()]).filter(({ sink, hide }) => sink === 'copy' && !hide);
   return { values: named ? rest : words, kinds: copies.flatMap(namesOf) };
 }
 
@@ -140,7 +140,7 @@ function shown(found: Found, matched: FoundMessage['matched'], kinds: Kinds): Fo
   const isCopy = rowKey !== null && kinds.get(kind)?.sink === 'copy';
   return {
     ...{ message_id: messageId, kind, source, state, matched, attempt, reason },
-    title: title ?? (isCopy ? titleOfRow(kind, JSON.parse(rowKey) as Record<string, string>) : null),
+    title: title ?? (isCopy ? titleOf(kind, { key: JSON.parse(rowKey) as unknown }, kinds) : undefined) ?? null,
     changed_at: changedAt.toISOString(),
     next_attempt_at: dueAt?.toISOString() ?? null,
   };
