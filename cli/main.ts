@@ -13,6 +13,7 @@ import { init } from './init.ts';
 import { kafkaRelay } from './kafka-relay.ts';
 import { logs } from './logs.ts';
 import { migrate } from './migrate.ts';
+import { notify } from './notify.ts';
 import { republish } from './republish.ts';
 import { retire } from './retire.ts';
 import { source } from './source.ts';
@@ -25,7 +26,7 @@ const program = new Command('order-ingestion').description(manifest.description)
 const COMMANDS = [
   ...[init, start, stop, logs, clean],
   ...[consumer, web, source, kafkaRelay],
-  ...[attach, detach, retire, importQueue, migrate, doctor, balance, verify, republish, deskUser],
+  ...[attach, detach, retire, importQueue, migrate, doctor, notify, balance, verify, republish, deskUser],
 ];
 for (const command of COMMANDS) program.addCommand(command);
 program.addCommand(storefront, { hidden: !isDemonstration() });

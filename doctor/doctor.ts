@@ -1,6 +1,7 @@
 import { pino } from 'pino';
 import { openTables } from '../apis/source/tables.ts';
 import { listSourceApis, readWebConfiguration } from '../apis/web/configuration.ts';
+import { NOTIFIER_CONNECTIONS } from '../apis/web/notifications/notifier.ts';
 import type { Config } from '../config/define.ts';
 import type { Kinds } from '../messages/kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
@@ -20,6 +21,7 @@ import { checkAttached } from './attached.ts';
 import { checkCopies } from './copies.ts';
 import { checkDesk } from './desk.ts';
 import { createReport, type Finding, type Report } from './finding.ts';
+import { checkChannelSettings, checkDeliveries } from './notifications.ts';
 import { checkPostgres, type Database } from './postgres.ts';
 import { checkProcess, isHere } from './processes.ts';
 import { checkPublished } from './published.ts';
@@ -92,7 +94,7 @@ export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promi
 /** `env` contains only valid settings, and `given` all of them. */
 async function checksOf(
   env: NodeJS.ProcessEnv,
-  { kinds, sources }: Config,
+  { kinds, sources, notify }: Config,
   given: NodeJS.ProcessEnv,
 ): Promise<Check[]> {
   const logger = pino({ level: 'silent' });
@@ -120,7 +122,7 @@ async function checksOf(
       checkPostgres(report, env, {
         ...{ setting: 'DESTINATION_DATABASE_URL', url: consumer.destinationUrl },
         opened: {
-          connections: consumers * OPENED.consumer + OPENED.web,
+          connections: consumers * OPENED.consumer + OPENED.web + (notify.length > 0 ? NOTIFIER_CONNECTIONS : 0),
           by: `${counted(consumers)} and a web process`,
         },
         store: destinationStore(kinds),
@@ -130,6 +132,7 @@ async function checksOf(
           if (!hasConfig) return;
           await checkTables(report, client, kinds, tables);
           await checkPrefix(report, client, consumer.prefixes);
+          await checkDeliveries(report, client, notify);
         },
       }),
   };
@@ -182,6 +185,13 @@ async function checksOf(
       ]
     : [];
   const desk: Check = { subject: 'desk', run: (report) => checkDesk(report, web) };
+  const notifications: Check = {
+    subject: 'notifications',
+    run: (report) => {
+      checkChannelSettings(report, notify, web.deskUrl);
+      return Promise.resolve();
+    },
+  };
   const ofWeb = webFaultsOf(kinds).map((fault): Check => ({
     subject: 'web',
     run: (report) => {
@@ -213,6 +223,7 @@ async function checksOf(
           ...[destination, attemptLog, desk],
           ...running('consumer', 'CONSUMER_HTTP_PORT', at(consumer.http.port)),
           ...ofWeb,
+          ...(notify.length > 0 ? [notifications] : []),
           ...running('web', 'WEB_HTTP_PORT', webUrls),
           ...running('webhook intake', 'INTAKE_PORT', web.intake ? at(web.intake.port, web.intake.host) : []),
           ...apis,

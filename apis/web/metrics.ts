@@ -116,6 +116,17 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
         'lane',
       ),
     },
+    notifications: counter(
+      'storefront_notifications_total',
+      'Posts of notifications by this process: sent, failed and kept for a retry, or dropped.',
+      'channel',
+      'outcome',
+    ),
+    notificationAge: gauge(
+      'storefront_notification_oldest_seconds',
+      'How long the oldest notification of a channel has been waiting, or 0.',
+      'channel',
+    ),
     operationWaits: counter(
       'storefront_desk_waits_total',
       'Times that an operation had to wait for the broker or the destination database.',

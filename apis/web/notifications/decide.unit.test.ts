@@ -1,0 +1,98 @@
+import { expect, test } from 'vitest';
+import { decide, timingOf, type Tracked } from './decide.ts';
+import type { Absence, Notification, Trouble } from './trouble.ts';
+
+const letters = (cause: string, count: number): Trouble => ({
+  type: 'dead_letters',
+  key: `dead_letters:${cause}`,
+  kinds: ['mail'],
+  cause_key: cause,
+  causes: 1,
+  reason: 'attempts_exhausted',
+  count,
+  by_kind: [{ kind: 'mail', count }],
+});
+const held: Trouble = { type: 'lane_held', key: 'lane_held:mail', kinds: ['mail'], lane: 'mail' };
+const times = <T>(length: number, make: (n: number) => T) => Array.from({ length }, (_, n) => make(n));
+
+/** Looks every 5 s, with a period of 15 minutes. `at` returns what exists at a second, or the state of what does not. */
+function simulate(seconds: number, at: (second: number) => Trouble[] | Absence) {
+  let tracked = new Map<string, Tracked>();
+  const sent: (Notification & { second: number })[] = [];
+  for (let second = 0; second <= seconds; second += 5) {
+    const seen = at(second);
+    const found = Array.isArray(seen) ? seen.map((trouble) => ({ trouble })) : [];
+    const absenceOf = () => (Array.isArray(seen) ? 'over' : seen);
+    const result = decide(tracked, { now: second * 1_000, isFirst: second === 0, found, absenceOf }, timingOf(900_000));
+    tracked = result.after;
+    sent.push(...result.notifications.map((notification) => ({ ...notification, second })));
+  }
+  return { sent, tracked, log: sent.map(({ second, status, letters: count }) => [second, status, count]) };
+}
+
+test('a burst of deaths is one digest, and its end is reported once', () => {
+  const { log, tracked } = simulate(3_600, (s) =>
+    s < 10 || s >= 2_000 ? [] : [letters('a', Math.min(5_000, s * 200))],
+  );
+  expect(log).toEqual([
+    [40, 'open', 5_000],
+    [2_030, 'over', 0],
+  ]);
+  expect(tracked.size).toBe(0);
+});
+
+test('deaths that go on are reported within a minute, and then once per period', () => {
+  expect(simulate(1_900, (s) => (s < 5 ? [] : [letters('a', s)])).log).toEqual([
+    [45, 'open', 45],
+    [945, 'open', 900],
+    [1_845, 'open', 900],
+  ]);
+});
+
+test('letters that die again soon after a redrive are new, and their cause was never over', () => {
+  expect(simulate(1_000, (s) => (s >= 100 && s < 120 ? [] : [letters('a', 7)])).log).toEqual([
+    [15, 'open', 7],
+    [915, 'open', 7],
+  ]);
+});
+
+test('a few causes get a digest each, unless they are older than the channel', () => {
+  const three = times(3, (n) => letters(String(n), n + 1));
+  expect(simulate(60, (s) => (s < 5 ? [] : three)).sent.map((one) => one.letters)).toEqual([1, 2, 3]);
+  expect(simulate(60, () => three).sent).toMatchObject([{ letters: 6, more: 0, troubles: { length: 3 } }]);
+});
+
+test('a thousand causes share one notification that lists the largest, and so does their end', () => {
+  const { sent } = simulate(200, (s) =>
+    s > 100 ? [] : times(Math.min(1_000, s * 50), (n) => letters(String(n), n + 1)),
+  );
+  expect(sent).toMatchObject([
+    { status: 'open', more: 995, troubles: [{ new: 1_000 }, {}, {}, {}, { new: 996 }] },
+    { status: 'over', more: 995 },
+  ]);
+});
+
+test('a steady stream of new causes does not flood the channel, and each is still reported within a minute', () => {
+  const { sent } = simulate(660, (s) => times(Math.min(s, 600) / 5, (n) => letters(String(n), 1)));
+  expect(sent.reduce((sum, one) => sum + one.letters, 0)).toBe(120);
+  expect(sent.length).toBeLessThan(30);
+  expect(Math.max(...sent.map(({ second }, n) => second - (sent[n - 1]?.second ?? 0)))).toBeLessThan(60);
+});
+
+test('a brief hold is not reported, and one that comes and goes is reported once', () => {
+  expect(simulate(300, (s) => (s % 40 < 20 ? [held] : [])).log).toEqual([]);
+  expect(simulate(300, (s) => (s % 60 < 40 ? [held] : [])).log).toEqual([[30, 'open', 0]]);
+  expect(simulate(800, (s) => (s % 200 < 100 ? [held] : [])).sent.map(({ status }) => status)).toEqual([
+    'open',
+    'over',
+  ]);
+});
+
+test('a trouble is not over while its state is unknown, or because it has left the config', () => {
+  expect(simulate(600, (s) => (s < 60 ? [held] : s < 500 ? 'unknown' : 'over')).log).toEqual([
+    [30, 'open', 0],
+    [530, 'over', 0],
+  ]);
+  const { log, tracked } = simulate(600, (s) => (s < 60 ? [held] : 'unwatched'));
+  expect([log.length, tracked.size]).toEqual([1, 0]);
+});

@@ -1,0 +1,102 @@
+// Delivers the notifications in the outbox of a channel.
+import type { ConfiguredChannel } from '../../../config/channels.ts';
+import {
+  type Leased,
+  leaseNotification,
+  type Release,
+  releaseNotification,
+} from '../../../db/destination/notifications/outbox.ts';
+import { findExample } from '../../../db/destination/notifications/troubles.ts';
+import type { Pool } from '../../../db/pool.ts';
+import type { Kinds } from '../../../messages/kind.ts';
+import { backoffDelay, inTime } from '../../../runtime/abort.ts';
+import { retry } from '../../../runtime/keep-running.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import type { WebMetrics } from '../metrics.ts';
+import { storedNamesOf } from './plan.ts';
+import { post, POST_TIMEOUT, type Posted } from './post.ts';
+import { type Details, reportOf } from './report.ts';
+import type { Survey } from './survey.ts';
+import type { Notification } from './trouble.ts';
+
+export interface DeliveryContext {
+  pool: Pool;
+  kinds: Kinds;
+  survey: () => Promise<Survey>;
+  deskUrl: () => string | undefined;
+  metrics: Pick<WebMetrics, 'notifications'>;
+  logger: Logger;
+  /** Interrupts a post. */
+  stop: AbortSignal;
+}
+
+/** In milliseconds. A lease outlasts reading the details and posting. */
+const DETAILS_TIMEOUT = 15_000;
+const LEASE = DETAILS_TIMEOUT + POST_TIMEOUT + 10_000;
+/** Slack accepts one post per second. */
+const SPACING = 1_000;
+const BACKOFF = { shortest: 2_000, longest: 60_000 };
+/** A notification that is rejected so often is dropped, because it would hold up all later ones. */
+const MOST_REJECTIONS = 8;
+
+/** Posts the oldest notification, unless there is none or the channel has to wait. Rejects with errors of the database. */
+export async function deliverNext(context: DeliveryContext, channel: ConfiguredChannel): Promise<void> {
+  const { pool, kinds, metrics, logger, stop } = context;
+  const leased = await leaseNotification<Notification>(pool, channel.name, LEASE);
+  if (!leased) return;
+  // A notification without an example is better than none.
+  const details = await inTime(readDetails(context, leased.content), DETAILS_TIMEOUT);
+  const report = reportOf(leased.content, details ?? new Map(), {
+    deskUrl: context.deskUrl(),
+    isConfigured: (kind) => kinds.has(kind),
+  });
+  const posted = await post(channel, report, leased, stop);
+  const release = releaseOf(posted, leased);
+
+  const fields = { channel: channel.name, notification_id: leased.id, type: report.event };
+  const outcome = posted.outcome === 'sent' ? 'sent' : release.isDone ? 'dropped' : 'failed';
+  metrics.notifications.inc({ channel: channel.name, outcome });
+  if (posted.outcome === 'sent') logger.info(fields, `sent a notification: ${report.title}`);
+  else if (release.isDone) logger.error(fields, `dropped the notification "${report.title}": ${posted.problem}`);
+  else
+    logger[posted.outcome === 'unavailable' ? 'warn' : 'error'](
+      { ...fields, retry_in_ms: release.wait },
+      `a notification could not be sent, and will be retried: ${posted.problem}`,
+    );
+  // Unless this is recorded, the notification is posted again when the lease ends.
+  await retry(() => releaseNotification(pool, leased, release), {
+    stop,
+    onFailure: (err) => logger.debug({ ...fields, err }, 'the result of a notification could not be recorded'),
+  });
+}
+
+export function releaseOf(
+  posted: Posted,
+  { failures, rejections }: Pick<Leased<unknown>, 'failures' | 'rejections'>,
+): Release {
+  if (posted.outcome === 'sent') return { isDone: true, isRejected: false, problem: undefined, wait: SPACING };
+  const isRejected = posted.outcome === 'rejected';
+  return {
+    isDone: isRejected && rejections + 1 >= MOST_REJECTIONS,
+    isRejected,
+    problem: posted.problem,
+    wait: Math.max(posted.retryAfter ?? 0, backoffDelay(failures + 1, BACKOFF)),
+  };
+}
+
+/** Texts from messages are read only now, so the outbox has nothing that would have to be erased. */
+async function readDetails(
+  { pool, kinds, survey }: DeliveryContext,
+  { type, status, troubles }: Notification,
+): Promise<Details> {
+  if (status === 'over') return new Map();
+  if (type !== 'dead_letters')
+    return new Map((await survey()).found.map(({ trouble, detail }) => [trouble.key, { detail }]));
+  const examples = troubles.map(async (trouble) => {
+    const causeKey = trouble.type === 'dead_letters' ? trouble.cause_key : null;
+    const example =
+      causeKey === null ? undefined : await findExample(pool, causeKey, storedNamesOf(trouble.kinds, kinds));
+    return [trouble.key, { example }] as const;
+  });
+  return new Map(await Promise.all(examples));
+}

@@ -1,0 +1,211 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { pino } from 'pino';
+import { Webhook } from 'standardwebhooks';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { type Channel, configureChannels, slack, webhook } from '../../../config/channels.ts';
+import { leaseNotification, readChannels } from '../../../db/destination/notifications/outbox.ts';
+import { createCountingPool } from '../../../db/destination/pool.ts';
+import { type Pool, type PoolClient, rowsOf, withClient } from '../../../db/pool.ts';
+import { kindsOf } from '../../../messages/kind.ts';
+import { order } from '../../../orders/kind.ts';
+import { addressOf } from '../../../runtime/lifecycle.ts';
+import { createMetricsRegistry } from '../../../runtime/meters.ts';
+import { createEndput, type TestDatabase } from '../../../test/harness/databases.ts';
+import { createWebMetrics } from '../metrics.ts';
+import { deliverNext } from './deliver.ts';
+import { planNotifications } from './plan.ts';
+import type { Survey } from './survey.ts';
+import type { Notification } from './trouble.ts';
+
+const SECRET = `whsec_${Buffer.from('a secret for this test').toString('base64')}`;
+const kinds = kindsOf(order);
+const logger = pino({ level: 'silent' });
+const survey: Survey = { found: [], absenceOf: () => 'over' };
+
+let database: TestDatabase;
+let pool: Pool;
+beforeAll(async () => {
+  database = await createEndput();
+  pool = createCountingPool(database.url, { name: 'test', logger, max: 5 });
+});
+beforeEach(async () => {
+  await pool.query('delete from ingestion.messages; delete from ingestion.notification_channels');
+});
+afterAll(async () => {
+  await pool.end();
+  await database.drop();
+});
+
+/** `cause` is an SQL expression of `n`, the number of the letter. */
+const die = (client: Pool | PoolClient, count: number, { kind = 'order', cause = '1', error = 'no luck' } = {}) =>
+  client.query(
+    `insert into ingestion.messages (message_id, kind, source, state, died_at, reason, error_kind, error_message, cause_key, title)
+     select gen_random_uuid(), $2, 'shop', 'dead', now(), 'attempts_exhausted', 'transient', $3, md5((${cause})::text)::uuid, $3
+       from generate_series(1, $1::int) n`,
+    [count, kind, error],
+  );
+/** Nothing is gathered, so each look reports what has changed. */
+const look = (name: string, only?: string[]) =>
+  planNotifications({ pool, kinds }, { name, kinds: only }, survey, {
+    every: 0,
+    quiet: 0,
+    gather: 0,
+    steady: 0,
+    interval: 0,
+  });
+async function takeOutbox(): Promise<Notification[]> {
+  const sql =
+    'with taken as (delete from ingestion.notifications returning *) select content from taken order by place';
+  return (await rowsOf<{ content: Notification }>(pool, sql)).map(({ content }) => content);
+}
+const endWait = () => pool.query(`update ingestion.notification_channels set not_before = '-infinity'`);
+
+/** Starts a receiver that gives these responses, and then 200. */
+async function receive(create: (url: string) => Channel, responses: [number, Record<string, string>?][] = []) {
+  const requests: { url: string | undefined; headers: Record<string, string>; body: string }[] = [];
+  const server = createServer((request, response) => {
+    void text(request).then((body) => {
+      requests.push({ url: request.url, headers: request.headers as Record<string, string>, body });
+      const [status, headers] = responses.shift() ?? [200];
+      response.writeHead(status, { ...headers, connection: 'close' }).end();
+    });
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const channels = configureChannels([create(`${addressOf(server).url}/hunter2`)]);
+  const context = {
+    ...{ pool, kinds, logger, stop: new AbortController().signal },
+    metrics: createWebMetrics(createMetricsRegistry({}, { isEmbedded: true }), kinds),
+    survey: () => Promise.resolve(survey),
+    deskUrl: () => 'https://ops.example.com/ingestion',
+  };
+  return { requests, deliver: () => Promise.all(channels.map((channel) => deliverNext(context, channel))) };
+}
+
+test('several processes send one signed digest with counts, an example and a link, and then its end', async () => {
+  const { requests, deliver } = await receive((url) => webhook(url, { secret: SECRET }));
+  await die(pool, 500);
+  await die(pool, 20, { kind: 'mail' });
+  await Promise.all([look('webhook'), look('webhook'), look('webhook')]);
+  await Promise.all([deliver(), deliver(), deliver()]);
+  await pool.query(`update ingestion.messages set state = 'discarded'`);
+  await look('webhook');
+  await endWait();
+  await deliver();
+
+  const key = 'c4ca4238-a0b9-2382-0dcc-509a6f75849b';
+  const digest = {
+    count: 520,
+    new: 520,
+    by_kind: [
+      { kind: 'order', count: 500 },
+      { kind: 'mail', count: 20 },
+    ],
+    example: { error: 'no luck' },
+    url: `https://ops.example.com/ingestion/desk?cause_key=${key}#groups`,
+    command: `npx order-ingestion dead-letters list --cause ${key}`,
+  };
+  expect(requests.map(({ body, headers }) => new Webhook(SECRET).verify(body, headers))).toMatchObject([
+    { type: 'dead_letters.open', data: { title: '520 dead letters of 2 kinds', troubles: [digest] } },
+    { type: 'dead_letters.over', data: { troubles: [{ cause_key: key }] } },
+  ]);
+});
+
+test('a death counts if it is committed after a later one, or if it replaces a letter between two looks', async () => {
+  await withClient(pool, async (slow) => {
+    await slow.query('begin');
+    await die(slow, 2);
+    await die(pool, 5);
+    await look('slack');
+    await slow.query('commit');
+  });
+  await look('slack');
+  await look('slack');
+  await pool.query('update ingestion.messages set died_at = now(), cycle = 1');
+  await look('slack');
+  expect((await takeOutbox()).map(({ letters }) => letters)).toEqual([5, 2, 7]);
+});
+
+test('a backlog with very many causes is one summary, and a channel for some kinds counts only those', async () => {
+  await die(pool, 1_200, { cause: 'n' });
+  await die(pool, 30, { kind: 'mail', cause: '1' });
+  await look('all');
+  await look('all');
+  await look('mail', ['mail']);
+  expect(await takeOutbox()).toMatchObject([
+    { letters: 1_230, more: 1_195, troubles: [{ count: 31 }, {}, {}, {}, {}] },
+    { letters: 30, more: 0, troubles: [{ kinds: ['mail'] }] },
+  ]);
+});
+
+test('a notification outlasts a crash, a 429 and a redirect with the same ID, and nobody posts while the channel waits', async () => {
+  const { requests, deliver } = await receive(
+    (url) => webhook(url, { secret: SECRET }),
+    [
+      [429, { 'retry-after': '7200' }],
+      [307, { location: '/elsewhere' }],
+    ],
+  );
+  await die(pool, 1);
+  await look('webhook');
+  const crashed = await leaseNotification(pool, 'webhook', 3_600_000);
+  await deliver();
+  expect(requests).toEqual([]);
+
+  await endWait();
+  await deliver();
+  await deliver();
+  const waits = `select not_before > now() + interval '1 h' as waits from ingestion.notification_channels`;
+  expect([requests.length, await rowsOf(pool, waits)]).toEqual([1, [{ waits: true }]]);
+  await endWait();
+  await deliver();
+  expect(await readChannels(pool)).toMatchObject([{ waiting: 1, problem: expect.stringContaining('307') as unknown }]);
+  await endWait();
+  await deliver();
+  expect(requests.map(({ url, headers }) => [url, headers['webhook-id']])).toEqual(
+    Array(3).fill(['/hunter2', crashed?.id]),
+  );
+  expect(await readChannels(pool)).toMatchObject([{ waiting: 0, problem: null }]);
+});
+
+test('the outbox of a failing channel stays small, a rejected notification is dropped, and later deaths are not lost', async () => {
+  const { deliver } = await receive(
+    slack,
+    Array.from({ length: 8 }, () => [400]),
+  );
+  for (let n = 0; n < 13; n += 1) {
+    await die(pool, 1);
+    await look('slack');
+  }
+  for (let n = 0; n < 8; n += 1) {
+    expect(await readChannels(pool)).toMatchObject([{ waiting: 10 }]);
+    await endWait();
+    await deliver();
+  }
+  await look('slack');
+  expect((await takeOutbox()).map(({ letters }) => letters)).toEqual([1, 1, 1, 1, 1, 1, 1, 1, 1, 3]);
+});
+
+test('text from a message cannot mention anyone or become a link in Slack, and is not stored with the notification', async () => {
+  const { requests, deliver } = await receive(slack);
+  const error = `<!channel> @here <https://evil.example|sign in> www.evil.example ${'&'.repeat(5_000)}`;
+  await die(pool, 1, { error, kind: '<@U123>' });
+  await look('slack');
+  const stored = 'select n::text, t::text from ingestion.notifications n, ingestion.notified_troubles t';
+  expect(JSON.stringify(await rowsOf(pool, stored))).toMatch(/^(?!.*evil).*dead_letters/);
+  await deliver();
+
+  const body = requests[0]?.body ?? '';
+  const message = JSON.parse(body) as { text: string; blocks: { text: { type: string; text: string } }[] };
+  expect(message).toMatchObject({ text: '1 dead letter', unfurl_links: false });
+  const textsOf = (type: string) =>
+    message.blocks.flatMap((block) => (block.text.type === type ? block.text.text : []));
+  expect(textsOf('plain_text').join()).toContain('sign in');
+  for (const plain of textsOf('plain_text')) {
+    expect(plain).not.toMatch(/[<>@]|:\/\/|evil\./);
+    expect(plain.length).toBeLessThanOrEqual(3_000);
+  }
+  expect(textsOf('mrkdwn')).toEqual([expect.stringMatching(/^<https:\/\/ops\.example\.com\/[^<>]+> +`[\w -]+`$/)]);
+});

@@ -1,0 +1,103 @@
+// Posts a report to a channel. No result and no error contains its URL, which is a secret.
+import { unescape } from 'node:querystring';
+import type { ConfiguredChannel } from '../../../config/channels.ts';
+import { fieldsOf } from '../../../messages/body.ts';
+import { follow } from '../../../runtime/abort.ts';
+import { isSecret, signatureOf, standardKeyOf } from '../../../runtime/signatures.ts';
+import type { Report } from './report.ts';
+import { slackMessageOf } from './slack.ts';
+
+/**
+ * `unavailable` is expected to pass. `refused` means that the channel needs an operator, and `rejected` that the receiver does not accept
+ * this request.
+ */
+export type Posted =
+  | { outcome: 'sent' }
+  | {
+      outcome: 'unavailable' | 'refused' | 'rejected';
+      problem: string;
+      /** In milliseconds. */
+      retryAfter?: number | undefined;
+    };
+
+/** In milliseconds. */
+export const POST_TIMEOUT = 15_000;
+const LONGEST_RETRY_AFTER = 24 * 3_600_000;
+
+interface Envelope {
+  /** Stays the same when a notification is posted again. */
+  id: string;
+  createdAt: Date;
+}
+
+/** Never rejects. The credentials of the channel must be valid. */
+export async function post(
+  channel: ConfiguredChannel,
+  report: Report,
+  envelope: Envelope,
+  stop?: AbortSignal,
+): Promise<Posted> {
+  const timeout = AbortSignal.timeout(POST_TIMEOUT);
+  const { signal, release } = follow(timeout, ...(stop ? [stop] : []));
+  try {
+    const { url, ...request } = requestOf(channel, report, envelope);
+    const response = await fetch(url, { ...request, method: 'POST', redirect: 'manual', signal });
+    const explanation = await explanationIn(response, channel).catch(() => '');
+    return response.ok ? { outcome: 'sent' } : failureOf(response, explanation);
+  } catch (error) {
+    // The message of an error may quote the URL.
+    const { code } = fieldsOf(fieldsOf(error).cause);
+    const problem = timeout.aborted
+      ? `the receiver did not respond within ${POST_TIMEOUT / 1_000} s`
+      : `the request failed${typeof code === 'string' ? ` with ${code}` : ''}`;
+    return { outcome: 'unavailable', problem };
+  } finally {
+    release();
+  }
+}
+
+function requestOf({ type, credentials }: ConfiguredChannel, report: Report, { id, createdAt }: Envelope) {
+  const { url: given = '', secrets } = credentials();
+  const url = new URL(given);
+  const headers: Record<string, string> = { 'content-type': 'application/json', 'user-agent': 'order-ingestion' };
+  // fetch refuses a URL that contains a login.
+  if (url.username || url.password)
+    headers.authorization = `Basic ${Buffer.from(unescape(`${url.username}:${url.password}`)).toString('base64')}`;
+  url.username = url.password = '';
+  if (type === 'slack') return { url, headers, body: JSON.stringify(slackMessageOf(report)) };
+
+  const { event, title, items, more } = report;
+  const troubles = items.map(({ fields, summary, url, command }) => ({ ...fields, summary, url, command }));
+  const body = JSON.stringify({ type: event, timestamp: createdAt, data: { title, url: report.url, troubles, more } });
+  const time = String(Math.floor(Date.now() / 1_000));
+  const signatures = secrets
+    .filter(isSecret)
+    .map((secret) => `v1,${signatureOf(standardKeyOf(secret), `${id}.${time}.`, Buffer.from(body), 'base64')}`);
+  const signed = { 'webhook-id': id, 'webhook-timestamp': time, 'webhook-signature': signatures.join(' ') };
+  return { url, headers: { ...headers, ...signed }, body };
+}
+
+/** Slack explains an error with a word such as `channel_is_archived`. Any other body is left unread, because it may quote the request. */
+async function explanationIn({ ok, body }: Response, { type }: ConfiguredChannel): Promise<string> {
+  const reader = (body as ReadableStream<Uint8Array> | null)?.getReader();
+  const chunk = !ok && type === 'slack' ? (await reader?.read())?.value : undefined;
+  await reader?.cancel();
+  const text = Buffer.from(chunk ?? []).toString('latin1', 0, 100);
+  return /^[a-z]+(_[a-z]+){1,6}$/.test(text) ? ` (${text})` : '';
+}
+
+function failureOf({ status, headers }: Response, explanation: string): Posted {
+  const problem = `the receiver responded with status ${status}${explanation}`;
+  const retryAfter = parseRetryAfter(headers.get('retry-after'), Date.now());
+  if (status >= 500 || [408, 425, 429].includes(status)) return { outcome: 'unavailable', problem, retryAfter };
+  if (status < 400)
+    return { outcome: 'refused', problem: `${problem}. Redirects are not followed, so use the final URL` };
+  const outcome = [400, 413, 422].includes(status) ? 'rejected' : 'refused';
+  return { outcome, problem: `${problem}. Check the URL of the channel, and its secret if it has one`, retryAfter };
+}
+
+/** Converts seconds or a date to milliseconds from `now`. */
+export function parseRetryAfter(header: string | null, now: number): number | undefined {
+  const wait = /^\d+(\.\d+)?$/.test(header ?? '') ? Number(header) * 1_000 : Date.parse(header ?? '') - now;
+  return Number.isNaN(wait) ? undefined : Math.min(Math.max(0, Math.ceil(wait)), LONGEST_RETRY_AFTER);
+}

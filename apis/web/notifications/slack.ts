@@ -1,0 +1,52 @@
+// Writes a report in Slack's Block Kit. The limits are 50 blocks, 150 characters in a header, and 3,000 in a section.
+import { type Item, type Report, shorten } from './report.ts';
+
+const escape = (text: string): string => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
+
+/** Slack does not parse plain text. This also covers clients and bridges that look for URLs and mentions in any text. */
+const defuse = (text: string): string => escape(text).replaceAll('://', '[:]//').replaceAll('@', '\uff20');
+
+/** Also keeps a foreign text on one line, and replaces the dots in host names with a character that looks the same. */
+const quote = (text: string): string =>
+  text
+    .replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu, ' ')
+    .replace(/(?<=\S)[.\u3002\uff0e\uff61](?=\p{L})/gu, '\u2024');
+
+const plain = (text: string, longest = 3_000) => ({
+  type: 'plain_text',
+  text: shorten(defuse(text), longest),
+  emoji: false,
+});
+
+/** The only block with markup. It contains nothing but our link and our command. */
+function actionsOf({ url, command }: Pick<Item, 'url' | 'command'>): object[] {
+  const parts = [url && `<${escape(url)}|Open the desk>`, command && `\`${command}\``].filter(Boolean);
+  return parts.length === 0
+    ? []
+    : [{ type: 'section', text: { type: 'mrkdwn', text: parts.join('   '), verbatim: true } }];
+}
+
+export function slackMessageOf({ title, items, more, url }: Report): object {
+  const section = (lines: readonly string[]) =>
+    lines.length === 0 ? [] : [{ type: 'section', text: plain(lines.join('\n')) }];
+  const fitsHeader = defuse(title).length <= 150;
+  const blocks = items.flatMap((item) => [
+    ...section([
+      ...(item.summary === title ? [] : [item.summary]),
+      ...item.facts.map(({ label, text, isForeign }) => `${label}: ${isForeign ? quote(text) : text}`),
+    ]),
+    ...actionsOf(item),
+  ]);
+  return {
+    // Slack shows this text in push notifications, and parses it. So it contains nothing from a message.
+    text: defuse(title),
+    blocks: [
+      { type: fitsHeader ? 'header' : 'section', text: plain(title) },
+      ...blocks,
+      ...section(more > 0 && items.length > 0 ? [`and ${more.toLocaleString('en-US')} more`] : []),
+      ...(more > 0 || items.length === 0 ? actionsOf({ url, command: null }) : []),
+    ],
+    unfurl_links: false,
+    unfurl_media: false,
+  };
+}

@@ -1,0 +1,160 @@
+// Reads the dead letters for notifications, and keeps what each channel has been notified of.
+import type { DeadLetterReason } from '../../../messages/message.ts';
+import { type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
+import { TOTALS_NOW } from '../totals.ts';
+
+/** A channel that no web process has had in its config for this long is deleted. */
+const ABANDONED_AFTER = '7 days';
+
+export interface Look {
+  /** The clock of the database, in milliseconds since 1970. */
+  now: number;
+  isFirst: boolean;
+  /** The number of notifications in the outbox. */
+  waiting: number;
+}
+
+/**
+ * Locks the troubles of a channel until the transaction ends. Resolves with undefined if another process holds the lock, or if one has
+ * looked within the last `interval` milliseconds.
+ */
+export async function beginLook(client: PoolClient, channel: string, interval: number): Promise<Look | undefined> {
+  if (!(await takesLock(client, `order-ingestion notify ${channel}`))) return undefined;
+  const [look] = await rowsOf<Look & { isDue: boolean }>(
+    client,
+    `select floor(date_part('epoch', clock_timestamp()) * 1000) as now, c.name is null as "isFirst",
+            (c.looked_at between clock_timestamp() - $2 * interval '1 ms' and clock_timestamp()) is not true as "isDue",
+            (select count(*)::int from ingestion.notifications where channel = $1) as waiting
+       from (select) one left join ingestion.notification_channels c on c.name = $1`,
+    [channel, interval],
+  );
+  return look?.isDue ? look : undefined;
+}
+
+export async function readTracked<State>(client: PoolClient, channel: string): Promise<Map<string, State>> {
+  const text = 'select key, state from ingestion.notified_troubles where channel = $1';
+  const rows = await rowsOf<{ key: string; state: State }>(client, text, [channel]);
+  return new Map(rows.map(({ key, state }) => [key, state]));
+}
+
+export interface LookResult {
+  deathsUntil?: string;
+  changed?: readonly { key: string; state: object }[];
+  removed?: readonly string[];
+  notifications?: readonly object[];
+}
+
+/** Saves the new states together with the notifications that follow from them. */
+export async function endLook(
+  client: PoolClient,
+  channel: string,
+  { deathsUntil, changed = [], removed = [], notifications = [] }: LookResult,
+): Promise<void> {
+  await client.query(
+    `with looked as (
+       insert into ingestion.notification_channels as c (name, deaths_until) values ($1, $2)
+       on conflict (name) do update set looked_at = now(), deaths_until = coalesce(excluded.deaths_until, c.deaths_until)
+     ), changed as (
+       insert into ingestion.notified_troubles select $1, key, state from jsonb_to_recordset($3) as t (key text, state jsonb)
+       on conflict (channel, key) do update set state = excluded.state
+     ), removed as (
+       delete from ingestion.notified_troubles where channel = $1 and key = any ($4::text[])
+     )
+     insert into ingestion.notifications (channel, content)
+     select $1, content from jsonb_array_elements($5) with ordinality as n (content, nth) order by nth`,
+    [channel, deathsUntil, JSON.stringify(changed), removed, JSON.stringify(notifications)],
+  );
+}
+
+export async function deleteAbandonedChannels(pool: Pool, configured: readonly string[]): Promise<void> {
+  await pool.query(
+    `delete from ingestion.notification_channels where name <> all ($1::text[]) and looked_at < now() - interval '${ABANDONED_AFTER}'`,
+    [configured],
+  );
+}
+
+export interface CauseCount {
+  /** Null for the sum of all causes that are not tracked individually. */
+  causeKey: string | null;
+  /** The number of causes in this count. */
+  causes: number;
+  reason: DeadLetterReason | null;
+  kinds: { kind: string; count: number }[];
+  /** How many of the letters have died since the channel's last look. It lacks deaths that were committed after a later one. */
+  recent: number;
+}
+
+/** A channel tracks about this many causes individually, and in any case the `LARGEST` ones. */
+const MOST_CAUSES = 1_000;
+const LARGEST = 20;
+/** Limits the duration of the statement. The totals show the other deaths. */
+const MOST_RECENT = 100_000;
+
+/**
+ * Counts the dead letters of each cause, in one snapshot. It reads the totals and the letters that have died since the last look, so its
+ * cost does not depend on the number of older ones.
+ */
+export async function countCauses(
+  client: PoolClient,
+  channel: string,
+  { kinds, tracked }: { kinds: readonly string[] | undefined; tracked: readonly string[] },
+): Promise<{ counts: CauseCount[]; deathsUntil: string }> {
+  const [row] = await rowsOf<{ counts: CauseCount[]; deathsUntil: string }>(
+    client,
+    `with latest as (
+       select least(coalesce(max(died_at), '-infinity'), now()) as at from ingestion.messages where died_at is not null
+     ), recent as (
+       select cause_key, kind, state from ingestion.messages
+        where died_at > (select deaths_until from ingestion.notification_channels where name = $1) and died_at <= (table latest)
+        order by died_at desc limit ${MOST_RECENT}
+     ), counted as (
+       select cause_key, kind, max(reason) as reason, sum(messages) as letters, sum(recent) as recent
+         from (select cause_key, kind, state, reason, messages, 0 as recent from ${TOTALS_NOW} t
+               union all select cause_key, kind, state, null, 0, 1 from recent) t
+        where state = 'dead' and cause_key is not null and ($2::text[] is null or kind = any ($2)) group by 1, 2 having sum(messages) > 0
+     ), sized as (
+       select *, cause_key = any ($3::uuid[]) as is_tracked, sum(letters) over (partition by cause_key) as size from counted
+     ), chosen as (
+       select *, case when is_tracked or dense_rank() over (order by size desc, cause_key) <= ${LARGEST}
+                        or dense_rank() over (order by is_tracked, size desc, cause_key) <= ${MOST_CAUSES} - cardinality($3)
+                      then cause_key end as own_key
+         from sized
+     ), summed as (
+       select own_key, kind, max(reason) as reason, sum(letters) as letters, sum(recent) as recent from chosen group by 1, 2
+     )
+     select (table latest)::text as "deathsUntil", coalesce(json_agg(c), '[]') as counts
+       from (select own_key as "causeKey", case when own_key is not null then max(reason) end as reason, sum(recent) as recent,
+                    case when own_key is null then (select count(distinct cause_key) from chosen where own_key is null) else 1 end as causes,
+                    json_agg(json_build_object('kind', kind, 'count', letters)) as kinds
+               from summed group by own_key) c`,
+    [channel, kinds, tracked],
+  );
+  return row ?? { counts: [], deathsUntil: '-infinity' };
+}
+
+export interface Example {
+  messageId: string;
+  kind: string;
+  title: string | null;
+  reason: DeadLetterReason;
+  errorKind: string;
+  errorMessage: string;
+}
+
+/** The index of causes lacks the kind, so this limits how many letters of other kinds are read at each of its ends. */
+const MOST_SEARCHED = 10_000;
+
+/** Finds a dead letter with this cause and one of these kinds, the newest if possible. */
+export async function findExample(
+  pool: Pool,
+  causeKey: string,
+  kinds: readonly string[],
+): Promise<Example | undefined> {
+  const end = (sort: 'asc' | 'desc') => `
+    (select * from ingestion.messages where cause_key = $1 and state = 'dead' and died_at is not null
+      order by died_at ${sort} limit ${MOST_SEARCHED})`;
+  const text = `
+    select message_id as "messageId", kind, title, reason, error_kind as "errorKind", error_message as "errorMessage"
+      from (${end('desc')} union all ${end('asc')}) m where kind = any ($2::text[]) limit 1`;
+  return (await rowsOf<Example>(pool, text, [causeKey, kinds]))[0];
+}

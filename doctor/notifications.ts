@@ -1,0 +1,39 @@
+import type pg from 'pg';
+import { type ConfiguredChannel, faultsOfCredentials } from '../config/channels.ts';
+import { readChannels } from '../db/destination/notifications/outbox.ts';
+import type { Report } from './finding.ts';
+
+/** Checks the URLs and secrets of the channels. It posts nothing. */
+export function checkChannelSettings(
+  report: Report,
+  channels: readonly ConfiguredChannel[],
+  deskUrl: string | undefined,
+): void {
+  const faults = channels.flatMap(faultsOfCredentials);
+  for (const fault of faults) report.problem('channels', `the web process cannot start: ${fault}`);
+  if (faults.length === 0)
+    report.ok(
+      'channels',
+      `they go to ${channels.map(({ name }) => name).join(', ')}; order-ingestion notify test tries that`,
+    );
+  if (deskUrl === undefined)
+    report.warning(
+      'links',
+      'their links only work on the machine of the web process: set DESK_URL to the address at which people reach it',
+    );
+}
+
+/** Reports the channels whose last post has failed. */
+export async function checkDeliveries(
+  report: Report,
+  client: pg.Client,
+  channels: readonly ConfiguredChannel[],
+): Promise<void> {
+  if (channels.length === 0) return;
+  for (const { name, problem, waiting } of await readChannels(client)) {
+    if (problem === null || !channels.some((channel) => channel.name === name)) continue;
+    if (waiting === 0) report.warning('notifications', `the last notification for ${name} was dropped: ${problem}`);
+    else
+      report.problem('notifications', `notifications for ${name} are not delivered (${waiting} waiting): ${problem}`);
+  }
+}
