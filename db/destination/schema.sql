@@ -441,6 +441,13 @@ CREATE TRIGGER count_new AFTER INSERT ON ingestion.messages REFERENCING NEW TABL
 CREATE TRIGGER look_at_deleted AFTER DELETE ON ingestion.messages FOR EACH ROW WHEN (((old.lane IS NOT NULL) AND (old.state = ANY (ARRAY['waiting'::text, 'dead'::text])))) EXECUTE FUNCTION ingestion.look_at_deleted();
 CREATE TRIGGER no_truncate BEFORE TRUNCATE ON ingestion.messages FOR EACH STATEMENT EXECUTE FUNCTION ingestion.refuse_truncate();
 
+CREATE TABLE ingestion.notification_channels (
+  name text NOT NULL, looked_at timestamp with time zone NOT NULL DEFAULT now(), deaths_until timestamp with time zone,
+  not_before timestamp with time zone NOT NULL DEFAULT now(), lease uuid, failures integer NOT NULL DEFAULT 0,
+  problem text,
+  CONSTRAINT notification_channels_pkey PRIMARY KEY (name)
+);
+
 CREATE TABLE ingestion.operations (
   id uuid NOT NULL, act text NOT NULL, state text NOT NULL DEFAULT 'running'::text, waits_for text, actor text NOT NULL,
   comment text, filter jsonb, message_ids uuid[], body bytea, rate integer, max_dead_share double precision,
@@ -518,6 +525,20 @@ CREATE TABLE ingestion.verifications (
   source text NOT NULL, table_name text NOT NULL, began_at timestamp with time zone NOT NULL,
   ended_at timestamp with time zone NOT NULL DEFAULT now(), result jsonb NOT NULL, kind text NOT NULL DEFAULT ''::text,
   CONSTRAINT verifications_pkey PRIMARY KEY (source, table_name, kind)
+);
+
+CREATE TABLE ingestion.notifications (
+  channel text NOT NULL, place bigint NOT NULL GENERATED ALWAYS AS IDENTITY, id uuid NOT NULL DEFAULT gen_random_uuid(),
+  created_at timestamp with time zone NOT NULL DEFAULT now(), content jsonb NOT NULL,
+  rejections integer NOT NULL DEFAULT 0,
+  CONSTRAINT notifications_pkey PRIMARY KEY (channel, place),
+  CONSTRAINT notifications_channel_fkey FOREIGN KEY (channel) REFERENCES ingestion.notification_channels(name) ON DELETE CASCADE
+);
+
+CREATE TABLE ingestion.notified_troubles (
+  channel text NOT NULL, key text NOT NULL, state jsonb NOT NULL,
+  CONSTRAINT notified_troubles_pkey PRIMARY KEY (channel, key),
+  CONSTRAINT notified_troubles_channel_fkey FOREIGN KEY (channel) REFERENCES ingestion.notification_channels(name) ON DELETE CASCADE
 );
 
 CREATE TABLE ingestion.sessions (

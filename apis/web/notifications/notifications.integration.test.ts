@@ -115,7 +115,7 @@ test('several processes send one signed digest with counts, an example and a lin
 
 test('a death counts if it is committed after a later one, or if it replaces a letter between two looks', async () => {
   await withClient(pool, async (slow) => {
-    await slow.query('begin');
+    await slow.query('begin; set local idle_in_transaction_session_timeout to 0');
     await die(slow, 2);
     await die(pool, 5);
     await look('slack');

@@ -6,21 +6,22 @@ import { emptyResult } from '../../verify/result.ts';
 import { type Readings, surveyOf } from './survey.ts';
 
 const { kinds, sources } = defineConfig({ sources: { billing: { tables: { invoices: { kind: copyOf({}) } } } } });
-const survey = (readings: Readings) => surveyOf(readings, { lanes: lanesOf(kinds), sources });
+const lanes = lanesOf(kinds);
+const survey = (readings: Readings) => surveyOf(readings, { lanes, sources });
 
-const lane = { name: 'primary', service: null, pausedAt: null };
+const lane = { name: lanes.of('invoices'), service: null, pausedAt: null };
 const verified = (result: object) => [
   { source: 'billing', table: 'public.invoices', kind: 'invoices', result: { ...emptyResult(), ...result } },
 ];
 const fine: Readings = {
-  laneStates: { states: [lane], served: new Set(['primary']) },
+  laneStates: { states: [lane], served: new Set([lane.name]) },
   lines: new Map(),
   answers: new Map([['billing', {}]]),
   verifications: verified({ missing: 1, dead: 1 }),
 };
 const { found } = survey({
   laneStates: { states: [{ ...lane, service: 'the bank' }], served: new Set() },
-  lines: new Map([['primary', { blockedGroups: 2, blocked: 9 }]]),
+  lines: new Map([[lane.name, { blockedGroups: 2, blocked: 9 }]]),
   answers: new Map([['billing', { stopped: [{ table: 'public.invoices', problem: 'locked', reason: 'Wait' }] }]]),
   verifications: verified({ missing: 3 }),
 });
