@@ -1,4 +1,5 @@
 import type pg from 'pg';
+import { NO_DESK_URL } from '../apis/web/notifications/notifier.ts';
 import { type ConfiguredChannel, faultsOfCredentials } from '../config/channels.ts';
 import { readChannels } from '../db/destination/notifications/outbox.ts';
 import type { Report } from './finding.ts';
@@ -16,11 +17,7 @@ export function checkChannelSettings(
       'channels',
       `they go to ${channels.map(({ name }) => name).join(', ')}; order-ingestion notify test tries that`,
     );
-  if (deskUrl === undefined)
-    report.warning(
-      'links',
-      'their links only work on the machine of the web process: set DESK_URL to the address at which people reach it',
-    );
+  if (deskUrl === undefined) report.warning('links', NO_DESK_URL);
 }
 
 /** Reports the channels whose last post has failed. */

@@ -254,6 +254,16 @@ groups:
           description: The oldest blocked group has been waiting for {{ $value | humanizeDuration }}. Redrive or discard its dead letter at the desk.
           runbook: docs/alerts.md, section GroupBlocked
 
+      - alert: NotificationsFailing
+        expr: |
+          max by (channel) (storefront_notification_oldest_seconds) > 600
+            or sum by (channel) (increase(storefront_notifications_total{outcome="dropped"}[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Notifications do not reach channel {{ $labels.channel }}.
+          description: Its receiver is unavailable or refuses them. The command doctor says why.
+          runbook: docs/alerts.md, section NotificationsFailing
+
       - alert: MessagesRefused
         expr: |
           sum by (reason) (

@@ -37,6 +37,7 @@ import { createFeedClients, startPulse } from './feed/socket.ts';
 import { ensureFirstOperator, readSigningSecret } from './login/first-operator.ts';
 import { createPasswords } from './login/passwords.ts';
 import { createWebMetrics } from './metrics.ts';
+import { checkChannels, NO_DESK_URL, startNotifier } from './notifications/notifier.ts';
 import { createQueueDepths } from './queue-depths.ts';
 import { createDeskBroker, startWorker } from './dead-letters/worker.ts';
 import { refreshTotals } from './totals/totals.ts';
@@ -64,10 +65,11 @@ type Addresses = Address & { intake?: Address };
 
 /** Describes the web process. Throws a `ConfigurationError` if settings are invalid. */
 export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConfig): Service<Addresses> {
-  const { warnings = [] } = config;
+  const { warnings = [], notify: channels = [], sources = {} } = config;
   const configuration = readWebConfiguration(env);
   checkForWeb(kinds);
   checkRetention(kinds, env, 'web');
+  checkChannels(channels);
   checkForBroker(kinds, configuration.rabbitmq);
   const lanes = lanesOf(kinds);
   const { stopTimeout, destinationUrl, attemptLogUrl, attemptLogTtl, maxAttempts, rabbitmq, secretsFolder } =
@@ -102,6 +104,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const feed = createFeed({ copyId: randomUUID(), maxAttempts, now: Date.now() });
     const clients = createFeedClients({ metrics, logger });
     const queues = createQueueDepths(rabbitmq, pool);
+    const readLines = createLineCounter(pool, deskPool);
     const broker = createDeskBroker(rabbitmq, lanes, logger);
     const tickets = createTickets(broker, lanes, logger);
     closers.push('the broker', async () => {
@@ -122,7 +125,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       feed,
       clients,
       queues,
-      readLines: createLineCounter(pool, deskPool),
+      readLines,
       record: recordInQueue(broker.publishAll, attemptLogTtl),
       tickets,
       metrics,
@@ -165,6 +168,16 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const listening = listenToAttempts({ ...shared, rabbitmq, queues, showsFailures });
     const desk = startWorker({ ...configuration, kinds, lanes, pool: operatorPool, broker, metrics, logger });
     closers.push('the desk', () => desk.stop(stopTimeout / 4));
+    if (channels.length > 0) {
+      if (configuration.deskUrl === undefined) logger.warn(NO_DESK_URL);
+      const notifier = startNotifier({
+        ...{ channels, destinationUrl, kinds, lanes, sources, queues, readLines, metrics, logger },
+        sourceApis: configuration.sourceApis,
+        deskUrl: () => configuration.deskUrl ?? (app.server.listening ? addressOf(app.server).url : undefined),
+        isReady: () => notReady === undefined,
+      });
+      closers.push('notifications', () => notifier.stop(stopTimeout / 8));
+    }
     const comparing = checkSurplus({
       ...shared,
       pool: countingPool,

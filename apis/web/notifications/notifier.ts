@@ -24,6 +24,9 @@ export interface NotifierOptions extends Omit<SurveyContext, 'pool'> {
 /** The connections of a web process whose config has channels. */
 export const NOTIFIER_CONNECTIONS = 3;
 
+export const NO_DESK_URL =
+  'the links in notifications will not work on other machines: set DESK_URL to the address at which people reach the web process';
+
 /** Milliseconds between two looks at the troubles, at the outbox, and at the state of all channels. */
 const INTERVALS = { plan: 3_000, deliver: 1_000, upkeep: 15_000 };
 /** A slow look is followed by a rest of this many times its duration, up to `LONGEST_REST` milliseconds. */

@@ -1,6 +1,6 @@
 // Puts a notification into words. Texts from messages are kept apart from our own, so that a chat can treat them as untrusted.
 import type { Example } from '../../../db/destination/notifications/troubles.ts';
-import { causeOf } from '../../../messages/cause.ts';
+import { causeUnder } from '../../../messages/cause.ts';
 import type { Notification, Trouble } from './trouble.ts';
 
 /** What is read when a notification is sent, by the key of its trouble. */
@@ -56,7 +56,7 @@ export function reportOf(notification: Notification, details: Details, context: 
   const items = troubles.map((trouble): Item => {
     const { example, detail } = details.get(trouble.key) ?? {};
     const causeKey = trouble.type === 'dead_letters' ? trouble.cause_key : null;
-    const shown = example && causeKey !== null ? exampleOf(example) : { cause: null, example: null };
+    const shown = example && causeKey !== null ? exampleOf(causeKey, example) : { cause: null, example: null };
     const isOpen = status === 'open';
     return {
       summary: isOpen ? describeOpen(trouble, context) : describeOver(trouble, context),
@@ -84,9 +84,9 @@ export const testReport = (channel: string, deskUrl: string | undefined): Report
   url: deskUrl === undefined ? null : `${deskUrl}/desk`,
 });
 
-const exampleOf = ({ messageId, kind, title, errorMessage }: Example) => ({
-  cause: causeOf(errorMessage),
-  example: { message_id: messageId, kind, title: title && shorten(title), error: shorten(errorMessage) },
+const exampleOf = (causeKey: string, { messageId, kind, title, ...death }: Example) => ({
+  cause: causeUnder(causeKey, death),
+  example: { message_id: messageId, kind, title: title && shorten(title), error: shorten(death.errorMessage) },
 });
 
 /** Any publisher can invent the name of a kind, so only those of the config count as our own words. */
