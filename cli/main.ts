@@ -6,18 +6,23 @@ import { attach, detach } from './attach.ts';
 import { balance } from './balance.ts';
 import { clean } from './clean.ts';
 import { consumer } from './consumer.ts';
+import { deadLetters } from './dead-letters.ts';
 import { deskUser, firstLogin } from './desk-user.ts';
 import { doctor } from './doctor.ts';
 import { importQueue } from './import-queue.ts';
 import { init } from './init.ts';
 import { kafkaRelay } from './kafka-relay.ts';
+import { groups, lanes } from './lanes.ts';
 import { logs } from './logs.ts';
+import { messages } from './messages.ts';
 import { migrate } from './migrate.ts';
 import { notify } from './notify.ts';
+import { audit, operations } from './operations.ts';
 import { republish } from './republish.ts';
 import { retire } from './retire.ts';
 import { source } from './source.ts';
 import { describeConfig, start } from './start.ts';
+import { status } from './status.ts';
 import { stop } from './stop.ts';
 import { verify } from './verify.ts';
 import { storefront, web } from './web.ts';
@@ -26,6 +31,7 @@ const program = new Command('order-ingestion').description(manifest.description)
 const COMMANDS = [
   ...[init, start, stop, logs, clean],
   ...[consumer, web, source, kafkaRelay],
+  ...[status, deadLetters, operations, lanes, groups, messages, audit],
   ...[attach, detach, retire, importQueue, migrate, doctor, notify, balance, verify, republish, deskUser],
 ];
 for (const command of COMMANDS) program.addCommand(command);

@@ -1,5 +1,5 @@
 // What all commands that ask the web process share. It loads nothing else before a command runs, so that --help answers at once.
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Terminal, WebOptions } from './desk/terminal.ts';
 
 export type { WebOptions };
@@ -26,4 +26,48 @@ export const asksWeb = (command: Command): Command =>
 export async function inTerminal(options: WebOptions, action: (terminal: Terminal) => Promise<number>): Promise<void> {
   const { runInTerminal } = await import('./desk/terminal.ts');
   process.exitCode = await runInTerminal(options, action);
+  // After Ctrl-C, a request may still be open.
+  process.stdout.write('', () => process.exit());
 }
+
+/** Adds a subcommand that asks the web process. */
+export const subcommand = (parent: Command, usage: string, description: string, isDefault = false): Command =>
+  asksWeb(parent.command(usage, { isDefault }).description(description));
+
+export const EXIT_CODES =
+  '\nExit code: 0 on success, 1 if something is wrong, 2 if the work is still in progress, 3 if the web process\n' +
+  'cannot be reached or the command is refused. The setting API_TOKEN has the token.';
+
+export function readCount(text: string): number {
+  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('It must be a whole number of at least 1.');
+}
+
+const MILLISECONDS: Record<string, number> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+
+/** Converts a duration such as `90s` or `7d` to milliseconds. */
+export function readDuration(text: string): number {
+  const [, count, unit = ''] = /^(\d{1,5})([smhd])$/.exec(text) ?? [];
+  if (count !== undefined) return Number(count) * (MILLISECONDS[unit] ?? 0);
+  throw new InvalidArgumentError('It must be a duration such as 30s, 15m, 1h or 7d.');
+}
+
+export interface ListOptions extends WebOptions {
+  limit: number;
+}
+export const withLimit = (command: Command): Command =>
+  command.option('--limit <count>', 'the largest number of rows', readCount, 20);
+
+export interface WaitOptions extends WebOptions {
+  wait?: boolean;
+  /** In milliseconds. */
+  timeout?: number;
+}
+export const withWait = (command: Command): Command =>
+  command
+    .option('--wait', 'shows the progress until every message has its outcome')
+    .addOption(
+      new Option('--timeout <duration>', 'waits at most this long, such as 10m')
+        .argParser(readDuration)
+        .implies({ wait: true }),
+    );

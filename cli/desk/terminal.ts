@@ -89,18 +89,21 @@ export function createTerminal(web: WebClient, { json = false, url }: WebOptions
       stdout.write(json ? `${escapedJson(answer, 2)}\n` : linesOf(lines()));
     },
     /** Resolves once the output has taken the text, so that a slow reader does not fill the memory. */
-    write: (text: string): Promise<void> => {
+    write: (data: string | Buffer): Promise<void> => {
       if (stdout.isTTY) progress.clear();
-      return new Promise((resolve) => stdout.write(text, () => resolve()));
+      // A file or a program gets the exact bytes.
+      const safe = stdout.isTTY ? linesOf(data.toString().trimEnd().split('\n')) : data;
+      return new Promise((resolve) => stdout.write(safe, () => resolve()));
     },
     /**
-     * Reads until `isOver`, and resolves with the last answer. Ctrl-C only ends the waiting: it resolves with the last answer, too, or
-     * with undefined if there is none yet. `onInterrupt` says how to go on, then and after an error.
+     * Reads until `isOver`, and resolves with the last answer. Ctrl-C and the `timeout` in milliseconds only end the waiting, and
+     * the last answer may be undefined then. `onInterrupt` says how to go on, then and after an error.
      */
     watch: async <Answer>(
       read: () => Promise<Answer>,
       isOver: (answer: Answer) => boolean,
       onInterrupt: string,
+      timeout?: number,
     ): Promise<Answer | undefined> => {
       const stop = new AbortController();
       const interrupt = () => stop.abort();
@@ -116,12 +119,14 @@ export function createTerminal(web: WebClient, { json = false, url }: WebOptions
         }
       };
       process.once('SIGINT', interrupt);
+      const timer = timeout === undefined ? undefined : setTimeout(interrupt, Math.min(timeout, 2 ** 31 - 1));
       let hasEnded: unknown;
       try {
         hasEnded = await Promise.race([interrupted, poll()]);
         return last;
       } finally {
         process.off('SIGINT', interrupt);
+        clearTimeout(timer);
         progress.clear();
         if (hasEnded !== true) note(onInterrupt);
       }

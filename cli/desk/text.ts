@@ -33,6 +33,13 @@ export function duration(seconds: number): string {
 
 export const ago = (time: string, now = Date.now()): string => `${duration((now - Date.parse(time)) / 1_000)} ago`;
 
+/** A time in UTC, without its fraction of a second. */
+export const moment = (time: string): string => time.replace(/\.\d+Z$/, 'Z');
+
+/** Lines under a heading and above an empty line, or nothing if there are none. */
+export const section = (heading: string, lines: readonly string[]): string[] =>
+  lines.length === 0 ? [] : [heading, ...lines, ''];
+
 const WIDE = /[\p{Emoji_Presentation}\p{sc=Han}\p{sc=Hangul}\u3000-\u30ff\uff01-\uff60]/gu;
 const COMBINING = /[\p{Mn}\p{Cf}]/gu;
 const countOf = (pattern: RegExp, text: string): number => text.match(pattern)?.length ?? 0;
@@ -87,6 +94,7 @@ const NARROWEST = 40;
 
 /** If even the short columns do not fit into the width, each row becomes a list of fields. */
 export function table<Row>(all: readonly Column<Row>[], rows: readonly Row[], width: number): string[] {
+  if (rows.length === 0) return [];
   const columns = all
     .filter(({ of, isOptional }) => !isOptional || rows.some((row) => of(row)))
     .map(({ title, of, isRight = false, isText = false }) => {

@@ -124,7 +124,7 @@ function faultsOfReceived({ source, received }: Balance['sources'][number]): str
 }
 
 /** Messages that came by HTTP are stored under the name of the demonstration's web process. */
-const titleOf = (source: string): string =>
+export const titleOfSource = (source: string): string =>
   source === RELEASED_SERVICES.web && !isDemonstration() ? '(HTTP)' : source;
 
 const RECEIVED_COLUMNS = [
@@ -156,7 +156,7 @@ function tableOf(all: readonly Exclude<keyof Row, 'source'>[], rows: readonly Ro
 export function balanceTable({ sources, unknown, queues }: Balance): string {
   const received = sources.flatMap(receivedRow);
   const rows = sources.flatMap(({ received: book, ...source }) =>
-    book ? [] : { ...source, source: titleOf(source.source) },
+    book ? [] : { ...source, source: titleOfSource(source.source) },
   );
   const shown = (depth: number | null) => depth ?? 'unknown';
   return [

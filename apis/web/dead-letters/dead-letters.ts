@@ -15,6 +15,7 @@ import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { After, Limit, named, Next, nullable, shown, strict, Time, Uuid } from '../schemas.ts';
 import type { Services } from '../services.ts';
+import { registerExport } from './export.ts';
 import { filterFields, readLetterFilter } from './filter.ts';
 import { Letter, type LetterServices, registerLetter } from './letter.ts';
 
@@ -139,6 +140,7 @@ export function registerDeadLetters(app: HttpServer, services: DeadLetterService
     return { dead_letters: page.map(shownLetter), next };
   });
 
+  registerExport(app, services);
   registerLetter(app, services);
 }
 

@@ -1,0 +1,74 @@
+import { isUtf8 } from 'node:buffer';
+import Type, { type Static } from 'typebox';
+import { findDeadLetter, MOST_BODY_BYTES, readDeadLetters } from '../../../db/destination/dead-letters.ts';
+import { readLetterBodies } from '../../../db/destination/letter-bodies.ts';
+import type { HttpServer } from '../../http/http-server.ts';
+import { withoutHidden } from '../messages/content.ts';
+import { titled } from '../released/fields.ts';
+import { onDestination, readCursor, writeCursor } from '../requests.ts';
+import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
+import type { Services } from '../services.ts';
+import { filterFields, readLetterFilter } from './filter.ts';
+import { Letter } from './letter.ts';
+
+/** A page ends after this many letters, or once their bodies have this many bytes. */
+const PAGE = { letters: 1_000, bytes: 4 * 1024 * 1024 };
+
+const ExportedLetter = named('ExportedLetter', {
+  ...Letter.properties,
+  error_stack: nullable(Type.String(), 'The stack of the last error.'),
+  body_bytes: nullable(Type.Integer(), 'The size of the stored body. Null if it was deleted.'),
+  body: nullable(
+    Type.Object({ encoding: Type.Enum(['utf8', 'base64']), text: Type.String() }),
+    'The complete body. Null if it was deleted, or is larger than 1 MiB: GET /v0/dead-letters/{message_id}/body returns it then.',
+  ),
+});
+export type ExportedLetter = Static<typeof ExportedLetter>;
+const ExportPage = named('ExportPage', { dead_letters: Type.Array(ExportedLetter), next: Next });
+export type ExportPage = Static<typeof ExportPage>;
+
+const schema = {
+  tags: ['desk'],
+  summary: 'List dead letters with their bodies, newest first',
+  description: `A page has up to ${PAGE.letters} letters, and fewer if their bodies are large.`,
+  querystring: strict('ExportQuery', {
+    ...filterFields,
+    message_id: Type.Optional(Uuid('Only this message.')),
+    after: After,
+  }),
+  response: { 200: ExportPage },
+};
+
+/** `GET /v0/dead-letters/export`. It always requires a login, like the bodies that came from other programs. */
+export function registerExport(
+  app: HttpServer,
+  { kinds, pool, guard }: Pick<Services, 'kinds' | 'pool' | 'guard'>,
+): void {
+  app.get('/v0/dead-letters/export', { onRequest: guard.requireRole('viewer'), schema }, async ({ query }) => {
+    const { message_id: id, after, ...asked } = query;
+    const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));
+    const filter = readLetterFilter(asked, kinds);
+    if (filter === undefined) return { dead_letters: [], next: null };
+    const found = await onDestination(async () =>
+      id === undefined
+        ? readDeadLetters(pool, filter, { order: 'newest', limit: PAGE.letters, after: place })
+        : [(await findDeadLetter(pool, id, filter)) ?? []].flat(),
+    );
+    const ids = found.map(({ messageId }) => messageId);
+    const bodies = await onDestination(() => readLetterBodies(pool, ids, { each: MOST_BODY_BYTES, all: PAGE.bytes }));
+    const letters = bodies.flatMap(({ body, ...stored }, index): ExportedLetter[] => {
+      const letter = found[index];
+      if (!letter) return [];
+      const content = body && encoded(withoutHidden(kinds, letter, body));
+      return [{ ...shown({ ...letter, ...stored }), ...titled(letter.title), body: content }];
+    });
+    // The list may be shorter than the limit because of letters that were redriven while it was read, so only an empty page is the last.
+    const last = id === undefined ? found[bodies.length - 1] : undefined;
+    return { dead_letters: letters, next: last ? writeCursor(last.died, last.messageId) : null };
+  });
+}
+
+function encoded(body: Buffer): ExportedLetter['body'] {
+  const encoding = isUtf8(body) ? 'utf8' : 'base64';
+  return { encoding, text: body.toString(encoding) };
+}

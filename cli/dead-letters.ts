@@ -1,0 +1,110 @@
+import { Command, InvalidArgumentError, Option } from 'commander';
+import type { Act, ChangeOptions, EditOptions } from './desk/changes.ts';
+import type { ShowOptions } from './desk/letters.ts';
+import type { FilterOptions } from './desk/selection.ts';
+import {
+  EXIT_CODES,
+  inTerminal,
+  type ListOptions,
+  readCount,
+  readDuration,
+  refusingMistakes,
+  subcommand,
+  type WaitOptions,
+  type WebOptions,
+  withLimit,
+  withWait,
+} from './web-command.ts';
+
+export const deadLetters = refusingMistakes(
+  new Command('dead-letters').description('lists, shows, exports, redrives and discards dead letters'),
+).addHelpText('afterAll', EXIT_CODES);
+
+/** An empty or repeated filter would select other letters than the user expects, for example if a variable of a script is not set. */
+function readFilter(text: string, earlier: string | undefined): string {
+  if (earlier !== undefined) throw new InvalidArgumentError('Give this option only once.');
+  if (text.trim() === '') throw new InvalidArgumentError('It must not be empty.');
+  return text;
+}
+
+/** The API checks a date, and this machine's clock decides when a duration began. */
+const readTime = (text: string, earlier: string | undefined): string =>
+  /^\d{4}-/.test(readFilter(text, earlier)) ? text : new Date(Date.now() - readDuration(text)).toISOString();
+
+function readShare(text: string): number {
+  const share = /^\d*\.?\d+%?$/.test(text) ? Number.parseFloat(text) / (text.endsWith('%') ? 100 : 1) : NaN;
+  if (share <= 1) return share;
+  throw new InvalidArgumentError('It must be a share such as 0.1 or 10%. Write IDs before --canary.');
+}
+
+const readCycle = (text: string): number => (text === '0' ? 0 : readCount(text));
+
+const selecting = (usage: string, description: string): Command =>
+  subcommand(deadLetters, usage, description)
+    .option('--kind <name>', 'only this kind of message', readFilter)
+    .option('--cause <cause>', 'only this cause: its ID from status, or a piece of its text', readFilter)
+    .option('--source <name>', 'only this source', readFilter)
+    .option('--reason <reason>', 'only this reason, such as attempts_exhausted or invalid_message', readFilter)
+    .option('--title <words>', 'only titles with words that begin like these', readFilter)
+    .option('--since <time>', 'only letters that died since then, such as 1h or 2026-01-31T12:00Z', readTime)
+    .option('--until <time>', 'only letters that died before then', readTime);
+
+const reading = (usage: string, description: string): Command =>
+  selecting(usage, description).option('--discarded', 'discarded letters instead of dead ones');
+
+const changing = (act: Act, description: string): Command =>
+  withWait(selecting(`${act} [ids...]`, description))
+    .option('--all', 'all letters. Without IDs or a filter, this is required')
+    .option('--dry-run', 'only counts the letters by kind, source and cause')
+    .option('--comment <text>', `the reason, for the history of the letters${act === 'discard' ? ' (required)' : ''}`)
+    .action((ids: string[], options: ChangeOptions) =>
+      inTerminal(options, async (terminal) => (await changes()).changeLetters(terminal, act, ids, options)),
+    );
+
+const letters = () => import('./desk/letters.ts');
+const changes = () => import('./desk/changes.ts');
+
+withLimit(reading('causes', 'counts the letters by cause, most frequent first')).action(
+  (options: FilterOptions & ListOptions) =>
+    inTerminal(options, async (terminal) => (await letters()).listCauses(terminal, options)),
+);
+
+withLimit(reading('list [ids...]', 'lists letters, newest first')).action(
+  (ids: string[], options: FilterOptions & ListOptions) =>
+    inTerminal(options, async (terminal) => (await letters()).listLetters(terminal, ids, options)),
+);
+
+reading('show [id]', 'shows a letter, or the newest one that matches, with its stack, attempts and body')
+  .addOption(new Option('--body', 'prints only its complete body').conflicts(['json', 'original']))
+  .addOption(new Option('--original', 'prints only the payload as it arrived').conflicts('json'))
+  .action((id: string | undefined, options: ShowOptions & WebOptions) =>
+    inTerminal(options, async (terminal) => (await letters()).showLetter(terminal, id, options)),
+  );
+
+reading('export [ids...]', 'prints a line of JSON for each letter, with its body').action(
+  (ids: string[], options: FilterOptions & WebOptions) =>
+    inTerminal(options, async (terminal) => (await letters()).exportLetters(terminal, ids, options)),
+);
+
+changing('redrive', 'processes letters again, with all their attempts')
+  .addOption(
+    new Option('--canary [share]', 'sends 1, then 10, then 100, and stops if more than this share dies again')
+      .preset('0')
+      .argParser(readShare),
+  )
+  .option('--rate <count>', 'the largest number of messages per second', readCount);
+changing('discard', 'gives up on letters. They stay in the books');
+changing('restore', 'makes discarded letters dead letters again');
+
+withWait(
+  subcommand(deadLetters, 'edit <id> <file>', 'replaces the body with a file of JSON, or - for stdin, and redrives it'),
+)
+  .option('--comment <text>', 'the reason, for the history of the letter')
+  .option('--cycle <number>', 'refuses the edit unless the letter is still in this cycle', readCycle)
+  .action((id: string, file: string, options: EditOptions) =>
+    inTerminal(options, async (terminal) => (await changes()).editLetter(terminal, id, file, options)),
+  );
+
+withWait(subcommand(deadLetters, 'rebuild', 'empties dlq_queue, and publishes the current dead letters to it')).action(
+  (options: WaitOptions) => inTerminal(options, async (terminal) => (await changes()).rebuildQueue(terminal, options)),
+);

@@ -1,0 +1,114 @@
+// The subcommands of `dead-letters` that start an operation.
+import { readFile } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
+import type { Static } from 'typebox';
+import { EXIT } from '../../apis/web/client.ts';
+import type { DryRunAnswer } from '../../apis/web/dead-letters/commands.ts';
+import { counted } from '../../runtime/progress.ts';
+import type { WaitOptions } from '../web-command.ts';
+import { jsonIn, type LetterDetails } from './letters.ts';
+import { mistake, readId } from './lists.ts';
+import { type Operation, reportChange } from './operations.ts';
+import { type FilterOptions, hasFilter, readFilter, readIds, shortId } from './selection.ts';
+import type { Terminal } from './terminal.ts';
+import { number, section, table } from './text.ts';
+
+export interface ChangeOptions extends FilterOptions, WaitOptions {
+  all?: boolean;
+  dryRun?: boolean;
+  comment?: string;
+  /** The share of a step that may die again. */
+  canary?: number;
+  rate?: number;
+}
+
+export type Act = 'redrive' | 'discard' | 'restore';
+
+export async function changeLetters(
+  terminal: Terminal,
+  act: Act,
+  given: readonly string[],
+  options: ChangeOptions,
+): Promise<number> {
+  const { all, dryRun, comment, canary, rate } = options;
+  const ids = readIds(given, options);
+  if (ids.length === 0 && !hasFilter(options) && !all && !dryRun)
+    throw mistake(`Say which letters to ${act}: give their IDs, a filter such as --kind or --cause, or --all.`);
+  if (act === 'discard' && !comment?.trim() && !dryRun)
+    throw mistake('Say why you discard these letters, with --comment. It stays in their history.');
+  const command = {
+    selection:
+      ids.length > 0
+        ? { message_ids: ids }
+        : { filter: await readFilter(terminal, { ...options, discarded: act === 'restore' }) },
+    // The API requires a reason even for a dry run.
+    ...(act === 'discard' ? { reason: comment ?? 'dry run' } : { comment }),
+    ...(canary !== undefined && { canary: { max_dead_share: canary } }),
+    rate,
+    dry_run: dryRun,
+  };
+  const path = `/v0/dead-letters/${act}`;
+  if (dryRun) return printDryRun(terminal, act, await terminal.web.post(path, command));
+
+  const operation = await terminal.web.post<Operation>(path, command);
+  const missing = ids.length - operation.messages.total;
+  const state = act === 'restore' ? 'discarded' : 'dead';
+  if (missing > 0)
+    terminal.note(`The ${act} leaves out ${number(missing)} of these IDs: they are not ${state} letters.`);
+  const code = await reportChange(terminal, operation, options);
+  return missing > 0 && code === EXIT.ok ? EXIT.wrong : code;
+}
+
+function printDryRun({ print, width }: Terminal, act: Act, answer: Static<typeof DryRunAnswer>): number {
+  const { count, kinds, sources, causes } = answer;
+  const letters = { title: 'letters', of: (row: { count: number }) => row.count };
+  const effectOf = ({ sends_back: sendsBack }: (typeof kinds)[number]) =>
+    sendsBack && act === 'redrive' ? 'They are sent back to the queues in which they died.' : '';
+  print(answer, () => [
+    ...section(
+      'KINDS',
+      table(
+        [
+          { title: 'kind', of: ({ kind }) => kind },
+          letters,
+          { title: 'note', of: effectOf, isText: true, isOptional: true },
+        ],
+        kinds,
+        width,
+      ),
+    ),
+    ...section('SOURCES', table([{ title: 'source', of: ({ source }) => source }, letters], sources, width)),
+    ...section(
+      'CAUSES',
+      table(
+        [
+          { title: 'cause', of: ({ cause_key: key }) => shortId(key) },
+          letters,
+          { title: 'error', of: ({ cause }) => cause, isText: true },
+        ],
+        causes,
+        width,
+      ),
+    ),
+    `This would ${act} ${counted(count, 'letter')}. Nothing was changed.`,
+  ]);
+  return EXIT.ok;
+}
+
+export interface EditOptions extends WaitOptions {
+  comment?: string;
+  cycle?: number;
+}
+
+/** `file` is `-` for standard input. */
+export async function editLetter(terminal: Terminal, id: string, file: string, options: EditOptions): Promise<number> {
+  const path = `/v0/dead-letters/${readId(id)}`;
+  const body = jsonIn(await (file === '-' ? buffer(process.stdin) : readFile(file)));
+  if (body === undefined) throw mistake(`${file === '-' ? 'The input' : file} is not JSON. Correct it, and try again.`);
+  const cycle = options.cycle ?? (await terminal.web.get<LetterDetails>(path)).cycle;
+  const command = `${JSON.stringify({ cycle, comment: options.comment }).slice(0, -1)},"body":${body}}`;
+  return reportChange(terminal, await terminal.web.post(`${path}/edit`, command), options);
+}
+
+export const rebuildQueue = async (terminal: Terminal, options: WaitOptions): Promise<number> =>
+  reportChange(terminal, await terminal.web.post('/v0/dead-letters/rebuild'), options);

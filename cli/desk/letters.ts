@@ -1,0 +1,196 @@
+// The subcommands of `dead-letters` that only read.
+import { isUtf8 } from 'node:buffer';
+import type { Static } from 'typebox';
+import { EXIT, WebError } from '../../apis/web/client.ts';
+import type { ExportedLetter, ExportPage } from '../../apis/web/dead-letters/export.ts';
+import type * as schemas from '../../apis/web/dead-letters/letter.ts';
+import { counted } from '../../runtime/progress.ts';
+import type { ListOptions } from '../web-command.ts';
+import { list, mistake, type Page, printList } from './lists.ts';
+import { attemptLines, relativeLines, stackLines, standingOf } from './messages.ts';
+import {
+  CAUSE_COLUMNS,
+  type Filter,
+  type FilterOptions,
+  readCauses,
+  readFilter,
+  readIds,
+  shortId,
+} from './selection.ts';
+import type { Terminal } from './terminal.ts';
+import { ago, type Column, escapeControls, fields, moment, number, section, table } from './text.ts';
+
+type Letter = Static<typeof schemas.Letter>;
+export type LetterDetails = Static<typeof schemas.LetterDetails>;
+
+const LETTERS = { path: '/v0/dead-letters', field: 'dead_letters', none: 'No letter matches.' };
+const COLUMNS: Column<Letter>[] = [
+  { title: 'ID', of: ({ message_id: id }) => id },
+  { title: 'died', of: ({ died_at: at }) => ago(at), isRight: true },
+  { title: 'kind', of: ({ kind }) => kind },
+  { title: 'state', of: ({ state }) => (state === 'dead' ? '' : state), isOptional: true },
+  { title: 'cause', of: ({ cause_key: key }) => shortId(key) },
+  { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
+  { title: 'error', of: ({ error_message: error }) => error, isText: true },
+];
+
+const notALetter = (id: string) =>
+  mistake(`Message ${id} is neither dead nor discarded. "order-ingestion messages show ${id}" shows its state.`);
+
+export async function listLetters(
+  terminal: Terminal,
+  given: readonly string[],
+  options: FilterOptions & ListOptions,
+): Promise<number> {
+  const ids = readIds(given, options);
+  const shown = { ...LETTERS, columns: COLUMNS };
+  if (ids.length === 0)
+    return list(terminal, { ...shown, query: await readFilter(terminal, options), limit: options.limit });
+  const rows: Letter[] = [];
+  for (const id of ids) {
+    const [letter] = (await terminal.web.get<Page<'dead_letters', Letter>>(LETTERS.path, { message_id: id }))
+      .dead_letters;
+    if (!letter) throw notALetter(id);
+    rows.push(letter);
+  }
+  return printList(terminal, { rows, more: false }, shown);
+}
+
+export async function listCauses(terminal: Terminal, options: FilterOptions & ListOptions): Promise<number> {
+  const causes = await readCauses(terminal, await readFilter(terminal, options), options.limit);
+  return printList(terminal, causes, { field: 'causes', columns: CAUSE_COLUMNS, none: LETTERS.none });
+}
+
+export interface ShowOptions extends FilterOptions {
+  body?: boolean;
+  original?: boolean;
+}
+
+/** The number of characters of a body that are shown with a letter. */
+const BODY_SHOWN = 4_000;
+
+/** Without an ID, it shows the newest letter that matches. */
+export async function showLetter(terminal: Terminal, given: string | undefined, options: ShowOptions): Promise<number> {
+  const { web, width } = terminal;
+  let [id] = readIds(given === undefined ? [] : [given], options);
+  if (id === undefined) {
+    const query = { ...(await readFilter(terminal, options)), limit: 1 };
+    id = (await web.get<Page<'dead_letters', Letter>>(LETTERS.path, query)).dead_letters[0]?.message_id;
+    if (id === undefined) throw mistake(LETTERS.none);
+  }
+  if (options.body || options.original) {
+    await terminal.write(await web.download(`/v0/dead-letters/${id}/${options.body ? 'body' : 'original'}`));
+    return EXIT.ok;
+  }
+  const letter = await web.get<LetterDetails>(`/v0/dead-letters/${id}`);
+  const { body, received, died_at: died, cause_key: cause } = letter;
+  const whole = terminal.command(`dead-letters show ${id} --body`);
+  terminal.print(letter, () => [
+    ...fields(
+      [
+        ['ID', letter.message_id],
+        ['kind', letter.kind],
+        ['source', letter.source],
+        ['title', letter.title],
+        ['state', letter.state],
+        ['line', standingOf(letter.line)],
+        ['died', died && `${moment(died)} (${ago(died)})`],
+        ['reason', letter.reason],
+        ['cause', cause && shortId(cause)],
+        ['error', letter.error_message],
+        ['cycle', String(letter.cycle)],
+        ['redrive', letter.sends_back ? 'sends it back to the queue in which it died' : null],
+      ],
+      width,
+    ),
+    '',
+    ...stackLines(letter.error_stack),
+    ...attemptLines(letter.timeline, width),
+    ...section('HISTORY', table(HISTORY_COLUMNS, letter.history, width)),
+    ...relativeLines(letter, width),
+    ...section('RECEIVED', received ? [JSON.stringify({ ...received, original: undefined })] : []),
+    ...(body
+      ? [
+          `BODY (${counted(body.bytes, 'byte')}${body.encoding === 'base64' ? ', in Base64' : ''})`,
+          ...body.text.slice(0, BODY_SHOWN).split('\n'),
+          ...(body.cut || body.text.length > BODY_SHOWN
+            ? ['This is only its beginning. To get all of it:', whole]
+            : []),
+        ]
+      : ['The body is no longer kept.']),
+  ]);
+  return EXIT.ok;
+}
+
+const HISTORY_COLUMNS: Column<LetterDetails['history'][number]>[] = [
+  { title: 'time', of: ({ at }) => moment(at) },
+  { title: 'action', of: ({ action }) => action },
+  { title: 'by', of: ({ actor }) => actor, isOptional: true },
+  { title: 'comment', of: ({ comment }) => comment, isText: true, isOptional: true },
+];
+
+/** Writes a line of JSON for each letter. It holds one page at a time, and continues where it was after a restart of the web process. */
+export async function exportLetters(
+  terminal: Terminal,
+  given: readonly string[],
+  options: FilterOptions,
+): Promise<number> {
+  const { web, persist, progress, write } = terminal;
+  const ids = readIds(given, options);
+  const queries: Filter[] =
+    ids.length > 0 ? ids.map((id) => ({ message_id: id })) : [await readFilter(terminal, options)];
+  let count = 0;
+  for (const query of queries) {
+    let after: string | undefined;
+    do {
+      const read = () => web.get<ExportPage>('/v0/dead-letters/export', { ...query, after });
+      // A web process that was never reached is not worth waiting for.
+      const { dead_letters: letters, next } = await (count === 0 ? read() : persist(read));
+      if (query.message_id !== undefined && letters.length === 0) throw notALetter(query.message_id);
+      let lines = '';
+      for (const letter of letters) {
+        if (letter.body || letter.body_bytes === null) {
+          lines += lineOf(letter, letter.body && Buffer.from(letter.body.text, letter.body.encoding));
+          continue;
+        }
+        await write(lines + lineOf(letter, await readLargeBody(terminal, letter.message_id)));
+        lines = '';
+      }
+      if (lines !== '') await write(lines);
+      count += letters.length;
+      progress.show(`exported ${number(count)} letters`);
+      after = next ?? undefined;
+    } while (after !== undefined);
+  }
+  progress.clear();
+  terminal.note(`Exported ${counted(count, 'letter')}.`);
+  return EXIT.ok;
+}
+
+/** Resolves with null if the body cannot be had, so that one letter does not end the export. */
+const readLargeBody = ({ web, persist, note }: Terminal, id: string): Promise<Buffer | null> =>
+  persist(() => web.download(`/v0/dead-letters/${id}/body`)).catch((error: unknown) => {
+    if (!(error instanceof WebError && error.status === 404)) throw error;
+    note(`The export lacks the body of ${id}. ${error.message}`);
+    return null;
+  });
+
+/** A body of JSON is copied as text, so that its numbers keep all their digits. Any other body is written in Base64. */
+function lineOf(letter: ExportedLetter, body: Buffer | null): string {
+  const json = body ? jsonIn(body) : 'null';
+  const field = json === undefined ? `"body_base64":"${body?.toString('base64') ?? ''}"` : `"body":${json}`;
+  return `${escapeControls(`${JSON.stringify({ ...letter, product: undefined, body: undefined }).slice(0, -1)},${field}}`)}\n`;
+}
+
+/** Returns the bytes as one line of JSON, or undefined if they are not JSON. */
+export function jsonIn(bytes: Buffer): string | undefined {
+  if (!isUtf8(bytes)) return undefined;
+  const text = bytes.toString();
+  try {
+    JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  // JSON allows line breaks only between its tokens.
+  return text.replace(/[\n\r]/g, ' ');
+}

@@ -1,0 +1,73 @@
+// Reads and prints the lists of the API, which come in pages.
+import { EXIT, type Query } from '../../apis/web/client.ts';
+import { CodedError } from '../../runtime/logger.ts';
+import type { Terminal } from './terminal.ts';
+import { type Column, number, table } from './text.ts';
+
+/** The largest page that every list allows. */
+const PAGE = 100;
+
+/** An error for a command that cannot be carried out as it is written. */
+export const mistake = (message: string): CodedError => new CodedError('COMMAND_INVALID', message);
+
+export const isId = (text: string): boolean => /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text);
+
+/** Throws unless the text is an ID, so that it is safe in a path. */
+export function readId(text: string): string {
+  if (isId(text)) return text.toLowerCase();
+  throw mistake(`"${text}" is not an ID. Give the whole ID, with its 36 characters.`);
+}
+
+export type Page<Field extends string, Row> = Record<Field, Row[]> & { next: string | null };
+
+export interface Listing {
+  path: string;
+  /** The field of a page that has its rows. */
+  field: string;
+  query?: Query;
+  limit: number;
+}
+
+export interface Listed<Row> {
+  rows: Row[];
+  /** Whether the list goes on after the limit. */
+  more: boolean;
+}
+
+export async function readList<Row, Answer extends { next: string | null } = { next: string | null }>(
+  { web }: Pick<Terminal, 'web'>,
+  { path, field, query, limit }: Listing,
+  onPage?: (page: Answer) => void,
+): Promise<Listed<Row>> {
+  const rows: Row[] = [];
+  let after: string | undefined;
+  do {
+    const page = await web.get<Answer & Record<string, Row[] | undefined>>(path, {
+      ...query,
+      after,
+      limit: Math.min(PAGE, limit - rows.length),
+    });
+    onPage?.(page);
+    rows.push(...(page[field] ?? []));
+    after = page.next ?? undefined;
+  } while (after !== undefined && rows.length < limit);
+  return { rows, more: after !== undefined };
+}
+
+/** Prints a list as a table, or as JSON with the rows under `field`. `none` is the text for an empty list. */
+export function printList<Row>(
+  terminal: Terminal,
+  { rows, more }: Listed<Row>,
+  { field, columns, none }: { field: string; columns: readonly Column<Row>[]; none: string },
+): number {
+  terminal.print({ [field]: rows, more }, () => (rows.length === 0 ? [none] : table(columns, rows, terminal.width)));
+  if (more) terminal.note(`These are the first ${number(rows.length)}. --limit shows more.`);
+  return EXIT.ok;
+}
+
+export async function list<Row>(
+  terminal: Terminal,
+  listing: Listing & { columns: readonly Column<Row>[]; none: string },
+): Promise<number> {
+  return printList(terminal, await readList<Row>(terminal, listing), listing);
+}

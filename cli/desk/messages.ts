@@ -1,0 +1,140 @@
+// Finds, shows and changes messages in any state.
+import type { Static } from 'typebox';
+import { EXIT } from '../../apis/web/client.ts';
+import type { MessageDetails, TimelineAttempt } from '../../apis/web/messages/details.ts';
+import type { Relative, Relatives } from '../../apis/web/messages/relatives.ts';
+import type { FoundMessage, FoundPage } from '../../apis/web/messages/search.ts';
+import type { ScheduledPage, WaitingChange } from '../../apis/web/waiting/scheduled.ts';
+import type { Standing } from '../../apis/web/waiting/standing.ts';
+import { counted } from '../../runtime/progress.ts';
+import type { ListOptions } from '../web-command.ts';
+import { list, printList, readId, readList } from './lists.ts';
+import type { Terminal } from './terminal.ts';
+import { ago, type Column, fields, moment, section, table } from './text.ts';
+
+export interface FindOptions extends ListOptions {
+  kind?: string;
+  state?: string;
+}
+
+export async function findMessages(
+  terminal: Terminal,
+  words: readonly string[],
+  { kind, state, limit }: FindOptions,
+): Promise<number> {
+  const query = { q: words.length > 0 ? words.join(' ') : undefined, kind, state };
+  const seen = { keysSearched: true };
+  const found = await readList<FoundMessage, FoundPage>(
+    terminal,
+    { path: '/v0/messages', field: 'messages', query, limit },
+    ({ searched, keys_searched: keysSearched }) => {
+      seen.keysSearched &&= keysSearched;
+      terminal.progress.show(`searched ${Math.floor(searched * 100)}% of the messages`, searched);
+    },
+  );
+  if (query.q !== undefined && !seen.keysSearched)
+    terminal.note('Keys and groups were not searched, because that requires a login. Set API_TOKEN.');
+  return printList(terminal, found, {
+    field: 'messages',
+    none: 'No message matches.',
+    columns: [
+      { title: 'ID', of: ({ message_id: id }) => id },
+      { title: 'changed', of: ({ changed_at: at }) => ago(at), isRight: true },
+      { title: 'kind', of: (message) => message.kind },
+      { title: 'state', of: (message) => message.state },
+      { title: 'matched', of: ({ matched }) => matched, isOptional: true },
+      { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
+    ],
+  });
+}
+
+export async function showMessage({ web, print, command, width }: Terminal, id: string): Promise<number> {
+  const message = await web.get<MessageDetails>(`/v0/messages/${readId(id)}`);
+  const { state, settled_at: settled, next_attempt_at: due } = message;
+  print(message, () => [
+    ...fields(
+      [
+        ['ID', message.message_id],
+        ['kind', message.kind],
+        ['source', message.source],
+        ['title', message.title],
+        ['state', state],
+        ['line', standingOf(message.line)],
+        ['settled', settled && `${moment(settled)} (${ago(settled)})`],
+        ['due', due && moment(due)],
+        ['reason', message.reason],
+        ['error', message.error?.message],
+      ],
+      width,
+    ),
+    '',
+    ...stackLines(message.stack),
+    ...attemptLines(message.timeline, width),
+    ...relativeLines(message, width),
+    ...(state === 'dead' || state === 'discarded'
+      ? ['To see its body and its history:', `  ${command(`dead-letters show ${message.message_id}`)}`]
+      : []),
+  ]);
+  return EXIT.ok;
+}
+
+export async function changeMessage({ web, print }: Terminal, change: string, id: string): Promise<number> {
+  const answer = await web.post<Static<typeof WaitingChange>>(`/v0/messages/${readId(id)}/${change}`);
+  print(answer, () => [`Message ${answer.message_id} is ${answer.result} now.`]);
+  return EXIT.ok;
+}
+
+export const listScheduled = (terminal: Terminal, { kind, limit }: FindOptions): Promise<number> =>
+  list<Static<typeof ScheduledPage>['messages'][number]>(terminal, {
+    ...{ path: '/v0/scheduled-messages', field: 'messages', query: { kind }, limit, none: 'No message is scheduled.' },
+    columns: [
+      { title: 'ID', of: ({ message_id: id }) => id },
+      { title: 'due', of: ({ due_at: at }) => moment(at) },
+      { title: 'kind', of: (message) => message.kind },
+      { title: 'title', of: ({ title }) => title, isText: true, isOptional: true },
+    ],
+  });
+
+/** Says where a message stands in the line of its lane. */
+export function standingOf(standing: Standing | undefined): string | undefined {
+  if (!standing) return undefined;
+  const { lane, group, status, behind, waiting, service } = standing;
+  return [
+    `${status} in lane ${lane}`,
+    group && `group ${group}`,
+    behind && `behind ${behind}`,
+    waiting && `${counted(waiting, 'message')} behind it`,
+    service && `waits for ${service}`,
+  ]
+    .filter((part) => typeof part === 'string' && part !== '')
+    .join(', ');
+}
+
+export const stackLines = (stack: string | null | undefined): string[] => section('STACK', stack?.split('\n') ?? []);
+
+const ATTEMPT_COLUMNS: Column<TimelineAttempt>[] = [
+  { title: 'cycle', of: ({ cycle }) => cycle, isOptional: true },
+  { title: 'attempt', of: ({ attempt }) => attempt },
+  { title: 'time', of: ({ at }) => at && moment(at) },
+  { title: 'outcome', of: ({ outcome, record }) => outcome ?? `(record ${record.replace('_', ' ')})` },
+  { title: 'step', of: ({ step }) => step, isOptional: true },
+  { title: 'ms', of: ({ duration_ms: took }) => took && Math.round(took) },
+  { title: 'error', of: ({ error }) => error?.message, isText: true, isOptional: true },
+];
+
+export const attemptLines = (timeline: readonly TimelineAttempt[], width: number): string[] =>
+  section('ATTEMPTS', table(ATTEMPT_COLUMNS, timeline, width));
+
+const RELATIVE_COLUMNS: Column<Relative>[] = [
+  { title: 'ID', of: ({ message_id: id }) => id },
+  { title: 'kind', of: ({ kind }) => kind },
+  { title: 'state', of: ({ state }) => state },
+];
+
+export const relativeLines = (
+  { parent, follow_ups: sent = [], more_follow_ups: more }: Relatives,
+  width: number,
+): string[] => [
+  ...section('SENT BY', table(RELATIVE_COLUMNS, parent ? [parent] : [], width)),
+  ...section(more ? 'LAST FOLLOW-UPS' : 'FOLLOW-UPS', table(RELATIVE_COLUMNS, sent, width)),
+];

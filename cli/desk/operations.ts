@@ -1,0 +1,195 @@
+// Lists, shows, changes and follows the operations of the desk.
+import type { Static } from 'typebox';
+import { EXIT } from '../../apis/web/client.ts';
+import type * as schemas from '../../apis/web/dead-letters/operations.ts';
+import type { AuditPage } from '../../apis/web/login/audit.ts';
+import type { Overview } from '../../apis/web/overview/schema.ts';
+import { counted } from '../../runtime/progress.ts';
+import type { ListOptions, WaitOptions } from '../web-command.ts';
+import { list, readId } from './lists.ts';
+import type { Terminal } from './terminal.ts';
+import { ago, type Column, fields, moment, number, wrap } from './text.ts';
+
+export type Operation = Static<typeof schemas.Operation>;
+
+/** Milliseconds without progress after which a command that waits looks for the reason. */
+const EXPLAIN_AFTER = 10_000;
+
+const hasOutcomes = ({ kind }: Operation): boolean => kind === 'redrive' || kind === 'edit';
+
+/** The number of messages that were sent, and are neither stored nor dead again yet. */
+const pendingIn = (operation: Operation): number => {
+  const { sent, stored, dead_again: dead } = operation.messages;
+  return hasOutcomes(operation) ? Math.max(0, sent - stored - dead) : 0;
+};
+
+/** An operation is `done` once it has sent everything, which may be long before the outcomes. */
+const isWorking = (operation: Operation): boolean =>
+  operation.state === 'running' || (operation.state === 'done' && pendingIn(operation) > 0);
+
+export const isOpen = (operation: Operation): boolean =>
+  isWorking(operation) || operation.state === 'paused' || operation.state === 'stopped';
+
+const stateOf = (operation: Operation): string => (isWorking(operation) ? 'running' : operation.state);
+
+function exitCodeOf(operation: Operation): number {
+  if (isWorking(operation) || operation.state === 'paused') return EXIT.inProgress;
+  return operation.state === 'done' && operation.messages.dead_again === 0 ? EXIT.ok : EXIT.wrong;
+}
+
+function countsOf(operation: Operation): string {
+  const { total, waiting, sent, stored, dead_again: dead, skipped } = operation.messages;
+  const others = { 'dead again': dead, 'in flight': pendingIn(operation), 'not started': waiting, skipped };
+  return [
+    hasOutcomes(operation)
+      ? `${number(stored)} of ${number(total)} stored`
+      : `${number(sent)} of ${number(total)} done`,
+    ...Object.entries(others).flatMap(([name, count]) => (count > 0 ? `${number(count)} ${name}` : [])),
+  ].join(', ');
+}
+
+export const OPERATION_COLUMNS: Column<Operation>[] = [
+  { title: 'ID', of: ({ id }) => id },
+  { title: 'started', of: ({ started_at: at }) => ago(at), isRight: true },
+  { title: 'action', of: ({ kind }) => kind },
+  { title: 'state', of: stateOf },
+  { title: 'messages', of: (operation) => `${countsOf(operation)} (by ${operation.actor})`, isText: true },
+];
+
+export const listOperations = (terminal: Terminal, { kind, limit }: ListOptions & { kind?: string }): Promise<number> =>
+  list(terminal, {
+    ...{ path: '/v0/operations', field: 'operations', query: { kind }, limit },
+    ...{ columns: OPERATION_COLUMNS, none: 'There are no operations.' },
+  });
+
+export async function showOperation(terminal: Terminal, id: string, options: WaitOptions): Promise<number> {
+  const operation = await terminal.web.get<Operation>(`/v0/operations/${readId(id)}`);
+  return exitCodeOf(await report(terminal, operation, options));
+}
+
+export async function changeOperation(
+  terminal: Terminal,
+  change: string,
+  id: string,
+  options: WaitOptions,
+): Promise<number> {
+  return reportChange(terminal, await terminal.web.post(`/v0/operations/${readId(id)}/${change}`), options);
+}
+
+/** Prints an operation that was just started or changed. Without `--wait`, that alone is a success. */
+export async function reportChange(terminal: Terminal, operation: Operation, options: WaitOptions): Promise<number> {
+  const last = await report(terminal, operation, options);
+  return options.wait ? exitCodeOf(last) : EXIT.ok;
+}
+
+async function report(terminal: Terminal, first: Operation, { wait, timeout }: WaitOptions): Promise<Operation> {
+  const operation = wait && isWorking(first) ? await follow(terminal, first, timeout) : first;
+  const { id, kind, actor, kinds, filter, canary, rate, started_at: started } = operation;
+  terminal.print(operation, () => [
+    ...fields(
+      [
+        ['operation', id],
+        ['action', `${kind}, by ${actor} at ${moment(started)}`],
+        ['comment', operation.comment],
+        ['kinds', kinds.join(', ')],
+        ['filter', filter && describeFilter(filter)],
+        [
+          'canary',
+          canary && `step of ${number(canary.step)}, of which ${percent(canary.max_dead_share)} may die again`,
+        ],
+        ['rate', rate === null ? null : `${number(rate)}/s`],
+        ['state', stateOf(operation)],
+        ['waits for', operation.waits_for],
+        ['messages', countsOf(operation)],
+      ],
+      terminal.width,
+    ),
+    '',
+    ...verdictOf(operation, terminal),
+  ]);
+  return operation;
+}
+
+const percent = (share: number): string =>
+  share.toLocaleString('en-US', { style: 'percent', maximumFractionDigits: 2 });
+
+/** `product` repeats the title under its earlier name. */
+const describeFilter = (filter: NonNullable<Operation['filter']>): string =>
+  Object.entries(filter)
+    .flatMap(([name, value]) => (name === 'product' ? [] : `${name}=${value}`))
+    .join(' ');
+
+function verdictOf(operation: Operation, { command, width }: Terminal): string[] {
+  const { id, kind, state, stopped_by: stop, messages } = operation;
+  const say = (text: string, words?: string) => [...wrap(text, width), ...(words ? [`  ${command(words)}`] : [])];
+  if (isWorking(operation)) return say(`The ${kind} is running. To follow it:`, `operations show ${id} --wait`);
+  if (stop)
+    return [
+      ...say(`STOPPED by the canary: ${number(stop.dead_again)} of ${counted(stop.sent, 'message')} died again.`),
+      ...(stop.error === null ? [] : wrap(stop.error, width, '  ')),
+      ...say('Fix the cause. Then cancel this operation, and start another redrive:', `operations cancel ${id}`),
+      ...say('Or continue without the messages that died again:', `operations resume ${id} --wait`),
+    ];
+  if (state === 'paused') return say(`The ${kind} is paused. To continue:`, `operations resume ${id} --wait`);
+  if (state === 'cancelled')
+    return say(`The ${kind} was canceled. It left ${counted(messages.waiting, 'letter')} unchanged.`);
+  if (messages.dead_again > 0)
+    return say(
+      `NOT ALL STORED: ${counted(messages.dead_again, 'message')} died again. To see why:`,
+      `dead-letters causes --since ${operation.started_at}`,
+    );
+  return say(messages.skipped > 0 ? 'Done. The skipped letters had been changed in the meantime.' : 'Done.');
+}
+
+/** Resolves with the operation once it no longer works, or the user stops waiting. */
+async function follow(terminal: Terminal, first: Operation, timeout: number | undefined): Promise<Operation> {
+  const { web, progress, note } = terminal;
+  const { id, kind } = first;
+  const said = new Set<string>();
+  let unchanged = { counts: '', since: performance.now() };
+  note(`Waiting for ${kind} ${id}.`);
+
+  const read = async () => {
+    const operation = await web.get<Operation>(`/v0/operations/${id}`);
+    const { total, waiting } = operation.messages;
+    const counts = countsOf(operation);
+    progress.show(counts, (total - waiting - pendingIn(operation)) / Math.max(1, total));
+    if (counts !== unchanged.counts) unchanged = { counts, since: performance.now() };
+    else if (performance.now() - unchanged.since > EXPLAIN_AFTER) {
+      unchanged.since = performance.now();
+      // The explanation is optional, so its failure must not end the waiting.
+      const overview = await web.get<Overview>('/v0/overview').catch(() => undefined);
+      for (const [key, text] of overview ? delaysOf(operation, overview) : []) {
+        if (!said.has(key)) note(text);
+        said.add(key);
+      }
+    }
+    return operation;
+  };
+  const goesOn = `The ${kind} continues on the server. To follow it:\n  ${terminal.command(`operations show ${id} --wait`)}`;
+  return (await terminal.watch(read, (operation) => !isWorking(operation), goesOn, timeout)) ?? first;
+}
+
+/** What may keep the messages of an operation waiting. Each text has a key that stays the same while its numbers change. */
+function delaysOf({ kinds, waits_for: waitsFor }: Operation, overview: Overview): [key: string, text: string][] {
+  const own = overview.kinds.filter(({ kind }) => kinds.includes(kind));
+  const problems = [...overview.problems, ...own.flatMap(({ problems }) => problems)];
+  const delays: [string, string][] = problems
+    .filter(({ code }) => code !== 'dead_letters')
+    .map(({ code, name = '', text }) => [`${code} ${name}`, text]);
+  if (waitsFor !== null) delays.push(['broker', `The operation waits for the broker: ${waitsFor}`]);
+  if (own.some(({ retries }) => retries > 0))
+    delays.push(['retries', 'Some messages wait for a retry. A redriven message gets all its attempts again.']);
+  return delays;
+}
+
+export const listAudit = (terminal: Terminal, { limit }: ListOptions): Promise<number> =>
+  list<Static<typeof AuditPage>['entries'][number]>(terminal, {
+    ...{ path: '/v0/audit', field: 'entries', limit, none: 'The audit log is empty.' },
+    columns: [
+      { title: 'time', of: ({ at }) => moment(at) },
+      { title: 'by', of: ({ actor }) => actor },
+      { title: 'action', of: ({ action }) => action },
+      { title: 'detail', of: ({ detail }) => JSON.stringify(detail), isText: true },
+    ],
+  });

@@ -1,0 +1,78 @@
+// Turns the IDs and filters of a command into what the API takes.
+import type { Static } from 'typebox';
+import type { LetterGroup } from '../../apis/web/dead-letters/dead-letters.ts';
+import { isId, type Listed, mistake, readId, readList } from './lists.ts';
+import type { Terminal } from './terminal.ts';
+import { ago, type Column, table } from './text.ts';
+
+export interface FilterOptions {
+  kind?: string;
+  cause?: string;
+  source?: string;
+  reason?: string;
+  title?: string;
+  /** In ISO 8601. */
+  since?: string;
+  until?: string;
+  discarded?: boolean;
+}
+
+export type Filter = Record<string, string | undefined>;
+export type Cause = Static<typeof LetterGroup>;
+
+/** The number of causes among which `--cause` searches, and that an error lists. */
+const MOST_CAUSES = { searched: 5_000, listed: 10 };
+
+export const shortId = (causeKey: string): string => causeKey.slice(0, 8);
+
+export const CAUSE_COLUMNS: Column<Cause>[] = [
+  { title: 'cause', of: ({ cause_key: key }) => shortId(key) },
+  { title: 'letters', of: ({ count }) => count },
+  { title: 'last', of: ({ last_died_at: at }) => ago(at), isRight: true },
+  { title: 'kind', of: ({ kinds }) => kinds.map(({ kind }) => kind).join(', ') },
+  { title: 'error', of: ({ cause }) => cause, isText: true },
+];
+
+export const readCauses = (terminal: Terminal, query: Filter, limit: number): Promise<Listed<Cause>> =>
+  readList(terminal, { path: '/v0/dead-letters/groups', field: 'groups', query, limit });
+
+export const hasFilter = ({ kind, cause, source, reason, title, since, until }: FilterOptions): boolean =>
+  [kind, cause, source, reason, title, since, until].some((value) => value !== undefined);
+
+/** Throws if there are both IDs and filters, because it would not be clear which letters are meant. */
+export function readIds(ids: readonly string[], options: FilterOptions): string[] {
+  if (ids.length > 0 && hasFilter(options)) throw mistake('Give either IDs or filters, but not both.');
+  return [...new Set(ids.map(readId))];
+}
+
+/** Rejects if `--cause` does not name exactly one cause of the letters that the other options select. */
+export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
+  const { kind, cause, source, reason, title, since, until, discarded } = options;
+  const state = discarded ? 'discarded' : 'dead';
+  const filter = { state, kind, source, reason, title, died_from: since, died_before: until };
+  if (cause === undefined || isId(cause)) return { ...filter, cause_key: cause };
+  const { rows: causes, more } = await readCauses(terminal, filter, MOST_CAUSES.searched);
+  const matching = matchingCauses(causes, cause);
+  const [found] = matching;
+  // A text might also be part of a cause that was not read.
+  if (found && matching.length === 1 && (!more || found.cause_key.startsWith(cause)))
+    return { ...filter, cause_key: found.cause_key };
+
+  const listed = (some: Cause[]) => table(CAUSE_COLUMNS, some.slice(0, MOST_CAUSES.listed), terminal.width).join('\n');
+  if (matching.length > 1)
+    throw mistake(`--cause "${cause}" matches ${matching.length} causes. Give the ID of one:\n${listed(matching)}`);
+  if (more)
+    throw mistake('There are too many causes to search. Add a filter such as --kind, or give the whole cause_key.');
+  if (causes.length === 0)
+    throw mistake(`--cause "${cause}" matches no cause, because no ${state} letter is selected.`);
+  throw mistake(
+    `--cause "${cause}" matches no cause of the selected letters. The most frequent are:\n${listed(causes)}`,
+  );
+}
+
+/** An ID takes precedence over a text. Examples are not searched, because a value in one letter does not describe its whole cause. */
+function matchingCauses(causes: readonly Cause[], asked: string): Cause[] {
+  const piece = asked.toLowerCase();
+  const byId = piece.length < 8 ? [] : causes.filter(({ cause_key: key }) => key.startsWith(piece));
+  return byId.length > 0 ? byId : causes.filter(({ cause }) => cause.toLowerCase().includes(piece));
+}

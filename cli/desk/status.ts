@@ -1,0 +1,159 @@
+// Answers whether anything is wrong. The answer comes last, where a terminal shows it.
+import { titleOfSource, verdictOf } from '../../apis/web/balance/balance-cli.ts';
+import type { Balance } from '../../apis/web/balance/schema.ts';
+import { EXIT, WebError } from '../../apis/web/client.ts';
+import type { KindOverview, Overview, TableOverview } from '../../apis/web/overview/schema.ts';
+import { BLOCKED_COLUMNS, type BlockedGroup, type Lane, LANE_COLUMNS } from './lanes.ts';
+import { type Listed, mistake, readList } from './lists.ts';
+import { isOpen, type Operation, OPERATION_COLUMNS } from './operations.ts';
+import { CAUSE_COLUMNS, readCauses, shortId } from './selection.ts';
+import type { Terminal } from './terminal.ts';
+import { type Column, duration, fields, section, table, wrap } from './text.ts';
+
+/** The number of causes and blocked groups that are shown, and of the latest operations among which open ones are sought. */
+const MOST = { causes: 10, groups: 5, operations: 50 };
+
+const kindColumns = (now: number): Column<KindOverview>[] => [
+  { title: 'kind', of: ({ kind }) => kind },
+  { title: 'rate/s', of: ({ rate }) => rate && Number(rate.toFixed(rate < 10 ? 1 : 0)), isRight: true },
+  { title: 'backlog', of: ({ backlog }) => backlog },
+  { title: 'oldest', of: ({ oldest_waiting_at: at }) => at && duration((now - Date.parse(at)) / 1_000), isRight: true },
+  { title: 'retries', of: ({ retries }) => retries },
+  { title: 'scheduled', of: ({ scheduled }) => scheduled, isOptional: true },
+  { title: 'blocked', of: ({ blocked }) => blocked, isOptional: true },
+  { title: 'stored', of: ({ stored }) => stored },
+  { title: 'dead', of: ({ dead }) => dead },
+];
+
+const TABLE_COLUMNS: Column<TableOverview>[] = [
+  { title: 'table', of: ({ table: name }) => name },
+  { title: 'source', of: ({ source }) => source },
+  { title: 'state', of: ({ state }) => state },
+  { title: 'rows', of: ({ rows }) => rows, isRight: true },
+  { title: 'unpublished', of: ({ unpublished }) => unpublished, isRight: true },
+  { title: 'lag', of: ({ lag_seconds: lag }) => (lag === null ? null : duration(lag)), isRight: true },
+  { title: 'dead', of: ({ dead }) => dead },
+  { title: 'kind', of: ({ kind, table: name }) => (kind === name ? '' : kind), isText: true, isOptional: true },
+];
+
+const BOOK_COLUMNS: Column<Balance['sources'][number]>[] = [
+  { title: 'source', of: ({ source }) => titleOfSource(source) },
+  { title: 'rows', of: ({ rows }) => rows, isRight: true },
+  { title: 'unpublished', of: ({ unpublished }) => unpublished, isOptional: true },
+  { title: 'in flight', of: ({ in_flight: count }) => count, isRight: true },
+  { title: 'scheduled', of: ({ scheduled = 0 }) => scheduled, isOptional: true },
+  { title: 'blocked', of: ({ blocked = 0 }) => blocked, isOptional: true },
+  { title: 'filtered', of: ({ filtered = 0 }) => filtered, isOptional: true },
+  { title: 'stored', of: ({ stored }) => stored },
+  { title: 'dead', of: ({ dead }) => dead },
+  { title: 'discarded', of: ({ discarded }) => discarded },
+  { title: 'difference', of: ({ difference }) => difference, isRight: true },
+];
+
+export async function showStatus(terminal: Terminal, { kind }: { kind?: string }): Promise<number> {
+  const { web, width, command } = terminal;
+  // This request comes first, so that a refusal or a login happens only once.
+  const overview = narrowed(await web.get<Overview>('/v0/overview'), kind);
+  const [all, causes, blocked, latest, books] = await Promise.all([
+    web.get<{ lanes: Lane[] }>('/v0/lanes'),
+    readCauses(terminal, { state: 'dead', kind }, MOST.causes),
+    readList<BlockedGroup>(terminal, { path: '/v0/blocked-groups', field: 'groups', limit: MOST.groups }),
+    readList<Operation>(terminal, {
+      path: '/v0/operations',
+      field: 'operations',
+      query: { kind },
+      limit: MOST.operations,
+    }),
+    readBooks(terminal),
+  ]);
+  const lanes = all.lanes.filter(({ kinds }) => kind === undefined || kinds.includes(kind));
+  const groups = blocked.rows.filter(({ dead_letter: letter }) => kind === undefined || letter.kind === kind);
+  const operations = latest.rows.filter(isOpen);
+  const problems = problemsIn(overview);
+
+  const isWrong = books.code === EXIT.wrong || problems.some(({ severity }) => severity !== 'unknown');
+  const isKnown = books.code !== EXIT.failed && problems.length === 0;
+  const code = isWrong ? EXIT.wrong : isKnown ? EXIT.ok : EXIT.failed;
+  const verdict = isWrong ? 'wrong' : isKnown ? 'ok' : 'unknown';
+  const { as_of, kinds, tables } = overview;
+  const answer = {
+    verdict,
+    as_of,
+    problems,
+    kinds,
+    tables,
+    lanes,
+    causes: causes.rows,
+    blocked_groups: groups,
+    operations,
+  };
+
+  const rest = ({ more }: Listed<unknown>, words: string) => (more ? [`To see the others: ${command(words)}`] : []);
+  const [largest] = causes.rows;
+  terminal.print({ ...answer, books: { text: books.text, balance: books.balance } }, () => [
+    ...section('KINDS', table(kindColumns(Date.parse(as_of)), kinds, width)),
+    ...section('TABLES', table(TABLE_COLUMNS, tables, width)),
+    ...section('LANES', table(LANE_COLUMNS, lanes, width)),
+    ...section('BOOKS', [
+      ...table(BOOK_COLUMNS, books.balance?.sources ?? [], width),
+      ...books.text.split('\n').flatMap((line) => wrap(line, width)),
+    ]),
+    ...section('OPEN OPERATIONS', table(OPERATION_COLUMNS, operations, width)),
+    ...section('BLOCKED GROUPS', [...table(BLOCKED_COLUMNS, groups, width), ...rest(blocked, 'groups blocked')]),
+    ...section('DEAD LETTERS BY CAUSE', [
+      ...table(CAUSE_COLUMNS, causes.rows, width),
+      ...rest(causes, 'dead-letters causes'),
+      ...(largest ? [`To see one: ${command(`dead-letters show --cause ${shortId(largest.cause_key)}`)}`] : []),
+    ]),
+    { wrong: 'SOMETHING IS WRONG', unknown: 'NOT EVERYTHING COULD BE CHECKED', ok: 'Nothing is wrong.' }[verdict],
+    ...fields(
+      [
+        ...problems.map(({ severity, about, text }) => [severity, `${about ? `${about}: ` : ''}${text}`] as const),
+        ['problem', books.code === EXIT.wrong ? 'The books do not balance.' : null],
+        ['unknown', books.code === EXIT.failed ? 'The books could not be checked.' : null],
+      ],
+      width,
+    ),
+  ]);
+  return code;
+}
+
+/** Leaves out the other kinds and their tables. Throws if there is no such kind. */
+function narrowed(overview: Overview, name: string | undefined): Overview {
+  if (name === undefined) return overview;
+  const kinds = overview.kinds.filter(({ kind }) => kind === name);
+  if (kinds.length > 0) return { ...overview, kinds, tables: overview.tables.filter(({ kind }) => kind === name) };
+  throw mistake(`There is no kind "${name}". The kinds are: ${overview.kinds.map(({ kind }) => kind).join(', ')}`);
+}
+
+/** The overview repeats a problem for everything that it affects. This list has each one once, with the kind or table that it is about. */
+function problemsIn({ problems, kinds, tables }: Overview) {
+  const all = [
+    ...problems.map((problem) => ({ ...problem, about: null })),
+    ...tables.flatMap((one) =>
+      // A source without an API is not checked, as in the books. Dead letters are reported for their kind.
+      one.problems.flatMap((problem) =>
+        ['not_watched', 'dead_letters'].includes(problem.code) ? [] : { ...problem, about: one.source },
+      ),
+    ),
+    ...kinds.flatMap(({ kind, problems: own }) =>
+      own.map((problem) => ({ ...problem, about: problem.name === undefined ? kind : null })),
+    ),
+  ];
+  const isSame = (one: (typeof all)[number], other: (typeof all)[number]) =>
+    one.code === other.code &&
+    (one.code === 'broker_unavailable' ||
+      (one.text === other.text && (one.about === other.about || one.about === null || other.about === null)));
+  return all.filter((one, index) => all.findIndex((other) => isSame(one, other)) === index);
+}
+
+/** The rest of the status is useful even if the books cannot be read. */
+async function readBooks({ web }: Terminal): Promise<{ code: number; text: string; balance: Balance | null }> {
+  try {
+    const balance = await web.get<Balance>('/v0/balance');
+    return { ...verdictOf(balance), balance };
+  } catch (error) {
+    if (!(error instanceof WebError)) throw error;
+    return { code: EXIT.failed, text: `Unknown: ${error.message}`, balance: null };
+  }
+}

@@ -1,0 +1,44 @@
+import { Command } from 'commander';
+import {
+  EXIT_CODES,
+  inTerminal,
+  type ListOptions,
+  refusingMistakes,
+  subcommand,
+  type WebOptions,
+  withLimit,
+} from './web-command.ts';
+
+const load = () => import('./desk/lanes.ts');
+
+export const lanes = refusingMistakes(new Command('lanes').description('lists, pauses and resumes lanes')).addHelpText(
+  'afterAll',
+  EXIT_CODES,
+);
+
+subcommand(lanes, 'list', 'lists the lanes with their backlog', true).action((options: WebOptions) =>
+  inTerminal(options, async (terminal) => (await load()).listLanes(terminal)),
+);
+
+const CHANGES = {
+  pause: 'lets consumers finish the attempts that are running, and start no others',
+  resume: 'resumes a paused lane',
+};
+for (const [change, description] of Object.entries(CHANGES))
+  subcommand(lanes, `${change} <name>`, description).action((name: string, options: WebOptions) =>
+    inTerminal(options, async (terminal) => (await load()).changeLane(terminal, change, name)),
+  );
+
+export const groups = refusingMistakes(
+  new Command('groups').description('lists the groups of messages that are blocked or held'),
+).addHelpText('afterAll', EXIT_CODES);
+
+withLimit(
+  subcommand(groups, 'blocked [id]', 'lists the blocked groups, or the messages that wait behind this dead letter'),
+).action((id: string | undefined, options: ListOptions) =>
+  inTerminal(options, async (terminal) => (await load()).listBlocked(terminal, id, options)),
+);
+
+withLimit(subcommand(groups, 'held', 'lists the groups that a handler has held')).action((options: ListOptions) =>
+  inTerminal(options, async (terminal) => (await load()).listHeld(terminal, options)),
+);

@@ -1,0 +1,33 @@
+import { Command } from 'commander';
+import type { FindOptions } from './desk/messages.ts';
+import { EXIT_CODES, inTerminal, refusingMistakes, subcommand, type WebOptions, withLimit } from './web-command.ts';
+
+const load = () => import('./desk/messages.ts');
+
+export const messages = refusingMistakes(
+  new Command('messages').description('finds and shows messages in any state, and cancels or runs waiting ones'),
+).addHelpText('afterAll', EXIT_CODES);
+
+withLimit(subcommand(messages, 'find [words...]', 'finds messages by their ID, their key or words of their title'))
+  .option('--kind <name>', 'only this kind of message')
+  .option('--state <state>', 'only this state: waiting, stored, deleted, dead or discarded')
+  .action((words: string[], options: FindOptions) =>
+    inTerminal(options, async (terminal) => (await load()).findMessages(terminal, words, options)),
+  );
+
+subcommand(messages, 'show <id>', 'shows the state of a message and its attempts').action(
+  (id: string, options: WebOptions) =>
+    inTerminal(options, async (terminal) => (await load()).showMessage(terminal, id)),
+);
+
+withLimit(subcommand(messages, 'scheduled', 'lists the messages that were sent for later, soonest first'))
+  .option('--kind <name>', 'only this kind of message')
+  .action((options: FindOptions) =>
+    inTerminal(options, async (terminal) => (await load()).listScheduled(terminal, options)),
+  );
+
+const CHANGES = { cancel: 'cancels a waiting message for good', run: 'makes a waiting message due now' };
+for (const [change, description] of Object.entries(CHANGES))
+  subcommand(messages, `${change} <id>`, description).action((id: string, options: WebOptions) =>
+    inTerminal(options, async (terminal) => (await load()).changeMessage(terminal, change, id)),
+  );

@@ -1,0 +1,43 @@
+import { Command } from 'commander';
+import {
+  asksWeb,
+  EXIT_CODES,
+  inTerminal,
+  type ListOptions,
+  refusingMistakes,
+  subcommand,
+  type WaitOptions,
+  withLimit,
+  withWait,
+} from './web-command.ts';
+
+const load = () => import('./desk/operations.ts');
+
+export const operations = refusingMistakes(
+  new Command('operations').description('follows, pauses, resumes and cancels redrives and other operations'),
+).addHelpText('afterAll', EXIT_CODES);
+
+withLimit(subcommand(operations, 'list', 'lists the operations, newest first', true))
+  .option('--kind <name>', 'only operations with messages of this kind')
+  .action((options: ListOptions & { kind?: string }) =>
+    inTerminal(options, async (terminal) => (await load()).listOperations(terminal, options)),
+  );
+
+withWait(subcommand(operations, 'show <id>', 'shows the progress of an operation')).action(
+  (id: string, options: WaitOptions) =>
+    inTerminal(options, async (terminal) => (await load()).showOperation(terminal, id, options)),
+);
+
+const changing = (change: string, description: string): Command =>
+  subcommand(operations, `${change} <id>`, description).action((id: string, options: WaitOptions) =>
+    inTerminal(options, async (terminal) => (await load()).changeOperation(terminal, change, id, options)),
+  );
+changing('pause', 'pauses an operation');
+withWait(changing('resume', 'resumes an operation that was paused, or stopped by its canary'));
+changing('cancel', 'cancels an operation. The letters that it has not reached stay as they are');
+
+export const audit = withLimit(asksWeb(new Command('audit').description('lists who did what, newest first')))
+  .addHelpText('after', EXIT_CODES)
+  .action((options: ListOptions) =>
+    inTerminal(options, async (terminal) => (await load()).listAudit(terminal, options)),
+  );

@@ -1,0 +1,12 @@
+import { Command } from 'commander';
+import { asksWeb, EXIT_CODES, inTerminal, type WebOptions } from './web-command.ts';
+
+export const status = asksWeb(
+  new Command('status')
+    .description('shows whether anything is wrong: backlog, lag, lanes, dead letters by cause, and the books')
+    .option('--kind <name>', 'leaves out the other kinds'),
+)
+  .addHelpText('after', EXIT_CODES)
+  .action((options: WebOptions & { kind?: string }) =>
+    inTerminal(options, async (terminal) => (await import('./desk/status.ts')).showStatus(terminal, options)),
+  );
