@@ -44,8 +44,8 @@ export const shortestRetentionOf = (kinds: Kinds): number =>
 export const hasRetention = (kinds: Kinds): boolean => shortestRetentionOf(kinds) < Infinity;
 
 /** A sentence to append to an error about a message or an operation that does not exist. It is empty if everything is kept. */
-export const retentionHint = (kinds: Kinds): string =>
-  hasRetention(kinds) ? ' If it was finished, retention may have deleted it.' : '';
+export const retentionHint = (kinds: Kinds, what: 'it' | 'them' = 'it'): string =>
+  hasRetention(kinds) ? ` Retention may have deleted ${what}.` : '';
 
 /**
  * Milliseconds after which the broker drops the copy of a dead letter, or undefined if it does not. Messages only expire at the head of a

@@ -16,6 +16,7 @@ import { claimedMessageId, fieldsOf, isBodyError, MAX_BODY_BYTES, parsedOfKept }
 import { causeUnder } from '../../../messages/cause.ts';
 import { type Hide, maskOf, restoreHidden } from '../../../messages/hide.ts';
 import type { AnyKind, Kinds } from '../../../messages/kind.ts';
+import { retentionHint } from '../../../messages/retention.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { type Received, receivedOf } from '../../../messages/received.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
@@ -142,7 +143,7 @@ export function registerCommands(
   const start = (command: Command) =>
     onDestination(async () => {
       const operation = await startOperation(pool, command);
-      if (operation === undefined) throw await nothingFits(pool, command);
+      if (operation === undefined) throw await nothingFits(pool, command, kinds);
       return shownOperation(operation, kinds);
     });
 
@@ -222,7 +223,7 @@ function selectionOf(asked: Static<typeof selection>, kinds: Kinds): Selection {
   );
 }
 
-async function nothingFits(pool: Pool, { act, selection }: Command): Promise<ApiError> {
+async function nothingFits(pool: Pool, { act, selection }: Command, kinds: Kinds): Promise<ApiError> {
   if ('filter' in selection) {
     return new ApiError(
       400,
@@ -231,7 +232,12 @@ async function nothingFits(pool: Pool, { act, selection }: Command): Promise<Api
     );
   }
   const states = [...new Set((await readStates(pool, selection.messageIds)).values())];
-  if (states.length === 0) return new ApiError(404, 'LETTER_UNKNOWN', 'None of these messages exists. Check the IDs.');
+  if (states.length === 0)
+    return new ApiError(
+      404,
+      'LETTER_UNKNOWN',
+      `None of these messages exists. Check the IDs.${retentionHint(kinds, 'them')}`,
+    );
   const message = `To ${act} letters, they have to be ${TAKES[act]}, but these are ${states.sort().join(', ')}.`;
   return new ApiError(409, 'LETTER_STATE', message);
 }

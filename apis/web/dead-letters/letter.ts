@@ -4,6 +4,7 @@ import { type LetterDetails as KnownDetails, readLetterDetails } from '../../../
 import { readTrail } from '../../../db/destination/failures.ts';
 import { FOLLOW_UP_SOURCE } from '../../../messages/follow-ups.ts';
 import type { Kinds } from '../../../messages/kind.ts';
+import { retentionHint } from '../../../messages/retention.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { HTTP_SOURCE } from '../accept.ts';
@@ -138,7 +139,11 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
     const messageId = request.params.message_id.toLowerCase();
     const letter = await onDestination(() => readLetterDetails(pool, messageId));
     if (letter === undefined)
-      throw new ApiError(404, 'DEAD_LETTER_UNKNOWN', `There is no dead letter ${messageId}. Check the ID.`);
+      throw new ApiError(
+        404,
+        'DEAD_LETTER_UNKNOWN',
+        `There is no dead letter ${messageId}. Check the ID.${retentionHint(kinds)}`,
+      );
     // Payloads of other programs may contain personal data, and their headers credentials, so they always require a login. Follow-ups may repeat them.
     const bodies = [letter.body(), ...letter.events.map(({ bodyBefore }) => bodyBefore)];
     if (

@@ -9,6 +9,7 @@ import { parsedOf } from '../../../messages/body.ts';
 import { titleOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
+import { retentionHint, shortestRetentionOf } from '../../../messages/retention.ts';
 import { maxAttemptsOf } from '../../../messages/retries.ts';
 import { inTime } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
@@ -144,7 +145,7 @@ export function registerMessageDetails(
       return { known, details };
     }
     if (records !== undefined) {
-      const why = `There is no message ${messageId}, or its first attempt has not ended yet. Check the ID, or try again later.`;
+      const why = `There is no message ${messageId}, or its first attempt has not ended yet. Check the ID, or try again later.${retentionHint(kinds)}`;
       throw new ApiError(404, unknownCode, why);
     }
     const why = 'The destination has no such message, and the attempt log does not respond. Try again later.';
@@ -200,7 +201,9 @@ export interface KnownMessage {
 /** Combines the message's row and its log records; undefined if there is neither. Pure. */
 export function messageDetails(known: KnownMessage): MessageDetails | undefined {
   const { messageId, message, records } = known;
-  if (!message && !records?.length) return undefined;
+  // The attempt log may outlast a message that retention has deleted.
+  const keptSince = known.now.getTime() - shortestRetentionOf(known.kinds);
+  if (!message && !records?.some(({ processed_at: at }) => Date.parse(at) > keptSince)) return undefined;
   const timeline = timelineOf(known);
   const { body, record, title } = contentOf(known);
   const stack = stackOf(known);
