@@ -141,6 +141,9 @@ function faultsOfKinds(kinds: unknown): string[] {
       [...faultsOfSink(kind), ...faultsOfHidden(kind)].map((fault) => `kind "${kind.name}": ${fault}`),
     ),
   );
+  for (const { name, http } of given)
+    if (![undefined, 'sender'].includes(http?.role))
+      faults.push(`kind "${name}": http.role must be 'sender'. Leave it out to accept messages from anyone`);
   const paths = given.flatMap(({ http }) => http?.path ?? []);
   const repeated = paths.find((path, n) => paths.indexOf(path) !== n);
   if (repeated !== undefined) faults.push(`kinds: two of them have the path ${repeated}, but each needs its own`);

@@ -9,7 +9,7 @@ const KIND: (keyof AnyKind)[] = [
   ...(['template', 'sample', 'http', 'warnings', 'store', 'sink', 'plugins', 'aliases', 'primary'] as const),
   ...(['handles', 'reads', 'onDelete', 'storeDeletion', 'keep', 'hide'] as const),
 ];
-const HTTP: (keyof HttpRoute)[] = ['path', 'data', 'answer', 'complete', 'hasFailed'];
+const HTTP: (keyof HttpRoute)[] = ['path', 'data', 'role', 'answer', 'complete', 'hasFailed'];
 
 /** The mistakes in the options of a kind, including those that `defineKind` and `copyOf` have found. */
 export function warningsOfKind(kind: AnyKind): string[] {

@@ -211,6 +211,8 @@ export interface HttpRoute {
   data: TObject;
   /** @internal `data` only documents the body, because the kind also accepts data that it has to complete or convert. */
   isValidatedByKind?: true;
+  /** With `sender`, a request needs an API token with this role, or an operator. By default, anyone can send. */
+  role?: 'sender';
   /** The text of the response to an accepted request. By default, it says that the message was accepted. */
   answer?: string;
   /**

@@ -15,11 +15,12 @@ export function sampleOf(kinds: Kinds): string | undefined {
 function requestTo(kind: AnyKind): string | undefined {
   const route = ordinaryRouteOf(kind);
   if (!route) return undefined;
-  const { path, data, isValidatedByKind } = route;
+  const { path, data, role, isValidatedByKind } = route;
   const example = exampleOf(data);
   if (example === undefined || (isValidatedByKind && !accepts(kind, example))) return undefined;
   const body = JSON.stringify(example).replaceAll("'", String.raw`'\''`);
-  return `curl {origin}${path} -H 'content-type: application/json' -d '${body}'`;
+  const token = role ? ' -H "authorization: Bearer $API_TOKEN"' : '';
+  return `curl {origin}${path}${token} -H 'content-type: application/json' -d '${body}'`;
 }
 
 /** A JSON schema may leave out rules of the schema that it describes. */

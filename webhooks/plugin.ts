@@ -27,7 +27,7 @@ function faultsOf(http: HttpRoute): string[] {
   if (!/^\/[^\s?#]*$/.test(path)) faults.push('http.path must be a path, such as /hooks/stripe');
   if (!Number.isInteger(bodyLimit) || bodyLimit < 1 || bodyLimit > MAX_PAYLOAD_BYTES)
     faults.push(`http.bodyLimit must be a number of bytes from 1 to ${MAX_PAYLOAD_BYTES}`);
-  for (const option of ['answer', 'complete', 'hasFailed'] as const)
+  for (const option of ['role', 'answer', 'complete', 'hasFailed'] as const)
     if (http[option] !== undefined) faults.push(`http.${option} does not apply to a webhook. Remove it`);
   return faults;
 }

@@ -198,6 +198,8 @@ function registerRoute(
   app.post(
     http.path,
     {
+      config: { isOpen: true },
+      ...(http.role && { onRequest: guard.requireRole('sender') }),
       ...(http.isValidatedByKind && { validatorCompiler: exceptBody }),
       schema: {
         tags: ['messages'],
@@ -208,7 +210,7 @@ function registerRoute(
         response: {
           202: Accepted,
           ...errorAnswers({
-            401: 'The token is not valid.',
+            401: http.role ? 'The token of a sender is missing or not valid.' : 'The token is not valid.',
             409: 'This `Idempotency-Key` was used with another body or time.',
           }),
         },

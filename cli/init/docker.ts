@@ -73,7 +73,8 @@ function partsOf(project: Project) {
   ];
   const urls = apis.map(({ name, service, port }) => `${name}=http://${service}:${port}`);
   return {
-    environment: urls.length > 0 ? `\n    SOURCE_API_URLS: ${urls.join(',')}` : '',
+    environment:
+      urls.length > 0 ? `\n    SOURCE_API_URLS: ${urls.join(',')}\n    SOURCE_API_TOKEN: \${SOURCE_API_TOKEN:-}` : '',
     services: [...services, ...servers.map((server) => `\n${server}`)].join(''),
     volumes: [...databases, ...shared].map(({ name }) => `  ${name}-data:\n`).join(''),
     web: web.title,
@@ -107,7 +108,9 @@ function variablesOf(config: string, destinationUrl: string): string {
   const names = [...config.matchAll(/process\.env(?:\.|\[['"])([A-Za-z_]\w*)/g)].map(([, name = '']) => name);
   const own = [...new Set(names)].filter(
     (name) =>
-      !/^(RABBITMQ(_MANAGEMENT)?_URL|DESTINATION_DATABASE_URL|ATTEMPT_LOG_URL|SOURCE_API_URLS|NODE_ENV)$/.test(name),
+      !/^(RABBITMQ(_MANAGEMENT)?_URL|DESTINATION_DATABASE_URL|ATTEMPT_LOG_URL|SOURCE_API_(URLS|TOKEN)|NODE_ENV)$/.test(
+        name,
+      ),
   );
   const comment = `
     # List the variables that your config reads. Their values come from .env or your shell.

@@ -81,6 +81,8 @@ test('each source gets a service with the servers and variables that it needs', 
   expect(services.storefront?.environment.SOURCE_API_URLS).toBe(
     'shop=http://api-shop:8006,my_billing=http://api-my-billing:8010',
   );
+  for (const name of ['storefront', 'api-shop', 'api-my-billing'])
+    expect(services[name]?.environment.SOURCE_API_TOKEN).toBe('${SOURCE_API_TOKEN:-}');
   const known = servicesInDocker(config).map(({ container, variable }) => `${container} ${variable}`);
   for (const [name, { ports = [], volumes: mounts = [] }] of Object.entries(services)) {
     for (const port of ports) expect(known).toContain(port.replace(/.*\{(\w+).*:(\d+)$/, `${name}:$2 $1`));

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { appendFile, chmod } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -28,14 +29,28 @@ export async function planSecrets(
         throw new ConfigurationError(`${name} has another value in ${place}. Remove it there, or ${otherwise}`);
       }
   const lines = Object.entries(urls).flatMap(([name, url]) => (saved[name] ? [] : `${name}='${escaped(url)}'\n`));
-  if (lines.length > 0 && (await outputOf('git', ['ls-files', '.env'], { cwd: folder })) !== '')
+  if (lines.length > 0 && (await isTracked(folder)))
     throw new ConfigurationError(
       'Git tracks .env, so it would publish the passwords in it. Run git rm --cached .env, or use another folder',
     );
+  return () => append(folder, lines.join(''));
+}
+
+/** Adds a token for the APIs of sources to `.env`, unless there is one or Git would publish it. Resolves with what to tell the user. */
+export async function saveSourceToken(folder: string): Promise<string | undefined> {
+  if (readDotEnv(folder).SOURCE_API_TOKEN) return undefined;
+  if (await isTracked(folder))
+    return 'did not generate SOURCE_API_TOKEN, because Git tracks .env: set it before you add a source';
+  await append(folder, `SOURCE_API_TOKEN=${randomBytes(32).toString('hex')}\n`);
+  return 'generated SOURCE_API_TOKEN in .env, which protects the APIs of sources';
+}
+
+const isTracked = async (folder: string): Promise<boolean> =>
+  (await outputOf('git', ['ls-files', '.env'], { cwd: folder })) !== '';
+
+async function append(folder: string, lines: string): Promise<void> {
   const file = join(folder, '.env');
-  return async () => {
-    const text = textOf(file);
-    if (existsSync(file)) await chmod(file, 0o600);
-    await appendFile(file, `${text === '' || text.endsWith('\n') ? '' : '\n'}${lines.join('')}`, { mode: 0o600 });
-  };
+  const text = textOf(file);
+  if (existsSync(file)) await chmod(file, 0o600);
+  await appendFile(file, `${text === '' || text.endsWith('\n') ? '' : '\n'}${lines}`, { mode: 0o600 });
 }

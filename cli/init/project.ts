@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { CONFIG_NAMES } from '../../config/load.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
+import { saveSourceToken } from './dot-env.ts';
 
 /** The project that a new user starts with. */
 const EXAMPLE = fileURLToPath(new URL('../../examples/own-kind/', import.meta.url));
@@ -38,12 +39,13 @@ export const findConfig = (folder: string): string | undefined =>
 
 /** Creates a project in `folder`, or adds what is missing. Existing files stay as they are. Returns what to tell the user. */
 export async function initProject(folder: string): Promise<string> {
-  const { done, kept, create, createTsconfig, ignore, report } = createWriter(folder);
+  const { done, kept, create, createTsconfig, createToken, ignore, report } = createWriter(folder);
   const config = findConfig(folder);
   if (config === undefined) {
     if (await declareModules(join(folder, 'package.json'))) done.push('set "type": "module" in package.json');
     for (const file of KIND) await create(file, (path) => cp(join(EXAMPLE, file), path));
     await createTsconfig();
+    await createToken();
     // Written last, because it marks the project as complete.
     await create(CONFIG, (path) => cp(join(EXAMPLE, CONFIG), path));
   } else kept.push(config);
@@ -57,12 +59,13 @@ export async function initCopyProject(
   config: string,
   saveSecrets: () => Promise<void>,
 ): Promise<string> {
-  const { done, create, createTsconfig, ignore, report } = createWriter(folder);
+  const { done, create, createTsconfig, createToken, ignore, report } = createWriter(folder);
   if (!existsSync(join(folder, 'package.json'))) await create('package.json', declareModules);
   await createTsconfig();
   await ignore();
   await saveSecrets();
   done.push('saved the connection settings in .env');
+  await createToken();
   await create(CONFIG, (path) => writeFile(path, config));
   return report();
 }
@@ -78,6 +81,10 @@ function createWriter(folder: string) {
   return {
     ...{ done, kept, create },
     createTsconfig: () => create('tsconfig.json', (path) => writeFile(path, `${JSON.stringify(TSCONFIG, null, 2)}\n`)),
+    createToken: async () => {
+      const said = await saveSourceToken(folder);
+      if (said !== undefined) done.push(said);
+    },
     ignore: async () => {
       if (await ignoreFiles(join(folder, '.gitignore'))) done.push('added what the system stores here to .gitignore');
     },

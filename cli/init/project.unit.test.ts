@@ -25,10 +25,13 @@ test('an empty folder becomes a project, and a second call changes nothing', asy
   const said = await initProject(folder);
   const files = await contents();
   expect(Object.keys(files).sort()).toEqual([
+    '.env',
     ...['.gitignore', 'ingestion.config.ts', 'kinds/reading.sql', 'kinds/reading.ts', 'package.json', 'tsconfig.json'],
   ]);
   expect(JSON.parse(files['package.json'] ?? '')).toEqual({ private: true, type: 'module' });
   expect(files['.gitignore']).toBe('node_modules/\n.local/\n.env\n');
+  expect(files['.env']).toMatch(/^SOURCE_API_TOKEN=\w{64}\n$/);
+  expect(files['ingestion.config.ts']).toContain("DESK_READING: 'private'");
   expect(said).toContain('created kinds/reading.ts');
   expect(said).toMatch(/npx order-ingestion start[^]+curl localhost:8000\/readings/);
 

@@ -48,6 +48,7 @@ test('examples/own-kind: messages are received over HTTP, stored, and can be edi
   await eventually(async () => expect(await readings()).toEqual([stored]));
 
   const letter = `/v0/dead-letters/${cold.message_id}`;
+  expect(await call(storefront, 'GET', '/v0/totals')).toMatchObject({ status: 401 });
   const { token } = await logIn(storefront);
   await eventually(async () =>
     expect((await call(storefront, 'GET', letter, undefined, token)).body).toMatchObject({
@@ -64,7 +65,7 @@ test('examples/own-kind: messages are received over HTTP, stored, and can be edi
   const edited = { message_id: cold.message_id, sensor: 'cellar', celsius: -3 };
   await eventually(async () => expect(await readings()).toEqual([edited, stored]));
   await eventually(async () =>
-    expect((await call(storefront, 'GET', `/v0/orders/${cold.message_id}`)).body).toMatchObject({
+    expect((await call(storefront, 'GET', `/v0/orders/${cold.message_id}`, undefined, token)).body).toMatchObject({
       state: 'stored',
       timeline: [{ outcome: 'dead' }, { outcome: 'succeeded' }],
     }),

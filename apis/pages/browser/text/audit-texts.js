@@ -24,6 +24,8 @@ export const auditTexts = {
   'audit.action.cancel_message': ['Message canceled', 'Mensagem cancelada'],
   'audit.action.run_now': ['Run now', 'Execução imediata'],
   'audit.action.rebuild': ['Rebuild', 'Reconstrução'],
+  'audit.action.token_created': ['API token created', 'Token de API criado'],
+  'audit.action.token_revoked': ['API token revoked', 'Token de API revogado'],
   'audit.action.user_added': ['User added', 'Usuário criado'],
   'audit.action.role_changed': ['Role changed', 'Papel trocado'],
   'audit.action.user_disabled': ['User disabled', 'Usuário desativado'],

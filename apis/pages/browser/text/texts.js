@@ -286,6 +286,7 @@ export const texts = {
     'Verifique sua conexão e tente de novo, ou recarregue a página.',
   ],
   'login.submit': ['Log in', 'Entrar'],
+  'login.private': ['Log in to see this page.', 'Entre para ver esta página.'],
   'login.again': [
     'Your session has ended. Log in to continue where you left off; nothing you typed is lost.',
     'Sua sessão terminou. Entre para continuar de onde parou; nada do que você digitou se perde.',

@@ -10,6 +10,10 @@ import { ask, DESK_TOKEN, post, RequestFailed, whyItFailed } from './request.js'
 /** A page with a login. @typedef {ReturnType<typeof withSession<Page>>} SessionPage */
 /** @typedef {'in' | 'out' | 'ended'} Change */
 
+/** What the server has noted in the markup: whether nothing can be read without a login, and whether a proxy or a host logs users in. */
+export const isPrivate = () => document.body.dataset.reading === 'private';
+const hasOutsideLogin = () => document.body.dataset.login === 'outside';
+
 /** Minimum milliseconds between two renewals: shortly before a login reaches its maximum age, renewing no longer extends it. */
 const LEAST_PAUSE = 10_000;
 
@@ -20,12 +24,17 @@ export const isTimeToRenew = ({ madeAt, endsAt, usedAt, now }) =>
 /** Whether the API responded that a login is required. @param {unknown} error */
 const needsLogin = (error) => error instanceof RequestFailed && error.status === 401;
 
-/** Tracks who is logged in. Only the API knows whether a token is still valid, because the browser's clock may be wrong. @param {Page} page */
-function createSession({ clock, everySecond }) {
+/**
+ * Tracks who is logged in. Only the API knows whether a token is still valid, because the browser's clock may be wrong.
+ * @param {Page} page @param {() => void} onAnonymous called when `look` finds that nobody is logged in
+ */
+function createSession({ clock, everySecond }, onAnonymous) {
   /** @type {Session | undefined} */
   let current;
   let madeAt = 0;
   let usedAt = 0;
+  /** Whether the last user was logged in by a proxy or a host. */
+  let isFromOutside = false;
   /** @type {Set<(how: Change) => void>} */
   const listeners = new Set();
 
@@ -33,6 +42,7 @@ function createSession({ clock, everySecond }) {
   function set(next, how) {
     const isOther = next?.name !== current?.name || next?.role !== current?.role;
     current = next;
+    if (next) isFromOutside = next.via === 'sso' || next.via === 'host';
     madeAt = performance.now();
     // A login and each renewal return a new token; `GET /v0/session` does not.
     if (!next || next.token) remember(DESK_TOKEN, next?.token ?? '');
@@ -50,10 +60,14 @@ function createSession({ clock, everySecond }) {
     return true;
   }
 
-  /** Checks with the API who is logged in, if there is a token. */
+  /** Checks with the API who is logged in, if anyone can be. */
   async function look() {
-    if (!recall(DESK_TOKEN)) set(undefined, 'ended');
-    else if (!(await take(ask('/v0/session', {}, AbortSignal.timeout(30_000))))) setTimeout(() => void look(), 5_000);
+    if (!recall(DESK_TOKEN) && !hasOutsideLogin()) set(undefined, 'ended');
+    else if (!(await take(ask('/v0/session', {}, AbortSignal.timeout(30_000))))) {
+      setTimeout(() => void look(), 5_000);
+      return;
+    }
+    if (!current) onAnonymous();
   }
 
   for (const sign of ['pointerdown', 'keydown'])
@@ -78,6 +92,7 @@ function createSession({ clock, everySecond }) {
   return {
     look,
     current: () => current,
+    isFromOutside: () => isFromOutside,
     isOperator: () => current?.role === 'operator',
     /** @param {Session} session */
     begin: (session) => set(session, 'in'),
@@ -87,6 +102,8 @@ function createSession({ clock, everySecond }) {
     end: async () => {
       await post('/v0/logout');
       set(undefined, 'out');
+      // Removes everything that the user has seen.
+      if (isPrivate()) location.reload();
     },
     /** @param {(how: Change) => void} listener called when the user changes or logs out */
     onChange: (listener) => void listeners.add(listener),
@@ -100,8 +117,22 @@ function createSession({ clock, everySecond }) {
  */
 export function withSession(page, login) {
   const { text } = page.text;
-  const session = createSession(page);
-  const askLogin = onDemand(page, async () => (await import('./login-dialog.js')).createLogin(page, session, login));
+  function askIfPrivate() {
+    if (isPrivate() && !session.isFromOutside()) void askLogin(text('login.private'));
+  }
+  const session = createSession(page, askIfPrivate);
+  session.onChange((how) => {
+    if (how === 'ended') askIfPrivate();
+  });
+  const openLogin = onDemand(page, async () => (await import('./login-dialog.js')).createLogin(page, session, login));
+
+  /** @param {string} [why] @returns {Promise<boolean | undefined>} */
+  async function askLogin(why) {
+    if (!session.isFromOutside()) return openLogin(why);
+    // The proxy or the host shows its own login when the page is requested again.
+    location.reload();
+    return false;
+  }
 
   /** @template Answer @param {() => Promise<Answer>} send @returns {Promise<Answer>} */
   async function withLogin(send) {
@@ -157,7 +188,8 @@ export function startDrawing({ text: { text, known }, notices, session, announce
   const logOut = () => attempt('logout', session.end, (why) => text('logout.failed', { why }));
 
   /** @param {Session} current */
-  function name({ name: said, role }) {
+  function name({ name: full, role, via }) {
+    const said = via ? full.slice(via.length + 1) : full;
     const inWords = known(`role.${role}`, role);
     return html`
       <p class="who-name line small" title="${said}, ${inWords}">
@@ -169,6 +201,7 @@ export function startDrawing({ text: { text, known }, notices, session, announce
   // The same button logs in and out, so that it keeps the focus.
   const who = () => {
     const current = session.current();
+    if (current?.via) return name(current);
     return html`
       ${current ? name(current) : nothing}
       <button type="button" class="button" @click=${current ? logOut : logIn.run}>
