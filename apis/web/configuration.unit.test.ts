@@ -16,3 +16,13 @@ test('the secrets folder of the desk follows LOCAL_DIR, unless it is set', () =>
   expect(folderOf({ LOCAL_DIR: '/data', DESK_SECRETS_FOLDER: '/secrets' })).toBe('/secrets');
   expect(folderOf({})).toBe(join(process.cwd(), '.local', 'desk'));
 });
+
+test('single sign-on is refused unless it has a trusted proxy and gives someone a role', () => {
+  const complete = { TRUSTED_PROXIES: '10.0.0.5', SSO_USER_HEADER: 'X-User', SSO_VIEWER_GROUPS: '*' };
+  const read = (changes: NodeJS.ProcessEnv) => () => readWebConfiguration({ ...complete, ...changes });
+  expect(read({})).not.toThrow();
+  expect(read({ TRUSTED_PROXIES: '' })).toThrow('SSO_USER_HEADER needs TRUSTED_PROXIES');
+  expect(read({ SSO_VIEWER_GROUPS: '' })).toThrow('nobody gets a role');
+  expect(read({ SSO_USER_HEADER: '' })).toThrow('SSO_VIEWER_GROUPS needs SSO_USER_HEADER');
+  expect(read({ SSO_OPERATOR_GROUPS: 'on-call' })).toThrow('SSO_OPERATOR_GROUPS needs SSO_GROUPS_HEADER');
+});

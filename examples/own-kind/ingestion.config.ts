@@ -1,4 +1,9 @@
 import { defineConfig } from 'order-ingestion';
 import { reading } from './kinds/reading.ts';
 
-export default defineConfig({ kinds: [reading], keep: { stored: '30d', discarded: '90d' } });
+export default defineConfig({
+  kinds: [reading],
+  keep: { stored: '30d', discarded: '90d' },
+  // Nothing can be read without a login.
+  settings: { DESK_READING: 'private' },
+});

@@ -12,4 +12,6 @@ export default defineConfig({
     },
   },
   keep: { stored: '30d', discarded: '90d' },
+  // Nothing can be read without a login.
+  settings: { DESK_READING: 'private' },
 });

@@ -17,7 +17,7 @@ import type { ApiDocument } from './documented-requests.ts';
 const unused = undefined as never;
 const logger = pino({ level: 'silent' });
 
-function sourceApi(api: OwnApi) {
+export function sourceApi(api: OwnApi, token = '') {
   const registry = createMetricsRegistry({ system: 'system_1' });
   return createSourceApi({
     system: 'system_1',
@@ -27,13 +27,14 @@ function sourceApi(api: OwnApi) {
     publishing: unused,
     openTables: unused,
     api,
+    token,
     registry,
     logger,
   });
 }
 
-/** The server of a web process. It can only answer requests that need neither a database nor a broker. */
-export function webApp(kinds: Kinds) {
+/** The server of a web process. Without `services`, it can only answer requests that need neither a database nor a broker. */
+export function webApp(kinds: Kinds, services: Partial<Parameters<typeof createStorefront>[0]> = {}) {
   const registry = createMetricsRegistry();
   const metrics = createWebMetrics(registry, kinds);
   return createStorefront({
@@ -60,6 +61,7 @@ export function webApp(kinds: Kinds) {
     passwords: unused,
     login: { signingSecret: 'x'.repeat(32), sessionTtl: 1_000, reading: 'anyone', loginsPerMinute: 1 },
     sourceApis: [],
+    ...services,
   });
 }
 
