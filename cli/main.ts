@@ -24,6 +24,7 @@ import { source } from './source.ts';
 import { describeConfig, start } from './start.ts';
 import { status } from './status.ts';
 import { stop } from './stop.ts';
+import { token } from './token.ts';
 import { verify } from './verify.ts';
 import { storefront, web } from './web.ts';
 
@@ -32,7 +33,7 @@ const COMMANDS = [
   ...[init, start, stop, logs, clean],
   ...[consumer, web, source, kafkaRelay],
   ...[status, deadLetters, operations, lanes, groups, messages, audit],
-  ...[attach, detach, retire, importQueue, migrate, doctor, notify, balance, verify, republish, deskUser],
+  ...[attach, detach, retire, importQueue, migrate, doctor, notify, balance, verify, republish, deskUser, token],
 ];
 for (const command of COMMANDS) program.addCommand(command);
 program.addCommand(storefront, { hidden: !isDemonstration() });

@@ -1,5 +1,6 @@
 import { access, constants, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { exposureOfWeb } from '../apis/http/exposure.ts';
 import type { WebConfiguration } from '../apis/web/configuration.ts';
 import { passOver, SECRET_FILES, SHORTEST_SECRET } from '../apis/web/login/first-operator.ts';
 import { reasonOf } from '../runtime/logger.ts';
@@ -9,11 +10,13 @@ const OR_SET_THEM =
   'set DESK_SIGNING_SECRET (openssl rand -base64 48 prints one) and DESK_OPERATOR_PASSWORD, or DESK_SECRETS_FOLDER to a folder that ' +
   'the web process may write';
 
-/** Checks that web processes have the secret that signs the logins of the desk, or can create it. */
+/** Checks that web processes are not open to the network, and that they have the secret that signs logins, or can create it. */
 export async function checkDesk(
   report: Report,
-  { signingSecret, secretsFolder }: Pick<WebConfiguration, 'signingSecret' | 'secretsFolder'>,
+  { signingSecret, secretsFolder, http, login }: WebConfiguration,
 ): Promise<void> {
+  const exposure = exposureOfWeb(http.host, login.reading);
+  if (exposure) report.warning('access', exposure);
   if (signingSecret !== undefined) {
     report.ok('secret', 'DESK_SIGNING_SECRET signs the logins');
     return;

@@ -1,4 +1,5 @@
 import { pino } from 'pino';
+import { exposureOfSource } from '../apis/http/exposure.ts';
 import { openTables } from '../apis/source/tables.ts';
 import { listSourceApis, readWebConfiguration } from '../apis/web/configuration.ts';
 import { NOTIFIER_CONNECTIONS } from '../apis/web/notifications/notifier.ts';
@@ -201,13 +202,22 @@ async function checksOf(
   }));
 
   const at = (port: number, host = web.http.host) => (port === 0 ? [] : [`http://${addressOf(host)}:${port}`]);
-  const running = (name: string, setting: string, urls: readonly string[]): Check[] =>
-    urls.map((url) => ({ subject: name, run: (report) => checkProcess(report, { name, url, setting }) }));
+  const running = (name: string, setting: string, urls: readonly string[], token?: string): Check[] =>
+    urls.map((url) => ({ subject: name, run: (report) => checkProcess(report, { name, url, setting, token }) }));
   const webUrl = [env.WEB_URL, env.BALANCE_URL].find((url = '') => /^https?:/.test(url) && URL.canParse(url));
   const webUrls = webUrl ? [webUrl] : at(web.http.port);
+  const sourceToken = env.SOURCE_API_TOKEN ?? '';
   const apis = listSourceApis(env.SOURCE_API_URLS ?? '').flatMap(({ system: name, url }) =>
-    running(`source ${name}`, isHere(url) ? 'HTTP_PORT' : 'SOURCE_API_URLS', [url]),
+    running(`source ${name}`, isHere(url) ? 'HTTP_PORT' : 'SOURCE_API_URLS', [url], sourceToken),
   );
+  const exposure = Object.keys(sources).length > 0 ? exposureOfSource(web.http.host, sourceToken) : undefined;
+  const exposed = (exposure ? [exposure] : []).map((warning): Check => ({
+    subject: 'sources',
+    run: (report) => {
+      report.warning('access', warning);
+      return Promise.resolve();
+    },
+  }));
 
   // In production, each process gets only the settings that it needs.
   const isGiven = (...checks: Check[]) => checks.some(({ needs = [] }) => needs.some((name) => given[name]));
@@ -230,6 +240,7 @@ async function checksOf(
         ]
       : [destination, attemptLog].map((check) => elsewhere(check, 'a consumer'))),
     ...attached,
+    ...exposed,
     ...(Object.values(sources).every((one) => one.attached)
       ? []
       : ofPlugin.map((check) => (hasSource || hasNone ? check : elsewhere(check, 'a source API')))),

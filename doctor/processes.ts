@@ -13,13 +13,15 @@ export interface OurProcess {
   url: string;
   /** The setting with the port or the URL. */
   setting: string;
+  /** For a source: SOURCE_API_TOKEN, which may be empty. */
+  token?: string | undefined;
 }
 
 /** Whether a URL leads to this machine. */
 export const isHere = (url: string): boolean => /^(127\.|localhost$|\[::1\]$)/.test(new URL(url).hostname);
 
 /** Asks a process whether it is ready. If it does not run on this machine, checks that its port is free. */
-export async function checkProcess(report: Report, { name, url, setting }: OurProcess): Promise<void> {
+export async function checkProcess(report: Report, { name, url, setting, token }: OurProcess): Promise<void> {
   const { port } = new URL(url);
   let answer: { status?: string; reason?: string; message?: string } | undefined;
   try {
@@ -33,6 +35,11 @@ export async function checkProcess(report: Report, { name, url, setting }: OurPr
     else report.warning(name, explanation);
     return;
   }
+  if (token !== undefined && answer?.status !== undefined && (await isRefused(url, token)))
+    report.problem(
+      'access',
+      `requires ${token ? 'another' : 'a'} token: set SOURCE_API_TOKEN to the same value as for the source`,
+    );
   if (answer?.status === 'ready') report.ok(name, `runs at ${url} and is ready`);
   else if (answer?.status === 'not ready')
     report.problem(name, `runs at ${url}, but is not ready: ${answer.reason ?? 'it gives no reason'}`);
@@ -40,4 +47,14 @@ export async function checkProcess(report: Report, { name, url, setting }: OurPr
     const holder = isHere(url) ? await findPortHolder(Number(port)) : 'another program';
     report.warning(name, `port ${port} is in use by ${holder}: to run a ${name} here, set ${setting} to another port`);
   }
+}
+
+/** Asks for the API document, which needs the token, but no database. */
+async function isRefused(url: string, token: string): Promise<boolean> {
+  const request = {
+    method: 'HEAD',
+    headers: { authorization: `Bearer ${token}` },
+    signal: AbortSignal.timeout(PATIENCE),
+  };
+  return (await fetch(`${url}/docs/json`, request).catch(() => undefined))?.status === 401;
 }
