@@ -25,6 +25,8 @@ export type StepRecord = Static<typeof StepRecord>;
 /** An entry of the attempt log. The first entry for a key wins (see `attemptKey`), so writing one twice is harmless. */
 export const AttemptRecord = Type.Object({
   message_id: Type.String({ pattern: `^${UUID_TEXT}$` }),
+  /** Missing in the records of releases before 1.3.0. */
+  kind: Type.Optional(Type.String()),
   cycle: Type.Integer({ minimum: 0, maximum: 2 ** 31 - 1 }),
   processing: Type.Object({
     processing_attempts: Type.Integer({ minimum: 1, maximum: 2 ** 31 - 1 }),

@@ -40,6 +40,7 @@ export function recordOf(
   // An object that grows field by field takes twice as much memory. The stores leave out undefined fields.
   const record = {
     message_id: message.messageId,
+    kind: message.kind,
     cycle: message.cycle,
     processing: {
       processing_attempts: attempt,

@@ -6,8 +6,10 @@ import type { Publish } from '../../rabbitmq/publisher.ts';
 /** Milliseconds for which attempts are counted before they are announced. */
 const INTERVAL = 200;
 
+const keyOf = (source: string, kind: string): string => `${source}\n${kind}`;
+
 /**
- * Returns a function that counts successful attempts without a record, and announces their number for each source, so that the rates of the
+ * Returns a function that counts successful attempts without a record, and announces their number for each source and kind, so that the rates of the
  * feed include them. Nothing waits for that. The counts are lost if no web process listens, or if the consumer ends first.
  */
 export function createTally(publish: Publish, context: Omit<RecordContext, 'record'>) {
@@ -32,13 +34,14 @@ export function createTally(publish: Publish, context: Omit<RecordContext, 'reco
 
   return (attempts: readonly Attempt[]): void => {
     for (const attempt of attempts) {
-      const { source, cycle } = attempt.message;
-      let tally = tallies.get(source);
+      const { source, kind, cycle } = attempt.message;
+      const key = keyOf(source, kind);
+      let tally = tallies.get(key);
       if (!tally) {
         // The record of a deletion has no origin.
         const record = recordOfAttempt(attempt, messageAfter(attempt), context);
         tally = { attempts: 0, first: 0, example: { ...record, origin: { system: source } } };
-        tallies.set(source, tally);
+        tallies.set(key, tally);
       }
       tally.attempts += 1;
       if (cycle === 0) tally.first += 1;

@@ -118,6 +118,7 @@ export function attemptEventOf(record: AttemptRecord & Pick<AttemptEvent, 'outco
   const { source_id, price } = orderFieldsOf(record.order);
   return {
     message_id: record.message_id,
+    ...(record.kind !== undefined && { kind: shortened(record.kind) }),
     cycle: record.cycle,
     attempt: processing.processing_attempts,
     outcome,
