@@ -21,6 +21,7 @@ import {
 } from '../runtime/lifecycle.ts';
 import { createMetricsRegistry } from '../runtime/meters.ts';
 import { openTracing } from '../runtime/tracing.ts';
+import { createActivity } from './observers/activity.ts';
 import { createAnnouncer } from './observers/announcer.ts';
 import { setUpConsumer } from './configuration.ts';
 import { warnOfMisplaced } from './line/rules.ts';
@@ -81,7 +82,7 @@ export function consumerService(
     const { logger, closers, isEmbedded } = host;
     const tracing = await openTracing('consumer', env, host);
     const registry = createMetricsRegistry({}, host);
-    const metrics = createConsumerMetrics(registry);
+    const metrics = createConsumerMetrics(registry, kinds);
     const stop = new AbortController();
     let state: string | undefined = 'starting';
     const notReady = () => (isEmbedded && stop.signal.aborted ? 'stopped' : state);
@@ -114,13 +115,15 @@ export function consumerService(
     closers.push('log of attempts', log.close);
     const recorder = createRecorder({ attemptLog, ttl, rabbitmq, logger, metrics });
     const recording = recorder.run(stop.signal);
+    const activity = createActivity(kinds);
     const consuming = consumeWhilePossible({
-      ...{ ...setup, attached, pool, metrics, tracing, logger, isEmbedded },
+      ...{ ...setup, attached, pool, metrics, activity, tracing, logger, isEmbedded },
       // An application may run several consumers in one process.
       consumerId: isEmbedded ? `${CONSUMER}:${randomUUID()}` : CONSUMER,
       events: createEvents(
         [
           metricsListener(metrics),
+          activity.listener,
           log,
           createTraces(tracing, (kind) => realName(rabbitmq, laneQueue(lanes.of(kind)))),
           ...warnOfMisplaced({ ...setup, logger }),

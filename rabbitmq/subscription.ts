@@ -218,6 +218,8 @@ export async function createSubscription(
       if (last) channel.ack(last, true);
       for (const delivery of done.slice(together)) channel.ack(delivery);
     },
+    /** The deliveries that have arrived and are not acknowledged. */
+    held: (): readonly ConsumeMessage[] => unacknowledged,
     /** Returns a function that tells whether all deliveries that have arrived until now are acknowledged. */
     checkpoint(): () => boolean {
       const held = new WeakSet(unacknowledged);

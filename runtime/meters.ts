@@ -11,6 +11,9 @@ export function createMetricsRegistry(labels: Record<string, string> = {}, { isE
   return registry;
 }
 
+/** The label of all kinds that the config lacks. Their names come from messages, so there may be any number of them. */
+export const UNKNOWN_KIND = '(unknown)';
+
 /** Returns functions that create metrics in this registry. */
 export const createMeters = (registry: Registry) => {
   const registers = [registry];

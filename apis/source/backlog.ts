@@ -20,6 +20,7 @@ const SCRAPE_TIMEOUT = 1_000;
 export async function watchBacklog({
   pool,
   registry,
+  lags,
   openTables,
   isContinuous,
   logger,
@@ -27,6 +28,8 @@ export async function watchBacklog({
 }: {
   pool: Pool;
   registry: Registry;
+  /** Receives the lag of each table in seconds, unless the source only publishes on request. */
+  lags?: Map<string, number>;
   openTables: () => Promise<OpenedTables>;
   isContinuous: boolean;
   logger: Logger;
@@ -60,6 +63,9 @@ export async function watchBacklog({
       next.set(name, { isStopped: stopped.has(name), size: backlog?.size ?? size, ages });
     }
     tables = next;
+    lags?.clear();
+    if (isContinuous)
+      for (const [name, { ages }] of next) lags?.set(name, Math.floor(ages.oldest(performance.now()) / 1_000));
   };
   const read = shareReading(
     () => readAll().catch((err: unknown) => logger.debug({ err }, 'the backlog could not be read')),

@@ -86,9 +86,11 @@ export function sourceService(
 
     const allowedOrigins = listOrigins(configuration);
     const prefix = configuration.RABBITMQ_PREFIX;
+    const lags = new Map<string, number>();
     const app = await createApp({
       ...context,
       ...source,
+      lags,
       database,
       publishing,
       prefix,
@@ -117,7 +119,7 @@ export function sourceService(
       host.onState('the source database is not ready');
       await database.prepare(stop);
       if (stop.aborted) return;
-      void watchBacklog({ pool, registry, openTables: source.openTables, isContinuous, logger, stop });
+      void watchBacklog({ pool, registry, lags, openTables: source.openTables, isContinuous, logger, stop });
       if (isContinuous) continuing = publishing.publishContinuously(source, stop);
       else
         await publishing

@@ -67,6 +67,8 @@ export interface SourceServices extends Pick<Source, 'inlet' | 'openTables' | 'l
   pool: Pool;
   database: SourceDatabase;
   publishing: Publishing;
+  /** How many seconds the oldest change of each table has been waiting. */
+  lags?: ReadonlyMap<string, number>;
   /** `RABBITMQ_PREFIX`, which the web process compares with its own. */
   prefix?: string;
 }

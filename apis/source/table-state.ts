@@ -10,6 +10,12 @@ export const TableState = Type.Object({
     description: 'New rows that were not published yet, minus deleted ones whose deletion was not published yet.',
   }),
   changed: Type.Integer({ description: 'Published rows that have changed since, and wait to be published again.' }),
+  lag_seconds: Type.Optional(
+    Type.Integer({
+      description:
+        'How long the oldest unpublished change has been waiting. Missing if none is known to wait, or if the source only publishes on request.',
+    }),
+  ),
   last_walk: nullable(
     Type.Integer(),
     'The version at which the last complete snapshot of the table began. Null if there was none.',

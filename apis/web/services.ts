@@ -4,6 +4,7 @@ import type { Pool } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import type { RecordContext } from '../../messages/record.ts';
+import type { ConfiguredSource } from '../../messages/source-table.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Tracing } from '../../runtime/tracing.ts';
 import type { SourceApi } from './configuration.ts';
@@ -29,7 +30,7 @@ export interface Services {
   logger: Logger;
   /** Undefined if tracing is off. */
   tracing?: Tracing | undefined;
-  queues: Omit<QueueDepths, 'onConnection' | 'readQueue'>;
+  queues: Omit<QueueDepths, 'onConnection'>;
   /** Counts the messages in the lines. The result is shared, and may be some seconds old if they have many. */
   readLines: () => Promise<LineCounts>;
   /** Makes attempt records durable. */
@@ -38,6 +39,8 @@ export interface Services {
   tickets: { send(messageId: string, kind: string): void };
   /** How long a request repeats an earlier one with the same key or, without a key, the same body. In milliseconds. */
   repeats: { keyTtl: number; bodyTtl: number };
+  /** The sources of the config. */
+  sources?: Readonly<Record<string, ConfiguredSource>> | undefined;
   sourceApis: readonly SourceApi[];
   /** The settings with which plugins reach their own servers. Without them, the balance reads no queues. */
   env?: NodeJS.ProcessEnv;

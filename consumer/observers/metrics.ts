@@ -1,7 +1,8 @@
 import { type AttemptOutcome } from '../../messages/attempt-record.ts';
+import type { Kinds } from '../../messages/kind.ts';
 import { outcomeOf } from '../../messages/record.ts';
 import type { DeadLetterReason } from '../../messages/message.ts';
-import { createMeters, createMetricsRegistry } from '../../runtime/meters.ts';
+import { createMeters, createMetricsRegistry, UNKNOWN_KIND } from '../../runtime/meters.ts';
 import type { Listener } from '../../messages/listener.ts';
 
 const OUTCOMES: readonly AttemptOutcome[] = ['succeeded', 'advanced', 'retrying', 'dead'];
@@ -13,11 +14,15 @@ const REASONS: readonly DeadLetterReason[] = [
 ];
 
 /** The consumer's Prometheus metrics. Durations are in seconds. */
-export function createConsumerMetrics(registry = createMetricsRegistry()) {
+export function createConsumerMetrics(registry = createMetricsRegistry(), kinds: Kinds = new Map()) {
   const { counter, gauge, histogram, tally } = createMeters(registry);
   const metrics = {
     registry,
     attempts: counter('consumer_attempts_total', 'Attempts settled, by outcome.', 'outcome'),
+    // Separate series, because another label would change the results of existing queries.
+    kindAttempts: counter('consumer_kind_attempts_total', 'Attempts settled, by kind and outcome.', 'kind', 'outcome'),
+    kindSeconds: counter('consumer_kind_handler_seconds_total', 'Time that handlers spent on these attempts.', 'kind'),
+    labelOf: (kind: string): string => kinds.get(kind)?.name ?? UNKNOWN_KIND,
     deadLetters: counter('consumer_dead_letters_total', 'Messages dead-lettered, by reason.', 'reason'),
     stale: counter(
       'consumer_stale_deliveries_total',
@@ -90,6 +95,11 @@ export function createConsumerMetrics(registry = createMetricsRegistry()) {
   // A series that only starts with its first event would hide that event from rate() and increase().
   for (const outcome of OUTCOMES) metrics.attempts.inc({ outcome }, 0);
   for (const reason of REASONS) metrics.deadLetters.inc({ reason }, 0);
+  for (const { name: kind, standsFor } of kinds.values()) {
+    if (standsFor) continue;
+    for (const outcome of OUTCOMES) metrics.kindAttempts.inc({ kind, outcome }, 0);
+    metrics.kindSeconds.inc({ kind }, 0);
+  }
   return metrics;
 }
 export type ConsumerMetrics = ReturnType<typeof createConsumerMetrics>;
@@ -100,13 +110,24 @@ export const metricsListener = (metrics: ConsumerMetrics): Listener => ({
     if (dueAt && attempt > 0) metrics.retryLateness.observe(Math.max(0, Date.now() - dueAt.getTime()) / 1000);
   },
   settled: (attempts) => {
-    const counts = new Map<AttemptOutcome, number>();
-    for (const { outcome, durationMs } of attempts) {
-      const result = outcomeOf(outcome);
-      counts.set(result, (counts.get(result) ?? 0) + 1);
-      if (durationMs !== undefined) metrics.attemptDuration.observe(durationMs / 1000);
+    const byKind = new Map<string, Record<AttemptOutcome | 'seconds', number>>();
+    for (const { message, outcome, durationMs } of attempts) {
+      let counts = byKind.get(message.kind);
+      if (!counts) byKind.set(message.kind, (counts = { succeeded: 0, advanced: 0, retrying: 0, dead: 0, seconds: 0 }));
+      counts[outcomeOf(outcome)] += 1;
+      if (durationMs === undefined) continue;
+      counts.seconds += durationMs / 1000;
+      metrics.attemptDuration.observe(durationMs / 1000);
     }
-    for (const [outcome, count] of counts) metrics.attempts.inc({ outcome }, count);
+    for (const [name, counts] of byKind) {
+      const kind = metrics.labelOf(name);
+      metrics.kindSeconds.inc({ kind }, counts.seconds);
+      for (const outcome of OUTCOMES) {
+        if (counts[outcome] === 0) continue;
+        metrics.attempts.inc({ outcome }, counts[outcome]);
+        metrics.kindAttempts.inc({ kind, outcome }, counts[outcome]);
+      }
+    }
   },
   dead: ({ outcome: { reason } }) => metrics.deadLetters.inc({ reason }),
 });

@@ -54,7 +54,7 @@ const STATE = {
 /** `/v0/process`: publish the rows, watch the progress, and release a run that is stuck. */
 export function registerProcess(
   app: HttpServer,
-  { system, database, inlet, lease, api, publishing, prefix }: SourceServices,
+  { system, database, inlet, lease, api, publishing, prefix, lags }: SourceServices,
 ): void {
   const tags = ['process'];
   const runSchema = {
@@ -104,7 +104,10 @@ export function registerProcess(
       rows,
       unpublished,
       held_back: { rows: 0, by: [] },
-      tables,
+      tables: tables.map((table) => {
+        const lag = lags?.get(table.table) ?? 0;
+        return lag > 0 && (table.changed > 0 || table.unpublished !== 0) ? { ...table, lag_seconds: lag } : table;
+      }),
       stopped,
       ...(dropped.length > 0 && { dropped }),
       ...(prefix && { rabbitmq_prefix: prefix }),

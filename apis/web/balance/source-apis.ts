@@ -21,14 +21,17 @@ const SourceAnswer = Type.Object({
   rabbitmq_prefix: Type.Optional(Type.String()),
   /** Missing in releases before 1.3.0. */
   stopped: Type.Optional(Type.Array(StoppedTable)),
-  dropped: Type.Optional(Type.Array(Type.Object({ kinds: Type.Array(Type.String()) }))),
+  dropped: Type.Optional(Type.Array(Type.Object({ table: Type.String(), kinds: Type.Array(Type.String()) }))),
   /** Missing in releases before 1.2.0. */
   tables: Type.Optional(
     Type.Array(
       Type.Object({
         table: Type.String(),
         kind: Type.String(),
+        rows: Type.Integer(),
+        unpublished: Type.Integer(),
         changed: Type.Integer(),
+        lag_seconds: Type.Optional(Type.Integer()),
         last_walk: Type.Union([Type.Integer(), Type.Null()]),
         walk: Type.Union([
           Type.Object({

@@ -1,0 +1,158 @@
+// Collects the numbers of each kind from the destination and the broker, for the overview and the metrics.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Activity, readActivity } from '../../../db/destination/activity.ts';
+import {
+  countHeldGroups,
+  countStates,
+  countWaiting,
+  type StateCount,
+  type WaitingCount,
+} from '../../../db/destination/by-kind.ts';
+import { type LaneState, readLanes } from '../../../db/destination/lanes.ts';
+import { replyCodeOf } from '../../../rabbitmq/connection.ts';
+import { intakeQueue, laneQueue, type Name } from '../../../rabbitmq/topology.ts';
+import { inTime, shareReading } from '../../../runtime/abort.ts';
+import { byKind, sumOf } from '../by-kind.ts';
+import type { Services } from '../services.ts';
+import type { LaneOverview } from './schema.ts';
+import type { KindFacts } from './verdict.ts';
+
+export type KindServices = Pick<Services, 'pool' | 'deskPool' | 'kinds' | 'lanes'> & {
+  queues: Pick<Services['queues'], 'readQueue'>;
+};
+
+interface QueueState {
+  ready: number;
+  consumers: number;
+}
+
+export interface KindReads {
+  states: readonly StateCount[];
+  waiting: readonly WaitingCount[];
+  activity: readonly Activity[];
+  lanes: readonly LaneState[];
+  heldGroups: ReadonlyMap<string, number>;
+  /** By lane. A state is undefined if the broker does not respond. */
+  queues: ReadonlyMap<string, QueueState | undefined>;
+}
+
+/** Counting a large backlog takes a while, so the result is used for `RESTS` times as long, up to `LONGEST_REST` milliseconds. */
+const RESTS = 20;
+const LONGEST_REST = 30_000;
+/** Milliseconds for which a reader waits for a new count before it uses the previous one. */
+const COUNT_TIMEOUT = 1_000;
+/** Milliseconds. A consumer that changes its prefetch limit is absent for a moment. */
+const ABSENCE = 250;
+
+/** Returns a function that rejects with the error of the destination database. */
+export function createKindReader({ pool, deskPool, lanes, queues }: KindServices): () => Promise<KindReads> {
+  let previous: WaitingCount[] | undefined;
+  const count = shareReading(
+    async () => (previous = await countWaiting(deskPool)),
+    (took) => Math.min(took * RESTS, LONGEST_REST),
+  );
+  const readWaiting = async () => (previous ? ((await inTime(count(), COUNT_TIMEOUT)) ?? previous) : count());
+
+  // A queue is missing until its first consumer has started.
+  const readQueue = (queue: Name): Promise<QueueState | undefined> =>
+    queues
+      .readQueue(queue)
+      .catch((error: unknown) => (replyCodeOf(error) === 404 ? { ready: 0, consumers: 0 } : undefined));
+  async function readLane(name: string, hasIntake: boolean): Promise<QueueState | undefined> {
+    let own = await readQueue(laneQueue(name));
+    if (own?.consumers === 0) own = await sleep(ABSENCE).then(() => readQueue(laneQueue(name)));
+    const intake = own && hasIntake ? await readQueue(intakeQueue(name)) : { ready: 0 };
+    return own && intake && { ...own, ready: own.ready + intake.ready };
+  }
+
+  return async () => {
+    const known = await readLanes(pool);
+    const ofLanes = [...lanes.all.keys()].map(async (name) => {
+      const hasIntake = known.some((lane) => lane.name === name && lane.hasIntake);
+      return [name, await readLane(name, hasIntake)] as const;
+    });
+    // These statements run one after the other, so that they leave the other connections to requests.
+    const readCounts = async () => ({
+      states: await countStates(pool),
+      activity: await readActivity(pool),
+      heldGroups: await countHeldGroups(pool),
+    });
+    const [counts, waiting, depths] = await Promise.all([readCounts(), readWaiting(), Promise.all(ofLanes)]);
+    return { ...counts, waiting, lanes: known, queues: new Map(depths) };
+  };
+}
+
+/** Formats the earliest or the latest of some times. */
+function timeOf(choose: (...times: number[]) => number, times: readonly (Date | string | null)[]): string | null {
+  const known = times.flatMap((time) => (time === null ? [] : new Date(time).getTime()));
+  return known.length === 0 ? null : new Date(choose(...known)).toISOString();
+}
+
+/** Returns the kinds of the config, and all others that have dead or waiting messages, sorted by name. */
+export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 'kinds' | 'lanes'>): KindFacts[] {
+  const states = new Map(byKind(reads.states, kinds));
+  const waiting = new Map(byKind(reads.waiting, kinds));
+  const activity = new Map(byKind(reads.activity, kinds));
+  const configured = new Set([...kinds.values()].flatMap(({ name, standsFor }) => (standsFor ? [] : name)));
+  const open = [...states].filter(([, own]) => own.some(({ state }) => state === 'dead' || state === 'waiting'));
+
+  const numbers = [...new Set([...configured, ...open.map(([kind]) => kind)])].sort().map((kind) => {
+    const inState = (wanted: StateCount['state']) =>
+      sumOf(states.get(kind)?.filter(({ state }) => state === wanted) ?? [], 'messages');
+    // The counts of waiting messages may be older than the totals.
+    const waits = inState('waiting') > 0 ? (waiting.get(kind) ?? []) : [];
+    const reports = activity.get(kind) ?? [];
+    const [succeeded, retrying, dead] = [
+      sumOf(reports, 'succeeded'),
+      sumOf(reports, 'retrying'),
+      sumOf(reports, 'dead'),
+    ];
+    return {
+      kind,
+      configured: configured.has(kind),
+      rate: reports.length === 0 ? null : Math.round(sumOf(reports, 'rate') * 10) / 10,
+      last_minute: reports.length === 0 ? null : { succeeded, retrying, dead },
+      last_active_at: timeOf(
+        Math.max,
+        reports.map(({ activeAt }) => activeAt),
+      ),
+      backlog: sumOf(waits, 'due') + sumOf(reports, 'inFlight'),
+      oldest_waiting_at: timeOf(Math.min, [
+        ...waits.map(({ dueSince }) => dueSince),
+        ...reports.map(({ oldestAt }) => oldestAt),
+      ]),
+      retries: sumOf(waits, 'retries'),
+      scheduled: sumOf(waits, 'scheduled'),
+      blocked: sumOf(waits, 'blocked'),
+      stored: inState('stored'),
+      dead: inState('dead'),
+      discarded: inState('discarded'),
+    };
+  });
+
+  const laneNames = new Map([...configured].map((kind) => [kind, lanes.of(kind)]));
+  function laneOf(name: string): LaneOverview {
+    const users = numbers.filter(({ kind }) => laneNames.get(kind) === name);
+    const state = reads.lanes.find((lane) => lane.name === name);
+    const queue = reads.queues.get(name);
+    return {
+      name,
+      shared: users.length > 1,
+      queued: queue?.ready ?? null,
+      consumers: queue?.consumers ?? null,
+      oldest_waiting_at: timeOf(
+        Math.min,
+        users.map((user) => user.oldest_waiting_at),
+      ),
+      paused_at: state?.pausedAt?.toISOString() ?? null,
+      paused_by: state?.pausedBy ?? null,
+      waits_for: state?.service ?? null,
+      waits_since: state?.since?.toISOString() ?? null,
+    };
+  }
+  const shownLanes = new Map([...new Set(laneNames.values())].map((name) => [name, laneOf(name)]));
+  return numbers.map((one) => {
+    const lane = shownLanes.get(laneNames.get(one.kind) ?? '') ?? null;
+    return { ...one, lane, heldGroups: reads.heldGroups.get(lane?.name ?? '') ?? 0 };
+  });
+}

@@ -1,0 +1,57 @@
+import type { Registry } from 'prom-client';
+import { inTime, shareReading } from '../../../runtime/abort.ts';
+import { createMeters, UNKNOWN_KIND } from '../../../runtime/meters.ts';
+import type { Services } from '../services.ts';
+import { factsOfKinds, type KindReads } from './kinds.ts';
+
+/** How long a scrape waits for the numbers, in milliseconds. After that, it gets the previous values. */
+const SCRAPE_TIMEOUT = 2_000;
+
+const STATES = ['backlog', 'retries', 'scheduled', 'blocked', 'stored', 'dead', 'discarded'] as const;
+
+/** Adds the gauges of the kinds, which are read for each scrape. They have no series while the destination is unavailable. */
+export function exportKinds(
+  services: Pick<Services, 'kinds' | 'lanes'> & { registry: Registry },
+  read: () => Promise<KindReads>,
+): void {
+  const { gauge } = createMeters(services.registry);
+  const gauges = {
+    messages: gauge(
+      'storefront_kind_messages',
+      'Messages by kind and state. All web processes report the same totals.',
+      'kind',
+      'state',
+    ),
+    oldest: gauge(
+      'storefront_kind_oldest_waiting_seconds',
+      'How long the oldest message of the backlog has been waiting.',
+      'kind',
+      'lane',
+    ),
+    queued: gauge(
+      'storefront_kind_lane_queued_deliveries',
+      'Ready deliveries in the lane of a kind. Kinds that share a lane report the same number.',
+      'kind',
+      'lane',
+    ),
+  };
+  const update = shareReading(
+    async () => {
+      const reads = await read().catch(() => undefined);
+      for (const one of Object.values(gauges)) one.reset();
+      for (const facts of reads ? factsOfKinds(reads, services) : []) {
+        const { lane, oldest_waiting_at: since } = facts;
+        const kind = facts.configured ? facts.kind : UNKNOWN_KIND;
+        for (const state of STATES) gauges.messages.inc({ kind, state }, facts[state]);
+        if (!lane) continue;
+        gauges.oldest.set(
+          { kind, lane: lane.name },
+          since === null ? 0 : Math.max(0, Date.now() - Date.parse(since)) / 1000,
+        );
+        if (lane.queued !== null) gauges.queued.set({ kind, lane: lane.name }, lane.queued);
+      }
+    },
+    () => 0,
+  );
+  for (const one of Object.values(gauges)) Object.assign(one, { collect: () => inTime(update(), SCRAPE_TIMEOUT) });
+}

@@ -1,0 +1,137 @@
+// Reports to the destination what this consumer does with each kind, for the overview. The reports are written beside the work, and an
+// idle consumer writes none.
+import type { ConsumeMessage } from 'amqplib';
+import { type Activity, pruneActivity, reportActivity } from '../../db/destination/activity.ts';
+import type { Pool } from '../../db/pool.ts';
+import type { AttemptOutcome } from '../../messages/attempt-record.ts';
+import { type Kinds, primaryKindOf } from '../../messages/kind.ts';
+import type { Listener } from '../../messages/listener.ts';
+import { outcomeOf } from '../../messages/record.ts';
+import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
+import { inTime, pause } from '../../runtime/abort.ts';
+import type { Logger } from '../../runtime/logger.ts';
+
+/** Milliseconds between two reports, and the periods that the rate and the counts cover. */
+const INTERVAL = 2_000;
+const RATE_PERIOD = 10_000;
+const COUNTED_PERIOD = 60_000;
+/** In milliseconds. Other publishers can put anything into the timestamp of a message, so an older one is ignored. */
+const OLDEST_PLAUSIBLE = 365 * 86_400_000;
+
+type Outcomes = Record<AttemptOutcome, number>;
+/** The attempts of each kind that were settled after `from` on a monotonic clock, and before the next period. */
+interface Period {
+  from: number;
+  kinds: Map<string, Outcomes>;
+}
+
+/** An unacknowledged delivery, and the number of its messages. */
+export interface Held {
+  delivery: Pick<ConsumeMessage, 'properties'>;
+  messages: number;
+}
+
+export function createActivity(kinds: Kinds, clock = () => performance.now()) {
+  let current: Period = { from: clock(), kinds: new Map() };
+  let periods: Period[] = [];
+  const activeAt = new Map<string, Date>();
+  const firstSeen = new WeakMap<object, number>();
+
+  const listener: Listener = {
+    settled(attempts) {
+      for (const { message, outcome, endedAt } of attempts) {
+        let outcomes = current.kinds.get(message.kind);
+        if (!outcomes) {
+          // The names of unknown kinds come from messages, so there may be any number of them.
+          if (!kinds.get(message.kind)) continue;
+          outcomes = { succeeded: 0, advanced: 0, retrying: 0, dead: 0 };
+          current.kinds.set(message.kind, outcomes);
+        }
+        outcomes[outcomeOf(outcome)] += 1;
+        activeAt.set(message.kind, endedAt);
+      }
+    },
+  };
+
+  function publishedAt(delivery: Held['delivery']): number {
+    const seen = firstSeen.get(delivery) ?? Date.now();
+    firstSeen.set(delivery, seen);
+    const stamped = Number(delivery.properties.timestamp) * 1_000;
+    return stamped < seen && stamped > seen - OLDEST_PLAUSIBLE ? stamped : seen;
+  }
+
+  /** Ends the current period, and returns the activity of each kind. Aliases keep their own numbers. */
+  function take(held: readonly Held[]): Activity[] {
+    const now = clock();
+    periods = [...periods.filter(({ from }) => from > now - COUNTED_PERIOD), current];
+    const recent = periods.filter((period) => period === current || period.from >= now - RATE_PERIOD);
+    const seconds = Math.max(INTERVAL, now - (recent[0]?.from ?? now)) / 1_000;
+    current = { from: now, kinds: new Map() };
+
+    const inFlight = new Map<string, { messages: number; oldest: number }>();
+    for (const { delivery, messages } of held) {
+      const type: unknown = delivery.properties.type;
+      // The messages of a ticket have rows, which say when they became due.
+      if (type === TICKET_TYPE) continue;
+      const name = (typeof type === 'string' && type !== '' ? kinds.get(type) : primaryKindOf(kinds))?.name;
+      if (name === undefined) continue;
+      const others = inFlight.get(name) ?? { messages: 0, oldest: Infinity };
+      inFlight.set(name, {
+        messages: others.messages + messages,
+        oldest: Math.min(others.oldest, publishedAt(delivery)),
+      });
+    }
+
+    const configured = [...kinds.values()].flatMap(({ name, standsFor }) => (standsFor ? [] : name));
+    return [...new Set([...configured, ...activeAt.keys()])].map((kind) => {
+      const count = (outcome: AttemptOutcome, some = periods) =>
+        some.reduce((sum, period) => sum + (period.kinds.get(kind)?.[outcome] ?? 0), 0);
+      const own = inFlight.get(kind);
+      return {
+        kind,
+        rate: count('succeeded', recent) / seconds,
+        succeeded: count('succeeded'),
+        retrying: count('retrying'),
+        dead: count('dead'),
+        activeAt: activeAt.get(kind) ?? null,
+        inFlight: own?.messages ?? 0,
+        oldestAt: own ? new Date(own.oldest) : null,
+      };
+    });
+  }
+
+  return { listener, take };
+}
+export type ConsumerActivity = ReturnType<typeof createActivity>;
+
+/** Reports until `stop` is aborted, and never rejects. `readHeld` lists the unacknowledged deliveries of all lanes. */
+export async function keepReporting(
+  {
+    activity,
+    consumerId,
+    pool,
+    logger,
+  }: { activity: ConsumerActivity; consumerId: string; pool: Pool; logger: Logger },
+  readHeld: () => Held[],
+  stop: AbortSignal,
+): Promise<void> {
+  const reported = new Map<string, string>();
+  const onError = (err: unknown) => logger.debug({ err }, 'the activity of this consumer could not be reported');
+  const report = async (held: readonly Held[]): Promise<void> => {
+    const due = activity
+      .take(held)
+      .filter(
+        (one) =>
+          one.succeeded + one.retrying + one.dead + one.inFlight > 0 || reported.get(one.kind) !== JSON.stringify(one),
+      );
+    if (due.length > 0) await reportActivity(pool, consumerId, due);
+    for (const one of due) reported.set(one.kind, JSON.stringify(one));
+  };
+  await pruneActivity(pool).catch(onError);
+  while (!stop.aborted) {
+    await report(readHeld()).catch(onError);
+    await pause(INTERVAL, stop);
+  }
+  // If this fails, the last report expires.
+  await inTime(report([]), INTERVAL / 2).catch(onError);
+}

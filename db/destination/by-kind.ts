@@ -1,0 +1,81 @@
+// Counts the messages of each kind for the overview. Kinds have the names under which their messages are stored.
+import type { MessageState } from '../../messages/message.ts';
+import { type Pool, rowsOf } from '../pool.ts';
+import type { Death } from './dead-letters.ts';
+import { TOTALS_NOW } from './totals.ts';
+import { IS_HELD } from './waiting/held.ts';
+import { IS_DEFERRED } from './waiting/scheduled.ts';
+
+export interface StateCount {
+  kind: string;
+  source: string;
+  state: MessageState;
+  messages: number;
+}
+
+export const countStates = (pool: Pool): Promise<StateCount[]> =>
+  rowsOf(pool, {
+    name: 'count_states',
+    text: `select kind, source, state, sum(messages)::float8 as messages from ${TOTALS_NOW} t group by 1, 2, 3 having sum(messages) > 0`,
+  });
+
+/** Each waiting message is in exactly one of the four numbers. */
+export interface WaitingCount {
+  kind: string;
+  due: number;
+  retries: number;
+  scheduled: number;
+  blocked: number;
+  /** When the oldest of `due` became due. */
+  dueSince: Date | null;
+}
+
+/** Reads the messages whose time has come. The numbers of the others follow from the totals. */
+export const countWaiting = (pool: Pool): Promise<WaitingCount[]> =>
+  rowsOf(pool, {
+    name: 'count_waiting_by_kind',
+    text: `
+      select kind, sum(due)::float8 as due, sum(retries)::float8 as retries, sum(scheduled)::float8 as scheduled,
+             sum(blocked)::float8 as blocked, min(due_since) as "dueSince"
+        from (select kind, 0 as due, 0 as blocked, case when reason is null then messages else 0 end as retries,
+                     case when reason is null then 0 else messages end as scheduled, null::timestamptz as due_since
+                from ${TOTALS_NOW} t where state = 'waiting'
+              union all
+              select kind, count(*) filter (where not is_blocked), count(*) filter (where is_blocked),
+                     -count(*) filter (where not is_deferred), -count(*) filter (where is_deferred), min(due_at) filter (where not is_blocked)
+                from (select m.kind, m.due_at, ${IS_DEFERRED} as is_deferred,
+                             m.lane is not null and m.group_key <> '' and exists (
+                               select from ingestion.groups g
+                                where g.lane = m.lane collate "C" and g.key = m.group_key and g.ready_at = 'infinity') as is_blocked
+                        from ingestion.messages m where m.due_at <= now() offset 0) m
+               group by kind) parts
+       group by kind`,
+  });
+
+export type TopCause = Pick<Death, 'reason' | 'errorKind' | 'errorMessage'> & {
+  kind: string;
+  causeKey: string;
+  letters: number;
+};
+
+/** Reads the most frequent cause among the dead letters of each kind, with an example. `kinds` maps stored names to those of the result. */
+export const readTopCauses = (pool: Pool, kinds: ReadonlyMap<string, string>): Promise<TopCause[]> =>
+  rowsOf(pool, {
+    name: 'read_top_causes',
+    text: `
+      select c.kind, c.cause_key as "causeKey", c.letters, m.reason, m.error_kind as "errorKind", m.error_message as "errorMessage"
+        from (select distinct on (kind) * from (
+                select $1::jsonb ->> kind as kind, cause_key, sum(messages)::float8 as letters from ${TOTALS_NOW} t
+                 where state = 'dead' and $1::jsonb ? kind group by 1, 2 having sum(messages) > 0) counted
+               order by kind, letters desc, cause_key) c
+       cross join lateral (select * from ingestion.messages
+                            where cause_key = c.cause_key and state = 'dead' and died_at is not null order by died_at desc limit 1) m`,
+    values: [JSON.stringify(Object.fromEntries(kinds))],
+  });
+
+/** Counts the held groups of each lane that has any. */
+export async function countHeldGroups(pool: Pool): Promise<Map<string, number>> {
+  const text = `select g.lane, count(*)::int as groups from ingestion.groups g where ${IS_HELD} group by 1`;
+  const rows = await rowsOf<{ lane: string; groups: number }>(pool, { name: 'count_held_groups', text });
+  return new Map(rows.map(({ lane, groups }) => [lane, groups]));
+}
