@@ -10,7 +10,7 @@ import type { Kinds } from './messages/kind.ts';
 import type { DeadLettersOptions, ImportOptions, ImportPreview, ImportReport } from './queues/dead-letters/options.ts';
 import { adaptKinds } from './released/kind.ts';
 import { originOf } from './released/source.ts';
-import type { ConsumerHandle, Running } from './runtime/embedded.ts';
+import type { ConsumerHandle, HostUser, Running } from './runtime/embedded.ts';
 import type { Address, Service } from './runtime/lifecycle.ts';
 
 export { default as Type, type Static } from 'typebox';
@@ -82,6 +82,29 @@ export async function startConsumer(config: Config, options: StartOptions = {}):
 export async function startWeb(config: Config, options: StartOptions = {}): Promise<RunningWeb> {
   const { webService } = await import('./apis/web/process.ts');
   return embed(webService(environmentFor(config, options), config.kinds, config), options);
+}
+
+export type { HostUser };
+export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env'> {
+  config: Config;
+  /**
+   * Says who has sent a request, or returns undefined to refuse it. It runs after the hooks of your application. Declare `request` as a
+   * `FastifyRequest` to use the fields that these add.
+   */
+  authorize(
+    this: unknown,
+    request: { headers: Record<string, string | string[] | undefined> },
+  ): HostUser | undefined | Promise<HostUser | undefined>;
+}
+
+/**
+ * A Fastify plugin that runs the web process inside your application, under the `prefix` with which you register it. It stops when the
+ * application closes. Rejects with a `ConfigurationError` if settings are invalid.
+ */
+export async function deskPlugin(app: object, options: DeskOptions): Promise<void> {
+  const { mountWeb } = await import('./apis/web/mount.ts');
+  // The types of the package must not need those of Fastify.
+  mountWeb(app as Parameters<typeof mountWeb>[0], { ...options, env: environmentFor(options.config, options) });
 }
 
 /** Starts one of the sources in the config inside your application. See `startConsumer`. */

@@ -8,17 +8,17 @@ const SAFE = new Set(['GET', 'HEAD', 'OPTIONS']);
  * Prevents other websites from using a process through a visitor's browser. Returns a function that returns the reason for
  * rejecting a request, or undefined if it is allowed. `allowed` is the result of `listOrigins`.
  * - A website can point its own host name to our address (DNS rebinding), and the browser then treats us as the website's
- *   server. The name in `Host` must therefore be a known name or an IP address.
+ *   server. The name in `Host` must therefore be a known name or an IP address, unless every request needs a login (`acceptsAnyHost`).
  * - Any website can send a POST request or open a WebSocket. The browser gives its origin in `Origin`, or at least in
  *   `Sec-Fetch-Site`, which pages cannot forge. Clients other than browsers send neither header and are allowed.
  */
-export function createOriginCheck(allowed: readonly string[]) {
+export function createOriginCheck(allowed: readonly string[], { acceptsAnyHost = false } = {}) {
   const names = new Set(['localhost', ...allowed.map((entry) => parseOrigin(entry)?.hostname ?? entry)]);
 
   return ({ method = 'GET', headers }: Pick<IncomingMessage, 'method' | 'headers'>) => {
     const { host, origin, upgrade, 'sec-fetch-site': site = 'none' } = headers;
     const asked = host === undefined ? undefined : parseOrigin(`http://${host}`);
-    if (host !== undefined && !(asked && (names.has(asked.hostname) || isAddress(asked.hostname)))) {
+    if (!acceptsAnyHost && host !== undefined && !(asked && (names.has(asked.hostname) || isAddress(asked.hostname)))) {
       const add = asked ? ` If a proxy serves it under this name, add ${asked.origin} to ALLOWED_ORIGINS.` : '';
       return { code: 'HOST_REFUSED', message: `This process does not serve the host "${host.slice(0, 200)}".${add}` };
     }

@@ -21,6 +21,12 @@ export interface ConsumerHandle extends Partial<Address> {
   metrics(): Promise<string>;
 }
 
+/** A user of the application in which the desk is mounted. The audit log shows the name as `host:NAME`. */
+export interface HostUser {
+  name: string;
+  role: 'viewer' | 'operator' | 'sender';
+}
+
 /**
  * Starts a service inside an application, and resolves when it is ready. Signals, uncaught errors and the end of the process are left to
  * the application. If it rejects, everything has been closed again.

@@ -1,7 +1,8 @@
 import swagger from '@fastify/swagger';
 import swaggerUi from '@fastify/swagger-ui';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { fieldsOf } from '../../messages/body.ts';
+import { publicPathOf, rootOf } from './base-path.ts';
 import { errorAnswers } from './errors.ts';
 
 export interface ApiDescription {
@@ -37,8 +38,29 @@ export async function registerDocumentation(app: FastifyInstance, api: ApiDescri
       return documentedPart(document.openapiObject, api.plugins ?? []);
     },
   });
+  await app.register(async (docs) => {
+    docs.addHook('onSend', (request, _reply, payload, done) => {
+      done(null, typeof payload === 'string' ? withRelativeUrls(payload, request) : payload);
+    });
+    await registerUi(docs);
+  });
+}
+
+/** Swagger UI names its files by absolute paths. It also has to ask for a relative server, because a proxy may not tell us its path. */
+function withRelativeUrls(text: string, request: FastifyRequest): string {
+  const route = request.routeOptions.url ?? '';
+  if (route.endsWith('/swagger-initializer.js')) return text.replace(`'./json'`, `'./json?relative'`);
+  return /^\/docs\/?$/.test(route) ? text.replaceAll('"/docs/static/', `"${rootOf(request)}docs/static/`) : text;
+}
+
+async function registerUi(app: FastifyInstance): Promise<void> {
   await app.register(swaggerUi, {
     routePrefix: '/docs',
+    transformSpecificationClone: false,
+    transformSpecification: (document, request) => {
+      const url = 'relative' in fieldsOf(request.query) ? '..' : publicPathOf(request);
+      return url === '' ? document : { ...document, servers: [{ url }] };
+    },
     uiConfig: { docExpansion: 'list', displayRequestDuration: true, defaultModelsExpandDepth: -1 },
     // Only Swagger UI needs inline styles.
     staticCSP: "default-src 'self'; img-src 'self' data:; style-src 'self' 'unsafe-inline'; frame-ancestors 'self'",

@@ -9,23 +9,23 @@ const STYLES = ['theme', 'components', 'controls', 'layout'];
 export const escaped = (text: string): string =>
   text.replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`).toWellFormed();
 
-/** An error as a page. It uses the styles of the pages, and is readable where a server does not have them. */
-export const errorPage = (title: string, message: string, startPage: string): string => `<!doctype html>
+/** An error as a page. It uses the styles of the pages, and is readable where a server does not have them. `root` is the URL of the server. */
+export const errorPage = (title: string, message: string, root: string, startPage: string): string => `<!doctype html>
 <html lang="en">
   <head>
     <meta charset="utf-8">
     <meta name="viewport" content="width=device-width">
     <meta name="color-scheme" content="light dark">
     <title>${escaped(title)}</title>
-    ${STYLES.map((sheet) => `<link rel="stylesheet" href="/styles/${sheet}.css">`).join('')}
+    ${STYLES.map((sheet) => `<link rel="stylesheet" href="${root}styles/${sheet}.css">`).join('')}
   </head>
   <body>
     <main class="stack">
       <h1>${escaped(title)}</h1>
       <p>${escaped(message)}</p>
       <p class="cluster">
-        <a class="button is-primary" href="${startPage}">Go to the start page</a>
-        <a class="button" href="/docs">Read the API documentation</a>
+        <a class="button is-primary" href="${root}${startPage.slice(1)}">Go to the start page</a>
+        <a class="button" href="${root}docs">Read the API documentation</a>
       </p>
     </main>
   </body>

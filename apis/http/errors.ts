@@ -7,6 +7,7 @@ import { valueAt } from '../../messages/body.ts';
 import { noteOnDigits } from '../../messages/json.ts';
 import { readTexts } from '../../runtime/configuration.ts';
 import { CodedError } from '../../runtime/logger.ts';
+import { rootOf } from './base-path.ts';
 import { errorPage, isForPerson } from './error-page.ts';
 
 /** The body of every error response. The message says what to do; stack traces stay in the log. */
@@ -58,7 +59,9 @@ export function sendError(reply: FastifyReply, answer: ApiError): void {
   const body = errorAnswer(answer);
   if (isForPerson(reply.request)) {
     const startPage = ['/', '/import'].find((url) => reply.server.hasRoute({ method: 'GET', url })) ?? '/docs';
-    void reply.type('text/html; charset=utf-8').send(errorPage(body.error, body.message, startPage));
+    void reply
+      .type('text/html; charset=utf-8')
+      .send(errorPage(body.error, body.message, rootOf(reply.request), startPage));
   } else void reply.type('application/json; charset=utf-8').send(Buffer.from(JSON.stringify(body)));
 }
 

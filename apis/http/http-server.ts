@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import helmet from '@fastify/helmet';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
@@ -14,6 +15,7 @@ import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import { createOriginCheck } from '../../runtime/allowed-origins.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { createMeters } from '../../runtime/meters.ts';
+import { registerBasePath, withoutBase } from './base-path.ts';
 import { type ApiDescription, documentRoutes, registerDocumentation } from './documentation.ts';
 import { isForPerson } from './error-page.ts';
 import { ApiError, compileValidator, createErrorHandler, errorAnswer, sendError } from './errors.ts';
@@ -40,6 +42,12 @@ export async function createHttpServer(options: {
   translateError?: (error: unknown) => ApiError | undefined;
   /** The result of `listOrigins`. */
   allowedOrigins?: readonly string[];
+  /** Set inside an application, which decides under which names it is reached. */
+  isMounted?: boolean;
+  /** A path without a trailing slash. Requests may have it in front of their own. */
+  basePath?: string;
+  /** Setting DESK_URL. */
+  deskUrl?: string | undefined;
   /** Setting TRUSTED_PROXIES. If it is empty, no proxy is trusted. */
   trustedProxies?: string;
   /** Milliseconds within which the whole body has to arrive, unless the route has a `bodyPause`. */
@@ -47,7 +55,7 @@ export async function createHttpServer(options: {
   /** Replaces helmet's default policy. `/docs` has a separate one. */
   contentSecurityPolicy?: Record<string, string[]>;
 }) {
-  const { bodyTimeout = 60_000 } = options;
+  const { bodyTimeout = 60_000, basePath = '', isMounted = false } = options;
   const handleError = createErrorHandler(options.translateError);
   // Query strings are not logged: a user may have typed a password into the address bar.
   const serializers = { url: withoutQuery, path: withoutQuery };
@@ -57,6 +65,7 @@ export async function createHttpServer(options: {
     logController: new LogController({ disableRequestLogging: true }),
     bodyLimit: MAX_BODY_BYTES,
     trustProxy: options.trustedProxies || false,
+    ...(basePath !== '' && !isMounted && { rewriteUrl: (raw: IncomingMessage) => withoutBase(raw, basePath) }),
     routerOptions: { ignoreTrailingSlash: true },
     // Hooks do not run for a URL that cannot be decoded.
     frameworkErrors: (error, request, reply) => {
@@ -79,7 +88,8 @@ export async function createHttpServer(options: {
     done();
   });
   hideFromIntake(app);
-  refuseOtherPages(app, options.allowedOrigins ?? []);
+  refuseOtherPages(app, createOriginCheck(options.allowedOrigins ?? [], { acceptsAnyHost: isMounted }));
+  if (basePath !== '' || isMounted || options.deskUrl !== undefined) registerBasePath(app, options.deskUrl);
 
   // This server speaks plain HTTP: telling browsers to insist on TLS would lock them out.
   await app.register(helmet, {
@@ -145,8 +155,7 @@ function limitBodyTime({ raw, routeOptions }: FastifyRequest, reply: FastifyRepl
   raw.once('close', () => clearTimeout(timer));
 }
 
-function refuseOtherPages(app: FastifyInstance, allowedOrigins: readonly string[]): void {
-  const refusalOf = createOriginCheck(allowedOrigins);
+function refuseOtherPages(app: FastifyInstance, refusalOf: ReturnType<typeof createOriginCheck>): void {
   let loggedAt = -Infinity;
   app.addHook('onRequest', (request, _reply, done) => {
     const refusal = request.routeOptions.config.isPublic ? undefined : refusalOf(request.raw);

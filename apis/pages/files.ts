@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import compress from '@fastify/compress';
 import files from '@fastify/static';
 import type { FastifyInstance, FastifyReply } from 'fastify';
-import { IMPORT_MAP, type Pages } from './markup.ts';
+import { ADD_SLASH, IMPORT_MAP, type Pages } from './markup.ts';
 
 /** The folder with the pages' scripts and styles. They are served unchanged, without a build step. */
 export const PAGE_FOLDER = fileURLToPath(new URL('browser', import.meta.url));
@@ -15,10 +15,10 @@ export const LIT_HTML_FOLDER = dirname(dirname(createRequire(import.meta.url).re
 
 const hashOf = (text: string) => createHash('sha256').update(text).digest('base64');
 
-/** Allows no other host and no inline code except the import map. `connect-src` covers the API and the feed. */
+/** Allows no other host and no inline code except these two scripts. `connect-src` covers the API and the feed. */
 export const PAGE_POLICY: Record<string, string[]> = {
   'default-src': ["'none'"],
-  'script-src': ["'self'", `'sha256-${hashOf(IMPORT_MAP)}'`],
+  'script-src': ["'self'", ...[ADD_SLASH, IMPORT_MAP].map((script) => `'sha256-${hashOf(script)}'`)],
   'style-src': ["'self'"],
   'img-src': ["'self'", 'data:'],
   'font-src': ["'self'"],

@@ -25,13 +25,14 @@ describe.each(Object.keys(PAGES))('%s', (path) => {
     for (const href of styles) expect((await get(href)).headers['content-type']).toBe('text/css; charset=utf-8');
   });
 
-  test('allows only the import map as an inline script, and serves the files it names', async () => {
+  test('allows its inline scripts by their hashes, and serves the files that the import map names', async () => {
     const { body, headers } = await get(path);
     const inline = [...body.matchAll(/<script(?![^>]* src=)([^>]*)>([^]*?)<\/script>/g)];
-    expect(inline.map(([, attributes]) => attributes)).toEqual([' type="importmap"']);
-    const [, , map = ''] = inline[0] ?? [];
-    const hash = createHash('sha256').update(map).digest('base64');
-    expect(headers['content-security-policy']).toContain(`script-src 'self' 'sha256-${hash}';`);
+    expect(inline).toHaveLength(path === '/' ? 2 : 1);
+    expect(headers['content-security-policy']).toMatch(/script-src 'self'( 'sha256-[^']+'){2};/);
+    for (const [, , script = ''] of inline)
+      expect(headers['content-security-policy']).toContain(createHash('sha256').update(script).digest('base64'));
+    const [, , map = ''] = inline.at(-1) ?? [];
     const { imports } = JSON.parse(map) as { imports: Record<string, string> };
     for (const file of [imports['lit-html'], `${imports['lit-html/']}directives/repeat.js`]) {
       const answer = await get(file ?? '', { 'accept-encoding': 'br' });

@@ -16,6 +16,10 @@ const html = String.raw;
 export const IMPORT_MAP =
   '{ "imports": { "lit-html": "./lit-html/lit-html.js", "lit-html/": "./lit-html/", "../apis/pages/browser/": "./" } }';
 
+/** A proxy may serve the first page at `/ops` as well as `/ops/` without telling us. Its relative URLs need the slash. */
+export const ADD_SLASH =
+  "if (!location.pathname.endsWith('/')) location.replace(location.href.replace(/[?#]|$/, '/$&'));";
+
 const STYLES = ['theme', 'components', 'controls', 'layout'].map((name) => `/styles/${name}.css`);
 
 /** Maps the `data-*` attributes to the attributes that contain the text. */
@@ -73,6 +77,7 @@ export function pageOf({ name, data = {}, texts, styles, scripts, links, tools, 
         <meta name="color-scheme" content="light dark" />
         <meta name="description" data-content="${name}.description" />
         <title data-text="${name}.title"></title>
+        ${name === 'live' ? `<script>${ADD_SLASH}</script>` : ''}
         <link rel="icon" href="/icon.svg" type="image/svg+xml" />
         ${sheets.join('')}
         <script src="/before-all.js"></script>

@@ -55,7 +55,11 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
     attemptLogTtl: parseDuration(settings.ATTEMPT_LOG_TTL),
     sourceApis: listSourceApis(settings.SOURCE_API_URLS, settings.SOURCE_API_TOKEN),
     verifyInterval: parseDuration(settings.VERIFY_INTERVAL),
-    allowedOrigins: listOrigins(settings),
+    allowedOrigins: listOrigins({
+      ...settings,
+      ALLOWED_ORIGINS: `${settings.ALLOWED_ORIGINS},${settings.DESK_URL.split('/', 3).join('/')}`,
+    }),
+    basePath: settings.WEB_BASE_PATH.replace(/\/$/, ''),
     deskUrl: settings.DESK_URL.replace(/\/+$/, '') || undefined,
     trustedProxies: settings.TRUSTED_PROXIES,
     maxClients: settings.WEB_MAX_CLIENTS,

@@ -25,6 +25,7 @@ import {
 } from '../../runtime/lifecycle.ts';
 import { createMetricsRegistry } from '../../runtime/meters.ts';
 import { openTracing } from '../../runtime/tracing.ts';
+import type { HttpServer } from '../http/http-server.ts';
 import { createIntakeServer } from '../http/intake.ts';
 import { verifyInBackground } from '../verify/background.ts';
 import { createTickets } from './accept.ts';
@@ -34,6 +35,7 @@ import { readWebConfiguration } from './configuration.ts';
 import { listenToAttempts } from './feed/attempts.ts';
 import { createFeed } from './feed/feed.ts';
 import { createFeedClients, startPulse } from './feed/socket.ts';
+import type { Door } from './login/actor.ts';
 import { ensureFirstOperator, readSigningSecret } from './login/first-operator.ts';
 import { createPasswords } from './login/passwords.ts';
 import { createWebMetrics } from './metrics.ts';
@@ -63,8 +65,16 @@ export async function runWeb(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebCo
 
 type Addresses = Address & { intake?: Address };
 
+/** How the web process runs inside a host application, instead of listening on a port. */
+interface Mount {
+  /** Recognizes the users of the host, who take the place of ours. */
+  door: Door;
+  /** Gets the server once it can answer requests. */
+  serve: (app: HttpServer) => void;
+}
+
 /** Describes the web process. Throws a `ConfigurationError` if settings are invalid. */
-export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConfig): Service<Addresses> {
+export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConfig, mount?: Mount): Service<Addresses> {
   const { warnings = [], notify: channels = [], sources = {} } = config;
   const configuration = readWebConfiguration(env);
   checkForWeb(kinds);
@@ -72,6 +82,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
   checkChannels(channels);
   checkForBroker(kinds, configuration.rabbitmq);
   const lanes = lanesOf(kinds);
+  const login = { ...configuration.login, ...(mount && ({ reading: 'private', outside: mount.door } as const)) };
   const { stopTimeout, destinationUrl, attemptLogUrl, attemptLogTtl, maxAttempts, rabbitmq, secretsFolder } =
     configuration;
 
@@ -82,7 +93,10 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const registry = createMetricsRegistry({}, host);
     const metrics = createWebMetrics(registry, kinds);
     const passwords = createPasswords();
-    const signingSecret = configuration.signingSecret ?? (await readSigningSecret(secretsFolder));
+    // Nobody logs in with a password at a mounted desk, so it writes no secrets.
+    const signingSecret = mount
+      ? randomUUID()
+      : (configuration.signingSecret ?? (await readSigningSecret(secretsFolder)));
 
     // Requests and background counting have separate pools, so that neither waits for the other.
     const pool = createWebPool(destinationUrl, { name: 'web', logger, ...TIMEOUTS });
@@ -133,7 +147,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       logger,
       tracing,
       passwords,
-      login: { ...configuration.login, signingSecret },
+      login: { ...login, signingSecret },
+      ...(mount && { isMounted: true }),
       notReady: () => notReady,
     });
     const intake = createIntakeServer(app, () => notReady === undefined);
@@ -157,14 +172,14 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
           if (error instanceof WrongPrefixError) host.fail(error);
           throw error;
         });
-        await ensureFirstOperator({ pool, passwords, logger }, configuration.operator, secretsFolder);
+        if (!mount) await ensureFirstOperator({ pool, passwords, logger }, configuration.operator, secretsFolder);
       },
       onState: (reason) => {
         if (notReady !== undefined) notReady = reason;
         host.onState(notReady);
       },
     });
-    const showsFailures = configuration.login.reading === 'anyone';
+    const showsFailures = login.reading === 'anyone';
     const listening = listenToAttempts({ ...shared, rabbitmq, queues, showsFailures });
     const desk = startWorker({ ...configuration, kinds, lanes, pool: operatorPool, broker, metrics, logger });
     closers.push('the desk', () => desk.stop(stopTimeout / 4));
@@ -210,11 +225,13 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       stop.abort();
       await Promise.all([following, listening, comparing, verifying, learning]);
     });
-    await app.listen(configuration.http);
-    if (!configuration.intake) return addressOf(app.server);
+    await (mount ? app.ready() : app.listen(configuration.http));
+    mount?.serve(app);
+    const address = mount ? { url: '', port: 0 } : addressOf(app.server);
+    if (!configuration.intake) return address;
     await once(intake.listen(configuration.intake), 'listening');
     logger.info(`the intake port serves webhooks at ${addressOf(intake).url}`);
-    return { ...addressOf(app.server), intake: addressOf(intake) };
+    return { ...address, intake: addressOf(intake) };
   };
   return { name: 'web', settings: configuration, stopTimeout, warnings, open };
 }

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
+import { startPathProxy } from '../harness/path-proxy.ts';
 import { OPERATOR } from '../harness/secret.ts';
 import { call, startSystemWithOwnKind } from '../harness/system.ts';
 import { installedBroker } from '../harness/vhosts.ts';
@@ -7,14 +8,16 @@ import { logIn } from './desk/parts-of-the-desk.ts';
 import { describeInChromium } from './in-chromium.ts';
 
 describeInChromium('the pages of a project with only its own kind of message', (chromium) => {
-  test('show its first message, and its dead letter is edited and stored', async () => {
+  test('show its first message, and its dead letter is edited and stored, also behind a proxy under a path', async () => {
     const system = await startSystemWithOwnKind(installedBroker());
     const { storefront } = system;
+    const proxy = await startPathProxy(storefront.url, '/team/ops');
     onTestFinished(async () => {
       await chromium.closePages();
+      proxy.close();
       await system.stop();
     });
-    const { page, errors } = await chromium.visit(storefront.url);
+    const { page, errors } = await chromium.visit(`${proxy.url}/`);
     const phone = { locale: 'pt-BR', colorScheme: 'dark', viewport: { width: 390, height: 844 } } as const;
     const { page: portuguese, errors: errorsOnPhone } = await chromium.visit(storefront.url, phone);
     await page.getByRole('heading', { name: 'No messages yet' }).waitFor();
@@ -24,7 +27,7 @@ describeInChromium('the pages of a project with only its own kind of message', (
       await expectNothingOver(one, ['body', '.empty']);
     }
     expect(await page.locator('#sample').innerText()).toBe(
-      `curl ${storefront.url}/readings -H 'content-type: application/json' -d '{"sensor":"cellar","celsius":11.5}'`,
+      `curl ${proxy.url}/readings -H 'content-type: application/json' -d '{"sensor":"cellar","celsius":11.5}'`,
     );
 
     await call(storefront, 'POST', '/readings', { sensor: 'cellar', celsius: 11.5 });
@@ -61,5 +64,9 @@ describeInChromium('the pages of a project with only its own kind of message', (
       { sensor: 'cellar', celsius: 11.5 },
     ]);
     expect([...errors(), ...errorsOnPhone()]).toEqual([]);
+    expect(proxy.strays).toEqual([]);
+
+    await page.goto(`${proxy.url}?x#flow`, { waitUntil: 'commit' });
+    await page.waitForURL(`${proxy.url}/?x#flow`);
   });
 });

@@ -35,6 +35,7 @@ const portsOfCompose = new Map(
 const OTHERS = [
   'COMPOSE_FILE',
   'COMPOSE_PROFILES',
+  'OPERATOR_SESSION',
   'MONGO_URL',
   'FAULT_SEED',
   'FAULT_ORDERS',

@@ -52,7 +52,7 @@ export type SignUp = (
  */
 export async function registerLogin(
   app: HttpServer,
-  services: LoginServices,
+  services: LoginServices & { isMounted?: boolean },
 ): Promise<{ guard: Guard; signUp: SignUp }> {
   const refusals = createRefusals(services);
   app.addHook('onClose', () => refusals.close());
@@ -64,6 +64,11 @@ export async function registerLogin(
   if (login.reading === 'private')
     app.addHook('onRoute', (route) => {
       if (!route.config?.isOpen && !route.config?.isPublic) route.onRequest ??= guard.reading;
+    });
+  // The door of a host application refuses everyone whom it does not know. This hook asks it for files and metrics, too.
+  if (services.isMounted)
+    app.addHook('onRequest', async (request, reply) => {
+      if (!request.routeOptions.config.isPublic) await guard.userOf(request, reply);
     });
   const signUp = await registerLoginRoute(app, { ...services, refusals, guard, sessions });
   registerSessionRoutes(app, { ...services, refusals, guard, sessions });

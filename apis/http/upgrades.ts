@@ -1,0 +1,56 @@
+// Lets a route in another application's Fastify server accept WebSockets, whether or not that application has WebSockets of its own.
+import { type IncomingMessage, type Server, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { Server as TlsServer } from 'node:tls';
+import type { FastifyInstance } from 'fastify';
+
+/** Several desks may share a server. */
+const pathsOf = new WeakMap<Server, (readonly string[])[]>();
+
+const matches = (path: readonly string[], asked: readonly string[]): boolean =>
+  path.length === asked.length && path.every((segment, n) => segment.includes(':') || segment === asked[n]);
+
+/** Sends the upgrade requests for a path, given as its segments, through the router and the hooks of `app`. */
+export function routeUpgrades(app: Pick<FastifyInstance, 'server' | 'routing'>, path: readonly string[]): void {
+  const { server } = app;
+  const known = pathsOf.get(server);
+  const paths = known ?? [];
+  paths.push(path);
+  if (known) return;
+  pathsOf.set(server, paths);
+  server.on('upgrade', (request: IncomingMessage, _socket, head: Buffer) => {
+    const asked = (request.url?.split('?', 1)[0] ?? '').split('/').slice(1);
+    // The other listeners go first, because @fastify/websocket routes all upgrades itself.
+    if (paths.some((one) => matches(one, asked))) process.nextTick(route, app, request);
+    else if (server.listenerCount('upgrade') === 1) treatAsPlain(server, request, head);
+  });
+}
+
+function route(app: Pick<FastifyInstance, 'routing'>, request: IncomingMessage): void {
+  const { socket } = request;
+  const response = new ServerResponse(request);
+  try {
+    response.assignSocket(socket);
+  } catch {
+    // Another listener has routed it.
+    return;
+  }
+  socket.on('error', () => socket.destroy());
+  // Any response but the handshake is a refusal.
+  response.once('finish', () => socket.destroySoon());
+  app.routing(request, response);
+}
+
+/**
+ * Without a listener, Node ignores the wish for an upgrade, which some HTTP clients add to every request. To keep it that way, the server
+ * reads the request again, without the header `Connection`.
+ */
+function treatAsPlain(server: Server, request: IncomingMessage & { socket: Socket }, head: Buffer): void {
+  const { method = 'GET', url = '/', httpVersion, rawHeaders, socket } = request;
+  const headers = rawHeaders.flatMap((name, n) =>
+    n % 2 === 1 || /^(proxy-)?connection$/i.test(name) ? [] : `${name}: ${rawHeaders[n + 1] ?? ''}\r\n`,
+  );
+  const start = Buffer.from(`${method} ${url} HTTP/${httpVersion}\r\n${headers.join('')}\r\n`, 'latin1');
+  socket.unshift(Buffer.concat([start, head]));
+  server.emit(server instanceof TlsServer ? 'secureConnection' : 'connection', socket);
+}

@@ -1,0 +1,140 @@
+// Runs the web process inside a Fastify application. It has a Fastify instance of its own, which does not listen. The host hands it the raw
+// requests, so the plugins, parsers and error handlers of the two never meet.
+import type { IncomingMessage } from 'node:http';
+import type { Socket } from 'node:net';
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import { fieldsOf } from '../../messages/body.ts';
+import type { Kinds } from '../../messages/kind.ts';
+import { inTime } from '../../runtime/abort.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { type HostUser, startService } from '../../runtime/embedded.ts';
+import { withoutBase } from '../http/base-path.ts';
+import { ApiError, errorAnswer } from '../http/errors.ts';
+import { routeUpgrades } from '../http/upgrades.ts';
+import { actorVia, BadCredentials, type Door, ROLES } from './login/actor.ts';
+import { webService } from './process.ts';
+
+export interface MountOptions {
+  env: NodeJS.ProcessEnv;
+  config: Parameters<typeof webService>[2] & { kinds: Kinds };
+  authorize: (request: FastifyRequest) => HostUser | undefined | Promise<HostUser | undefined>;
+}
+
+/** Milliseconds for which a request waits for the start. */
+const START_WAIT = 10_000;
+
+/**
+ * Serves the web process under the prefix of `host`, which has to be an encapsulated context. It starts in the background, so that an
+ * outage of our servers does not keep the host from starting. Throws a `ConfigurationError` if settings are invalid.
+ */
+export function mountWeb(host: FastifyInstance, { env, config, authorize }: MountOptions): void {
+  if (typeof authorize !== 'function')
+    throw new ConfigurationError(
+      'deskPlugin needs the option authorize: a function that returns { name, role } for a request, or undefined to refuse it',
+    );
+  const requests = new WeakMap<IncomingMessage, FastifyRequest>();
+  let desk: Pick<FastifyInstance, 'server' | 'routing'> | undefined;
+  const service = webService(env, config.kinds, config, {
+    door: doorOf(authorize, requests),
+    serve: (app) => void (desk = app),
+  });
+  const abort = new AbortController();
+  let isRunning = false;
+  const starting = startService(service, { logger: host.log, signal: abort.signal }).then(
+    (running) => {
+      isRunning = true;
+      void running.stopped.then(() => (isRunning = false));
+      return running;
+    },
+    (err: unknown) => {
+      if (!abort.signal.aborted) host.log.error({ err }, 'the desk cannot start');
+      return undefined;
+    },
+  );
+
+  const segments = host.prefix.split('/').filter((segment) => segment !== '');
+  const sockets = new Set<Socket>();
+
+  async function handOver(request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
+    if (!isRunning) await inTime(starting, START_WAIT);
+    const { raw } = request;
+    if (!isRunning || !desk) return refuse(reply.header('retry-after', 5), NOT_RUNNING);
+    if (raw.readableDidRead) return refuse(reply, BODY_READ);
+    requests.set(raw, request);
+    const { url = '/' } = raw;
+    // The prefix may have parameters, so its segments are counted.
+    const [path = ''] = url.split('?', 1);
+    raw.url = withoutBase(raw, path.split('/', segments.length + 1).join('/'));
+    // The hooks and the log of the host expect the URL that it has received.
+    reply.raw.prependOnceListener('finish', () => (raw.url = url));
+    void reply.hijack();
+    if (fieldsOf(raw).upgrade === true) {
+      const { socket } = raw;
+      sockets.add(socket.once('close', () => sockets.delete(socket)));
+      reply.raw.detachSocket(socket);
+      desk.server.emit('upgrade', raw, socket, Buffer.alloc(0));
+    } else {
+      // For example, the host may have renewed its session cookie.
+      for (const [name, value] of Object.entries(reply.getHeaders()))
+        if (value !== undefined) reply.raw.setHeader(name, value);
+      desk.routing(raw, reply.raw);
+    }
+    return undefined;
+  }
+
+  host.removeAllContentTypeParsers();
+  host.addContentTypeParser('*', (_request, _body, done) => done(null));
+  // The host's own @fastify/websocket wraps every handler, and would answer the handshake of the feed itself.
+  host.addHook('onRoute', (route) => {
+    route.handler = handOver;
+  });
+  // `hide` is for @fastify/swagger, and `rawBody` for fastify-raw-body.
+  const routeConfig: object = { rawBody: false };
+  for (const url of ['/', '/*']) host.all(url, { schema: { hide: true }, config: routeConfig }, handOver);
+  routeUpgrades(host, [...segments, 'ws']);
+
+  host.addHook('preClose', (done) => {
+    // The host's server would wait for them.
+    for (const socket of sockets) socket.destroy();
+    done();
+  });
+  host.addHook('onClose', async () => {
+    abort.abort();
+    await (await starting)?.stop();
+  });
+}
+
+const NOT_RUNNING = new ApiError(
+  503,
+  'DESK_NOT_RUNNING',
+  'The desk is still starting, or has stopped. The log of the application says why.',
+);
+const BODY_READ = new ApiError(
+  500,
+  'BODY_ALREADY_READ',
+  'A hook of the application has read the body of this request. Make it skip the routes of the desk.',
+);
+
+const refuse = (reply: FastifyReply, error: ApiError) => reply.code(error.statusCode).send(errorAnswer(error));
+
+/** It never returns undefined, so that a password cannot take the place of the host's login. */
+function doorOf(authorize: MountOptions['authorize'], requests: WeakMap<IncomingMessage, FastifyRequest>): Door {
+  return async ({ raw }) => {
+    const request = requests.get(raw);
+    let user: unknown;
+    try {
+      user = request && (await authorize(request));
+    } catch (cause) {
+      // This is how `request.jwtVerify` and its like refuse a request.
+      const { statusCode } = fieldsOf(cause);
+      if (statusCode !== 401 && statusCode !== 403) throw new Error('authorize has failed', { cause });
+    }
+    if (!user)
+      throw new BadCredentials('NOT_LOGGED_IN', 'Log in to the application first, or ask for access to the desk.');
+    const { name, role: given } = fieldsOf(user);
+    const role = ROLES.find((known) => known === given);
+    if (typeof name !== 'string' || role === undefined)
+      throw new Error('authorize must return undefined, or { name, role } with the role viewer, operator or sender');
+    return actorVia('host', name, role);
+  };
+}
