@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { sinkOf } from '../db/destination/sinks/sinks.ts';
 import type { UserSession } from '../db/destination/user-sessions.ts';
-import { contentOf } from '../messages/content.ts';
+import { contentOf, maskOfMessage } from '../messages/content.ts';
 import { failureOf, refuseError, requestedDelay, TransientError, unavailableService } from '../messages/failure.ts';
 import {
   type Collector,
@@ -74,8 +74,11 @@ export function createHandlers(options: HandlerOptions) {
   const failed = ({ message, startedAt, lost }: Run, error: unknown): End => {
     if (cutOff.aborted || lost?.aborted) return undefined;
     const hold = holdOf(message, error);
-    const unavailable = unavailableService(error);
-    if (unavailable !== undefined) return hold ? { unavailable, holdsGroup: true } : { unavailable };
+    const service = unavailableService(error);
+    if (service !== undefined) {
+      const unavailable = maskOfMessage(message, kinds)?.(service) ?? service;
+      return hold ? { unavailable, holdsGroup: true } : { unavailable };
+    }
     const outcome = decide(message, failureOf(error), requestedDelay(error));
     const attempt = attemptOf(message, outcome, performance.now() - startedAt);
     return hold ? { ...attempt, hold } : attempt;
