@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help start_with_logs stop clean logs sample balance check test test-more servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy bench-retention soak faults screenshots
+.PHONY: help start_with_logs stop clean logs sample balance check test test-more servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy bench-sizing bench-retention soak faults screenshots
 LOCAL := @node local/bootstrap.js
 
 help: ## lists all commands
@@ -68,6 +68,9 @@ bench-intake: ## compares webhooks with a bare Fastify route, and an existing qu
 
 bench-copy: ## compares the copy of a table with Debezium and logical replication, about 15 minutes; needs Java 17, Maven and pgbench
 	@npm run --silent bench-copy && npm run --silent bench-figures
+
+bench-sizing: ## measures what a message costs in each store, and sends 10,000,000 to one destination; about 30 minutes and 10 GB
+	@npm run --silent bench-sizing && npm run --silent bench-figures
 
 bench-retention: ## checks for 20 minutes that every store levels off under a short retention, and that the books balance
 	@npm run --silent bench-retention

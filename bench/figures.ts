@@ -30,7 +30,7 @@ export function between(mark: string, document: string, parts: readonly string[]
   return [document.slice(0, begin + opening.length), ...parts, document.slice(end)].join('\n\n');
 }
 
-/** A result of `make bench-pages`, `make bench-peers`, `make bench-groups`, `make bench-intake` or `make bench-copy`. */
+/** The result of a benchmark that writes one table, such as `make bench-peers`. */
 export interface TableResult {
   name: keyof typeof TABLES;
   /** The conditions: how many rows, clients or attempts per second. */
@@ -49,6 +49,8 @@ const TABLES = {
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   intake: 'Webhooks and existing queues',
   copy: 'Copying a table',
+  costs: 'What a message costs in each store',
+  growth: 'A growing destination',
   'page-at-rest': 'Storefront page, idle system',
   'desk-page': 'Dead-letter desk page, idle system',
   page: 'Storefront page under load',

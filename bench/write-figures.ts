@@ -11,5 +11,6 @@ rewrite('docs/orders/benchmarks.md', withResults);
 rewrite('docs/performance.md', (text) =>
   (['ordered', 'groups', 'intake', 'copy'] as const).reduce((done, name) => withTable(name, done), withSummary(text)),
 );
+rewrite('docs/sizing.md', (text) => withTable('growth', withTable('costs', text)));
 rewrite('README.md', withSummary);
 rewrite('docs/orders/benchmarks.svg', () => chartOf(latestRun()));

@@ -50,9 +50,10 @@ const FOR_DEVELOPERS = [
 test('each npm script first installs missing packages, and missing servers if it runs any', () => {
   for (const [name, command] of Object.entries(scripts)) {
     if (name.startsWith('pre') || FOR_DEVELOPERS.includes(name) || command.includes('local/bootstrap.js')) continue;
-    const wanted = /bench\/(main|pages|peers|copy|groups)|vitest|run-tests.ts test|keep-servers.ts start/.test(command)
-      ? 'requirements'
-      : 'packages';
+    const wanted =
+      /bench\/(main|pages|peers|copy|groups|soak|sizing)|vitest|run-tests.ts test|keep-servers.ts start/.test(command)
+        ? 'requirements'
+        : 'packages';
     expect([name, scripts[`pre${name}`]]).toEqual([name, `node local/bootstrap.js ${wanted}`]);
   }
 });

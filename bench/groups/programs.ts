@@ -1,6 +1,6 @@
-/** The consumer and the source that the benchmarks of groups measure. The group of an order is its `system`. */
+/** The consumer and the source that the benchmarks of groups and of sizing measure. The group of an order is its `system`. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { defineConfig, defineKind, runConsumer, runSource, type Static, Type } from '../../index.ts';
+import { copyOf, defineConfig, defineKind, runConsumer, runSource, type Static, Type } from '../../index.ts';
 
 const { env } = process;
 
@@ -29,6 +29,12 @@ const slow = { ...stored, group, handle: (order: Order) => sleep(10, order), lan
 const KINDS = [
   defineKind({ ...stored, name: 'plain' }),
   defineKind({ ...stored, name: 'ordered', group, ordered: true }),
+  defineKind({ ...stored, name: 'titled', title: ({ product, system }) => `${product} for ${system}` }),
+  defineKind({
+    name: 'failing',
+    data: Order,
+    handle: ({ id }) => Promise.reject(new Error(`the provider has answered request ${id} with status 503`)),
+  }),
   defineKind({ ...slow, name: 'slow' }),
   defineKind({ ...slow, name: 'slow_ordered', ordered: true }),
   defineKind({
@@ -41,5 +47,6 @@ const KINDS = [
 
 const [role, ...names] = process.argv.slice(2);
 const kinds = KINDS.filter(({ name }) => names.includes(name));
-const config = defineConfig({ kinds, sources: { shop: { url: env.SOURCE_DATABASE_URL } } });
+const tables = names.includes('orders') ? { 'public.orders': { kind: copyOf() } } : {};
+const config = defineConfig({ kinds, sources: { shop: { url: env.SOURCE_DATABASE_URL, tables } } });
 await (role === 'source' ? runSource : runConsumer)(env, config);
