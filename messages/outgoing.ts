@@ -46,8 +46,8 @@ export const idOfReceived = (kind: string, key: string): string => idOfName(JSON
 export const HTTP_SOURCE = 'storefront';
 
 /** The ID of the first message that a user has sent over HTTP with a key or, without one, with a body. */
-export const idOfRequest = (kind: string, owner: string | undefined, name: object): string =>
-  idOfName(JSON.stringify([kind, owner ?? null, name]));
+export const idOfRequest = (kind: string, owner: string | undefined, name: object, ...period: number[]): string =>
+  idOfName(JSON.stringify([kind, owner ?? null, name, ...period]));
 
 /** 2^48, the first number that does not fit into the beginning of a message ID. */
 const TOO_LARGE = 281_474_976_710_656;

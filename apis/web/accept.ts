@@ -2,13 +2,13 @@ import { randomUUID } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import { type Acceptance, acceptRequest } from '../../db/destination/requests.ts';
-import { idOfName, isBodyError, MAX_BODY_BYTES, parseBody } from '../../messages/body.ts';
+import { isBodyError, MAX_BODY_BYTES, parseBody } from '../../messages/body.ts';
 import { readContent, titleOf } from '../../messages/content.ts';
 import { type AnyKind, type HttpRoute, namesOf, type Query } from '../../messages/kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { timeOf, type When } from '../../messages/later.ts';
 import { isScheduled, placementOf, usesLine } from '../../messages/line.ts';
-import { envelopeOf } from '../../messages/outgoing.ts';
+import { envelopeOf, HTTP_SOURCE, idOfRequest } from '../../messages/outgoing.ts';
 import { ordinaryRouteOf } from '../../messages/plugin.ts';
 import { retentionOf } from '../../messages/retention.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
@@ -16,15 +16,13 @@ import { type Due, ticketsNow } from '../../rabbitmq/tickets.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { warnOfIgnored } from '../../runtime/options.ts';
 import type { Span } from '../../runtime/tracing.ts';
+import { publicPathOf } from '../http/base-path.ts';
 import { ApiError, compileValidator, errorAnswers, invalidRequest, limitOf } from '../http/errors.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import type { Services } from './services.ts';
 import type { DeskBroker } from './dead-letters/worker.ts';
 import { bodyOf, onDestination } from './requests.ts';
 import { Time } from './schemas.ts';
-
-/** The source name of messages received over HTTP. They exist only in the destination, not in a source database. */
-export const HTTP_SOURCE = 'storefront';
 
 /** Registers `POST` for each kind of message that is accepted over HTTP. Returns the function that these routes use, for those of plugins. */
 export function registerIntake(app: HttpServer, services: Services, messagePath = '/v0/messages'): Accept {
@@ -68,8 +66,7 @@ function createAccept(services: Services): Accept {
     const name = key !== undefined ? { key } : kind.ordered ? { key: randomUUID() } : { body: given, asked };
     const bodyWith = (data: unknown) => (messageId: string) =>
       bodyOf(kind, envelopeOf({ id: messageId, source: HTTP_SOURCE, data }), refuse);
-    const idUnder = (type: string, ...period: number[]) =>
-      idOfName(JSON.stringify([type, owner ?? null, name, ...period]));
+    const idUnder = (type: string, ...period: number[]) => idOfRequest(type, owner, name, ...period);
     const periods = 'body' in name ? periodsOf(retentionOf(kinds, kind).stored) : [];
     const requestId = idUnder(kind.name, ...periods.slice(0, 1));
     const formerIds = namesOf(kind)
@@ -233,7 +230,7 @@ function registerRoute(
         owner,
         complete,
       });
-      const location = `${messagePath}/${messageId}`;
+      const location = `${publicPathOf(request)}${messagePath}/${messageId}`;
       if (previous === undefined) {
         void reply.code(202).header('location', location);
         return {

@@ -37,6 +37,7 @@ export async function createApp(
       notReady: () => string | undefined;
       allowedOrigins?: readonly string[];
       trustedProxies?: string;
+      isMounted?: boolean;
     },
 ) {
   const { kinds, userSessions } = services;
@@ -46,7 +47,7 @@ export async function createApp(
     api: {
       title: parts.find(({ api }) => api?.title !== undefined)?.api?.title ?? 'Messages',
       description:
-        'Shows what happened to each message. The page is at [/](/), the live feed at `/ws` (see docs/feed.md).',
+        'Shows what happened to each message. The page is at `/`, the live feed at `/ws` (see docs/feed.md).',
       version: '0',
       tags: [
         {

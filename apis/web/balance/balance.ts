@@ -8,7 +8,7 @@ import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import { shareReading } from '../../../runtime/abort.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { type TableResult, unaccountedIn } from '../../verify/result.ts';
-import { HTTP_SOURCE } from '../accept.ts';
+import { HTTP_SOURCE } from '../../../messages/outgoing.ts';
 import type { Services } from '../services.ts';
 import type { SourceApi } from '../configuration.ts';
 import type { ReceivingSource } from '../plugin.ts';

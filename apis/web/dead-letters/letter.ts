@@ -7,7 +7,7 @@ import type { Kinds } from '../../../messages/kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { HTTP_SOURCE } from '../accept.ts';
+import { HTTP_SOURCE } from '../../../messages/outgoing.ts';
 import {
   createContentReader,
   isReceived,
