@@ -40,7 +40,7 @@ export async function createApp(
       isMounted?: boolean;
     },
 ) {
-  const { kinds, userSessions } = services;
+  const { kinds, userSessions, login } = services;
   const parts = await webPartsOf(kinds);
   const app = await createHttpServer({
     ...services,
@@ -60,16 +60,16 @@ export async function createApp(
         { name: 'balance', description: 'Checks that every row of every source is accounted for.' },
         { name: 'health', description: 'Health and metrics of the process.' },
       ],
-      securitySchemes: { token: { type: 'http', scheme: 'bearer', bearerFormat: 'JWT' } },
+      securitySchemes: { token: { type: 'http', scheme: 'bearer', bearerFormat: 'session token or API token' } },
       plugins: pluginsOf(kinds).map(({ name }) => name),
     },
     notReady: () => Promise.resolve(services.notReady()),
     contentSecurityPolicy: PAGE_POLICY,
   });
-  await registerFeedSocket(app, services);
   // Has to come before the routes: it only compresses routes that are registered later.
-  await registerPages(app, await pagesOf(kinds));
+  await registerPages(app, withLoginNoted(await pagesOf(kinds), login));
   const { guard, signUp } = await registerLogin(app, services);
+  await registerFeedSocket(app, services, login.reading === 'private' ? guard : undefined);
   const desk = { ...services, guard };
   const accept = registerIntake(app, desk, parts.find(({ messagePath }) => messagePath)?.messagePath);
   const query: RouteContext['query'] = (work) => onDestination(() => userSessions.use(work));
@@ -99,4 +99,13 @@ export async function createApp(
 export async function pagesOf(kinds: Kinds): Promise<Pages> {
   const additions = (await webPartsOf(kinds)).flatMap((part) => part.pages?.(kinds) ?? []);
   return webPages(sampleOf(kinds), additions);
+}
+
+/** Tells the scripts of the pages whether to ask for a login at once, and whether a proxy or a host may have logged the user in. */
+function withLoginNoted(pages: Pages, { reading, outside }: LoginServices['login']): Pages {
+  const notes = `${reading === 'private' ? ' data-reading="private"' : ''}${outside ? ' data-login="outside"' : ''}`;
+  const html = Object.entries(pages.html).map(
+    ([path, markup]) => [path, markup.replace('<body', `<body${notes}`)] as const,
+  );
+  return { ...pages, html: Object.fromEntries(html) };
 }

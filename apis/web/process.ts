@@ -26,6 +26,7 @@ import {
 import { createMetricsRegistry } from '../../runtime/meters.ts';
 import { openTracing } from '../../runtime/tracing.ts';
 import type { HttpServer } from '../http/http-server.ts';
+import { exposureOfWeb } from '../http/exposure.ts';
 import { createIntakeServer } from '../http/intake.ts';
 import { verifyInBackground } from '../verify/background.ts';
 import { createTickets } from './accept.ts';
@@ -179,7 +180,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
         host.onState(notReady);
       },
     });
-    const showsFailures = login.reading === 'anyone';
+    const showsFailures = login.reading !== 'login';
     const listening = listenToAttempts({ ...shared, rabbitmq, queues, showsFailures });
     const desk = startWorker({ ...configuration, kinds, lanes, pool: operatorPool, broker, metrics, logger });
     closers.push('the desk', () => desk.stop(stopTimeout / 4));
@@ -226,6 +227,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       await Promise.all([following, listening, comparing, verifying, learning]);
     });
     await (mount ? app.ready() : app.listen(configuration.http));
+    const exposure = mount ? undefined : exposureOfWeb(configuration.http.host, login.reading);
+    if (exposure) logger.warn(exposure);
     mount?.serve(app);
     const address = mount ? { url: '', port: 0 } : addressOf(app.server);
     if (!configuration.intake) return address;

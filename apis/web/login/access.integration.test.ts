@@ -30,7 +30,7 @@ const ROUTES = {
   ],
   private: ['GET /ws', 'GET /v0/totals', 'GET /v0/orders', 'GET /v0/products', 'GET /v0/purchases', 'POST /v0/sign-up'],
   reading: [
-    ...['GET /v0/messages', 'GET /v0/messages/:message_id', 'GET /v0/orders/:message_id'],
+    ...['GET /v0/overview', 'GET /v0/messages', 'GET /v0/messages/:message_id', 'GET /v0/orders/:message_id'],
     ...['GET /v0/dead-letters', 'GET /v0/dead-letters/summary', 'GET /v0/dead-letters/groups'],
     ...['', '/body', '/original'].map((part) => `GET /v0/dead-letters/:message_id${part}`),
     ...['GET /v0/operations', 'GET /v0/operations/:id', 'GET /v0/operations/:id/messages'],
@@ -39,9 +39,12 @@ const ROUTES = {
     ...['GET /v0/balance', 'GET /v0/balance/:source/unaccounted'],
   ],
   known: ['GET /v0/session'],
-  customer: ['POST /v0/session/renew', 'POST /v0/logout'],
+  customer: [
+    ...['POST /v0/session/renew', 'POST /v0/logout', 'POST /v0/my-orders/:message_id/cancel'],
+    ...['', '/:message_id', '/:message_id/document'].map((part) => `GET /v0/my-orders${part}`),
+  ],
   sender: ['POST /closed'],
-  viewer: ['GET /v0/audit'],
+  viewer: ['GET /v0/audit', 'GET /v0/dead-letters/export'],
   operator: [
     ...['redrive', 'discard', 'restore', 'rebuild', ':message_id/edit'].map((act) => `POST /v0/dead-letters/${act}`),
     ...['pause', 'resume', 'cancel'].map((change) => `POST /v0/operations/:id/${change}`),
