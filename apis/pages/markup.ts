@@ -1,6 +1,7 @@
 import { escaped } from '../http/error-page.ts';
 import { deskTexts } from './browser/text/desk-texts.js';
 import { createText } from './browser/text/language.js';
+import { liveTexts } from './browser/text/live-texts.js';
 import type { Texts } from './browser/text/texts.js';
 
 /**
@@ -152,28 +153,39 @@ const sampleCommand = (command: string) => html`
   </p>
 `;
 
+const OVERVIEW = html`<section id="overview" data-label="overview.title" hidden></section>`;
+
 const textsOf = (additions: readonly PageAdditions[]): Texts =>
-  additions.reduce<Texts>((all, { texts }) => ({ ...all, ...texts }), deskTexts);
+  additions.reduce<Texts>((all, { texts }) => ({ ...all, ...texts }), { ...deskTexts, ...liveTexts });
 
 function livePage(sample: string | undefined, additions: readonly PageAdditions[]): string {
   const added = (place: 'column' | 'listHead' | 'listEnd') => additions.map(({ live }) => live[place] ?? '').join('');
   const links = additions.flatMap(({ live }) => Object.entries(live.links));
+  // A plugin's column is what its users come for, so the table of kinds moves below it.
+  const isWide = added('column') === '';
   return pageOf({
     name: 'live',
-    ...(added('column') === '' && { data: { layout: 'wide' } }),
+    ...(isWide && { data: { layout: 'wide' } }),
     texts: textsOf(additions),
-    styles: [...additions.flatMap(({ live }) => live.styles ?? []), '/styles/live.css'],
+    styles: [...additions.flatMap(({ live }) => live.styles ?? []), '/styles/live.css', '/styles/overview.css'],
     scripts: [...additions.flatMap(({ live }) => live.scripts), '/main.js'],
     links: {
       ...Object.fromEntries(links.filter(([href]) => href.startsWith('#'))),
+      ...(isWide && { '#overview': 'overview.nav' }),
       '#messages': 'messages.title',
       '#flow': 'flow.title',
       ...Object.fromEntries(links.filter(([href]) => !href.startsWith('#'))),
       '/desk': 'nav.desk',
       '/docs': 'nav.api',
     },
-    tools: CONNECTION + iconButton('notify-switch', 'notify.switch', 'bell'),
+    tools: CONNECTION + iconButton('notify-switch', 'notify.switch', 'bell') + WHO,
     main: html`
+      <div class="overview-head cluster">
+        <div id="verdict"><p class="verdict bone"></p></div>
+        ${isWide ? '<div class="search" id="find"></div>' : ''}
+      </div>
+      ${isWide ? OVERVIEW : ''}
+
       <section id="totals" aria-labelledby="totals-title" aria-busy="true">
         <h2 class="unseen" id="totals-title" data-text="totals.title"></h2>
         <dl class="tiles">
@@ -196,7 +208,8 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
         <section id="messages" aria-labelledby="messages-title" aria-busy="true">
           <div class="panel-head cluster">
             <h2 id="messages-title" data-text="messages.title"></h2>
-            ${iconButton('messages-pause', 'messages.pause', 'pause', 'to-end')} ${added('listHead')}
+            <div class="to-end" id="messages-kind"></div>
+            ${iconButton('messages-pause', 'messages.pause', 'pause')} ${added('listHead')}
           </div>
           <p class="note" id="messages-note"></p>
           <ul class="list stream" id="message-stream">
@@ -205,6 +218,8 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
           ${added('listEnd')}
         </section>
       </div>
+
+      ${isWide ? '' : OVERVIEW}
 
       <section class="surface" id="flow" aria-labelledby="flow-title" aria-busy="true">
         <div class="panel-head cluster">

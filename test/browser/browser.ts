@@ -102,6 +102,23 @@ export async function expectNothingOver(page: Page, boxes: readonly string[]): P
   }
 }
 
+/** Expects that no text is cut off or sticks out of its box, on the page or in the open dialog. */
+export async function expectNothingCutOff(page: Page): Promise<void> {
+  expect(await page.evaluate<string[]>(`(${CUT_TEXTS})()`)).toEqual([]);
+}
+
+const CUT_TEXTS = `() => {
+  const root = [...document.querySelectorAll('dialog[open]')].at(-1) ?? document.documentElement;
+  const isCut = (box) => {
+    const { overflowX, overflowY, clipPath } = getComputedStyle(box);
+    // Texts for screen readers are clipped on purpose.
+    if (clipPath !== 'none' || !(box instanceof HTMLElement) || box.matches('input') || !box.checkVisibility()) return false;
+    const isTooWide = box.clientWidth > 0 && box.scrollWidth > box.clientWidth + 1 && overflowX !== 'auto';
+    return isTooWide || (overflowY === 'hidden' && box.scrollHeight > box.clientHeight + 1);
+  };
+  return [root, ...root.querySelectorAll('*:not(.toasts *)')].filter(isCut).map((box) => box.className + ': ' + box.innerText.slice(0, 80));
+}`;
+
 /** Expects that no matching element is higher than the given number of pixels. */
 export async function expectNoneHigher(page: Page, selector: string, pixels: number): Promise<void> {
   const heights = await page.evaluate<number[]>(

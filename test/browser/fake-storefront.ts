@@ -8,10 +8,12 @@ import { createWebMetrics } from '../../apis/web/metrics.ts';
 import type { OrderDetails } from '../../apis/web/released/routes.ts';
 import { OrderPage, OrderQuery, type StoredOrder } from '../../orders/web/orders.ts';
 import { PAGE_POLICY, registerPages } from '../../apis/pages/files.ts';
+import type { Pages } from '../../apis/pages/markup.ts';
 import { pagesOf } from '../../apis/web/app.ts';
 import { type Product, ProductPage, ProductQuery } from '../../orders/web/products.ts';
 import config from '../../ingestion.config.ts';
 import { createBareServer, portOf } from '../harness/http-server.ts';
+import { registerMadeUpOverview } from './fake-overview.ts';
 import { pageAt } from './fake-page.ts';
 import { fakeKey } from './fake-shop.ts';
 
@@ -31,7 +33,7 @@ export interface MadeUpAnswers {
  * responses, which makes rare states easy to reproduce.
  */
 export async function startMadeUpStorefront(
-  options: { port?: number; maxAttempts?: number; maxClients?: number } = {},
+  options: { port?: number; maxAttempts?: number; maxClients?: number; pages?: Pages } = {},
 ) {
   const { maxAttempts = 5, maxClients = 10 } = options;
   const logger = pino({ level: 'silent' });
@@ -42,7 +44,7 @@ export async function startMadeUpStorefront(
   const answers: MadeUpAnswers = { orders: [], products: [], details: new Map(), leftOut: [], failure: undefined };
   const app = await createBareServer({ registry, contentSecurityPolicy: PAGE_POLICY });
   await registerFeedSocket(app, { feed, clients, metrics, maxClients });
-  await registerPages(app, await pagesOf(config.kinds));
+  await registerPages(app, options.pages ?? (await pagesOf(config.kinds)));
   app.addHook('preHandler', (request, _reply, done) => {
     if (answers.failure !== undefined && request.url.startsWith('/v0/')) throw answers.failure;
     done();
@@ -74,6 +76,7 @@ export async function startMadeUpStorefront(
       return { products: rows, next };
     },
   );
+  const overview = registerMadeUpOverview(app);
   const pulse = startPulse({ feed, clients });
   await app.listen({ host: '127.0.0.1', port: options.port ?? 0 });
   const port = portOf(app);
@@ -82,6 +85,7 @@ export async function startMadeUpStorefront(
     port,
     feed,
     answers,
+    overview,
     async stop(): Promise<void> {
       pulse.stop();
       await app.close();

@@ -2,7 +2,17 @@ import { auditTexts } from '../../apis/pages/browser/text/audit-texts.js';
 import { commandTexts } from '../../apis/pages/browser/text/command-texts.js';
 import { deskTexts } from '../../apis/pages/browser/text/desk-texts.js';
 import { letterTexts } from '../../apis/pages/browser/text/letter-texts.js';
+import { liveTexts } from '../../apis/pages/browser/text/live-texts.js';
+import { searchTexts } from '../../apis/pages/browser/text/search-texts.js';
 import { lineTexts } from '../../apis/pages/browser/text/line-texts.js';
 
 /** All texts of the library's pages, without those of plugins. */
-export const LIBRARY_TEXTS = { ...deskTexts, ...auditTexts, ...commandTexts, ...letterTexts, ...lineTexts };
+export const LIBRARY_TEXTS = {
+  ...deskTexts,
+  ...auditTexts,
+  ...commandTexts,
+  ...letterTexts,
+  ...lineTexts,
+  ...liveTexts,
+  ...searchTexts,
+};

@@ -4,11 +4,15 @@ import { extension } from './live/extension.js';
 import { startFlow } from './live/flow.js';
 import { startNotifications } from './live/notifications.js';
 import { startLiveMessages, startMessageDialog } from './live/messages.js';
+import { startOverview } from './live/overview.js';
 import { createFeedState } from './live/state.js';
 import { startTotals } from './live/totals.js';
-import { texts } from './text/texts.js';
+import { liveTexts } from './text/live-texts.js';
 import { messageLink } from './view/hash-link.js';
+import { draw } from './view/html.js';
 import { startPage } from './view/page.js';
+import { createSearchBox } from './view/search-box.js';
+import { startDrawing, withSession } from './view/session.js';
 
 /** @import { LivePage } from './live/state.js' */
 
@@ -18,9 +22,10 @@ const PACE = 30;
 /** Parts that still have to be redrawn. @type {Set<() => void>} */
 const outdated = new Set();
 const { state, apply } = createFeedState();
+const base = startPage(liveTexts);
 /** @type {LivePage} */
 const page = {
-  ...startPage(texts),
+  ...withSession(base, { why: base.text.text('verdict.login') }),
   state,
   refresh() {
     for (const drawing of page.drawings) outdated.add(drawing);
@@ -28,9 +33,17 @@ const page = {
   openMessage: (messageId) => (location.hash = messageLink.hashOf(messageId)),
 };
 
+startDrawing(page);
+const searchPlace = document.getElementById('find');
+if (searchPlace)
+  draw(
+    searchPlace,
+    createSearchBox(page, ({ message_id: id }) => messageLink.hashOf(id)),
+  );
+const kinds = startOverview(page);
 startTotals(page);
 const listeners = [
-  startLiveMessages(page),
+  startLiveMessages(page, kinds),
   startNotifications(page),
   startMessageDialog(page),
   ...extension.parts.map((start) => start(page)),
@@ -61,3 +74,5 @@ setInterval(() => {
 }, PACE);
 // Updates countdowns and removes expired notifications.
 page.everySecond(page.refresh);
+page.session.onChange(page.draw);
+await page.session.look();

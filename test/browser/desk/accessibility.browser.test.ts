@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { expectAccessible, WIDTHS } from '../browser.ts';
+import { expectAccessible, expectNothingCutOff, WIDTHS } from '../browser.ts';
 import { describeDesk } from './describe-desk.ts';
 import { fillLogin, group, loggedIn, operation, rows } from './parts-of-the-desk.ts';
 
@@ -19,6 +19,7 @@ describeDesk((desk) => {
         };
         await rows(page).nth(40).waitFor();
         await check('logged out');
+        await expectNothingCutOff(page);
         await page.locator('#who').getByRole('button', { name: 'Log in' }).click();
         await check('the login');
         await fillLogin(page, 'ana', 'right');

@@ -45,7 +45,9 @@ describeDesk((desk) => {
       await page.locator('#letter-body summary').click();
       await page.locator('#letter-headers summary').click();
       await expectNothingOver(page, ['html', 'dialog[open] .dialog-body', '#letter-list', '#group-list']);
-      await expectNoneHigher(page, '.letter, .group', 260);
+      await expectNoneHigher(page, '.letter', 260);
+      // A cause is never cut off, and has up to 300 characters.
+      await expectNoneHigher(page, '.group', 600);
       await expectAccessible(page);
       expect(allErrors()).toEqual([]);
       await close();

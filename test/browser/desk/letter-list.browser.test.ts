@@ -42,7 +42,7 @@ describeDesk((desk) => {
     await eventually(async () => expect(await rows(page).count()).toBe(40));
     await page.getByLabel('Reason').selectOption('invalid_message');
     await eventually(async () => expect(await rows(page).count()).toBe(10));
-    const search = page.getByRole('searchbox');
+    const search = page.getByRole('searchbox', { name: 'Filter by name or message ID' });
     await search.fill('oak');
     await eventually(async () => expect(await rows(page).count()).toBe(2));
     await page.getByLabel('Died before').fill('2020-01-01T00:00');

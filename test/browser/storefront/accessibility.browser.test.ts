@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { expectAccessible, expectNoTextOverAnother, WIDTHS } from '../browser.ts';
+import { expectAccessible, expectNothingCutOff, expectNoTextOverAnother, WIDTHS } from '../browser.ts';
 import { ID } from '../fake-id.ts';
 import { waitingOrder } from '../fake-orders.ts';
 import { describeStorefront } from './describe-storefront.ts';
@@ -15,6 +15,7 @@ describeStorefront((shop) => {
         await expectAccessible(page);
         expect(await page.evaluate<number>('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
         await expectNoTextOverAnother(page);
+        await expectNothingCutOff(page);
         await page.locator('#message-stream .row').first().click();
         await page.getByText('simulated failure: succeeds at attempt 2').waitFor();
         await expectAccessible(page);

@@ -42,6 +42,9 @@ export function describeStorefront(tests: (shop: StorefrontOfTest, chromium: Chr
       get answers() {
         return running.answers;
       },
+      get overview() {
+        return running.overview;
+      },
       stop: () => running.stop(),
       async startAgain(options) {
         running = await startMadeUpStorefront({ ...options, port: running.port });

@@ -242,7 +242,8 @@ export function startBalance(page) {
 
   return {
     load: poll.now,
-    view() {
+    /** @param {unknown} tools shown next to the title */
+    view(tools) {
       const failure = whyStale(page, poll);
       const isBusy = !balance && failure === '';
       const note = failure || (balance ? noteOf(balance) : '');
@@ -250,7 +251,12 @@ export function startBalance(page) {
       return panel(
         'balance',
         text('balance.title'),
-        { isBusy, isStale: failure !== '', head: html`<p class="note">${note}</p>` },
+        {
+          isBusy,
+          isStale: failure !== '',
+          head: html`<p class="note">${note}</p>
+            ${tools}`,
+        },
         html`
           <ul class="books">
             ${isBusy ? bones('bone', 2) : balance?.sources.map(book)}

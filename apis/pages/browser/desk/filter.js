@@ -139,20 +139,21 @@ export function createFilter(page, onChange) {
 
   /** @param {LetterState} state */
   function tab(state) {
-    const sum = sources.reduce((added, source) => added + source[state], 0);
+    const counted = filter.kind === undefined ? sources : kinds.filter(({ kind }) => kind === filter.kind);
+    const sum = counted.reduce((added, one) => added + one[state], 0);
     const isChosen = filter.message_id === undefined && state === filter.state;
     const choose = () => change({ state, message_id: undefined });
     return html`
       <button type="button" class="tab line small firm" data-state=${state} aria-pressed=${isChosen} @click=${choose}>
         <span>${text(`balance.${state}`)}</span>
-        <span class="tab-count">${sources.length > 0 ? formats.short(sum) : ''}</span>
+        <span class="tab-count">${sources.length > 0 ? formats.number(sum) : ''}</span>
       </button>
     `;
   }
 
   /** @param {'source' | 'kind' | 'reason'} field @param {string} label @param {readonly string[]} values */
   const choice = (field, label, values, nameOf = (/** @type {string} */ value) => value) => html`
-    <label class="field stack note firm">
+    <label class="field stack note firm" data-field=${field}>
       ${label}
       <select @change=${withValue((value) => change({ [field]: value }))}>
         ${[...new Set(['', ...values, filter[field] ?? ''])].map((value) => {
@@ -175,6 +176,12 @@ export function createFilter(page, onChange) {
     `;
   }
 
+  /** @param {string} name */
+  function withCount(name) {
+    const n = kinds.find(({ kind }) => kind === name)?.[filter.state];
+    return n === undefined ? name : `${name} (${formats.number(n)})`;
+  }
+
   function allChips() {
     const set = describe(filter);
     if (set.length === 0) return nothing;
@@ -183,7 +190,7 @@ export function createFilter(page, onChange) {
       const remove = () => without([field]);
       return html`
         <button type="button" class="pill chip" data-tone="info" title=${label} aria-label=${label} @click=${remove}>
-          <bdi class="cut">${said}</bdi>${icon('close')}
+          <bdi>${said}</bdi>${icon('close')}
         </button>
       `;
     });
@@ -228,8 +235,8 @@ export function createFilter(page, onChange) {
                 @keydown=${onKey}
               />
             </div>
+            ${choice('kind', text('filter.kind'), kindNames, withCount)}
             ${choice('source', text('message.source'), sourceNames, page.text.source)}
-            ${choice('kind', text('filter.kind'), kindNames)}
             ${choice('reason', text('filter.reason'), REASONS, (reason) => known(`reason.${reason}`, reason))}
             ${time('died_from', text('filter.died-from'))} ${time('died_before', text('filter.died-before'))}
           </div>

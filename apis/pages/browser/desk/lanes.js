@@ -1,6 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { foreignText, icon, panel, stateOf } from '../view/html.js';
+import { foreignText, icon, panel, stateOf, wideButton } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask, post } from '../view/request.js';
 import { EVERY, operatorButton, whyStale } from './components.js';
@@ -11,6 +11,8 @@ import { EVERY, operatorButton, whyStale } from './components.js';
 
 /** With this many messages in its queue, a lane has a backlog. */
 const BACKLOG = 100;
+/** The number of lanes that are shown even if they work as usual, and of the kinds that a lane names. */
+const FEW = 5;
 
 /** `waiting`: for a service that is unavailable. @param {Lane} lane */
 export function laneStateOf({ paused_at: pausedAt, waits_for: service }) {
@@ -29,9 +31,11 @@ export const isWorthShowing = (lanes) =>
  */
 export function createLanes(page, loadLine) {
   const { formats } = page;
-  const { text } = page.text;
+  const { text, count } = page.text;
   /** @type {readonly Lane[]} */
   let lanes = [];
+  /** The names of the lanes in the list. A lane stays there, so that its button does not vanish after a click. @type {Set<string>} */
+  const listed = new Set();
 
   /** Why a lane stands still. @param {Lane} lane */
   function reasonsOf({ paused_at: pausedAt, paused_by: actor, waits_for: service, waits_since: since }) {
@@ -47,8 +51,9 @@ export function createLanes(page, loadLine) {
     onAnswer(answer) {
       const before = new Map(lanes.map((lane) => [lane.name, laneStateOf(lane)]));
       lanes = answer.lanes;
-      for (const lane of lanes) {
+      for (const [index, lane] of lanes.entries()) {
         const state = laneStateOf(lane);
+        if (index < FEW || state !== undefined || (lane.ready ?? 0) >= BACKLOG) listed.add(lane.name);
         if (!before.has(lane.name) || before.get(lane.name) === state) continue;
         page.announce(`${lane.name}: ${text(`lane.state.${state ?? 'running'}`)}. ${reasonsOf(lane).join(' ')}`);
       }
@@ -80,12 +85,17 @@ export function createLanes(page, loadLine) {
         </div>
         <p class="note">
           ${text('lane.depth', { ready: number(ready), unacknowledged: number(unacknowledged) })}
-          ${kinds.join() === name ? nothing : html`· ${foreignText(kinds.join(', ') || text('lane.no-kind'))}`}
+          ${kinds.join() === name ? nothing : html`· ${foreignText(kinds.length > FEW ? count('lane.kinds', kinds.length) : kinds.join(', ') || text('lane.no-kind'))}`}
         </p>
         ${lane.line && loadLine()?.laneNotes(lane.line)}
         ${reasonsOf(lane).map((reason) => html`<p class="small">${foreignText(reason)}</p>`)}
       </li>
     `;
+  }
+
+  function showAll() {
+    for (const { name } of lanes) listed.add(name);
+    page.draw();
   }
 
   return {
@@ -94,14 +104,16 @@ export function createLanes(page, loadLine) {
     view() {
       if (!isWorthShowing(lanes)) return nothing;
       const failure = whyStale(page, poll);
+      const shown = lanes.filter(({ name }) => listed.has(name));
       return panel(
         'lanes',
         text('lanes.title'),
         { isStale: failure !== '' },
         html`
           <ul class="list">
-            ${repeat(lanes, ({ name }) => name, row)}
+            ${repeat(shown, ({ name }) => name, row)}
           </ul>
+          ${shown.length < lanes.length ? wideButton(count('lanes.all', lanes.length), showAll) : nothing}
           ${stateOf('lanes-state', failure)}
         `,
       );

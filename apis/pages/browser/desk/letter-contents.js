@@ -1,6 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { saveFile } from '../view/request.js';
-import { factList } from '../view/timeline.js';
+import { factList, stackOf } from '../view/timeline.js';
 import { kindOfBody, readable } from './message-text.js';
 
 /** @import { Desk, LetterDetails } from './components.js' */
@@ -23,7 +23,7 @@ function format(body) {
 /** The parts of a letter that can be unfolded. The body is deleted some time after the message was stored. @param {Desk} page @param {LetterDetails} letter */
 export function contents(page, { message_id: id, body, headers, type, received, error_stack: stack }) {
   const { text, count } = page.text;
-  /** @typedef {'stack' | 'body' | 'original' | 'headers' | 'properties'} Part */
+  /** @typedef {'body' | 'original' | 'headers' | 'properties'} Part */
 
   /** @param {Part} name @param {string} note @param {unknown} content */
   const part = (name, note, content) => html`
@@ -74,7 +74,7 @@ export function contents(page, { message_id: id, body, headers, type, received, 
   }
 
   return [
-    stack ? part('stack', '', code('stack', stack)) : nothing,
+    stackOf(page.text, stack),
     bytesPart('original', received?.original),
     bytesPart('body', body),
     fieldsPart('headers', received?.headers ?? { type, ...headers }),

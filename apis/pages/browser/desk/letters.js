@@ -95,14 +95,14 @@ export function createLetters(page, filter, sum) {
         </label>
         <button type="button" class="row letter-row" aria-haspopup="dialog" @click=${() => page.openLetter(id)}>
           ${icon(symbol)}<span class="unseen">${text(`balance.${letter.state}`)}: </span>
-          ${foreignText(name.slice(0, 300), `row-title cut firm ${title === null ? 'is-unread' : ''}`)}
+          ${foreignText(name.slice(0, 300), `row-title clamp firm ${title === null ? 'is-unread' : ''}`)}
           <time class="row-time note" datetime=${died} title=${formats.dateTime(died)}
             >${formats.fromNow(Date.parse(died) - page.clock.now())}</time
           >
-          <span class="letter-error cut small">${foreignText(letter.error_message.slice(0, 400))}</span>
+          <span class="letter-error clamp small">${foreignText(letter.error_message.slice(0, 400))}</span>
           <span class="row-line line note">
-            <span class="row-label cut toned firm">${known(`reason.${reason}`, reason)}</span>
-            ${foreignText(page.text.source(letter.source), 'row-source cut')}
+            <span class="row-label toned firm">${known(`reason.${reason}`, reason)}</span>
+            ${foreignText(`${letter.kind} · ${page.text.source(letter.source)}`, 'row-source')}
             <span>${cycle > 0 ? text('messages.cycle', { cycle }) : ''}</span>
           </span>
         </button>
@@ -231,11 +231,22 @@ export function createGroups(page, filter) {
   const timeOf = (iso) =>
     new Date(iso).toDateString() === new Date().toDateString() ? formats.time(iso) : formats.dateTime(iso);
 
+  /** @param {LetterGroup['kinds'][number]} of @param {boolean} isCounted */
+  const kindButton = ({ kind, count: n }, isCounted) =>
+    html`<button
+      type="button"
+      class="pill"
+      title=${text('groups.only-kind', { kind })}
+      @click=${() => filter.change({ kind })}
+    >
+      ${foreignText(kind)} ${isCounted ? formats.number(n) : nothing}
+    </button>`;
+
   /** @param {LetterGroup} group */
   function row({ cause_key: key, cause, count: n, first_died_at: first, last_died_at: last, ...group }) {
     const { state, cause_key: chosen } = filter.current();
     const choose = () => filter.change({ cause_key: chosen === key ? undefined : key, message_id: undefined });
-    const { reason, sources, example } = group;
+    const { reason, kinds, sources, example } = group;
     const fits = { ...others(), cause_key: key };
     const command = {
       selection: { filter: commandFilter(fits) },
@@ -245,19 +256,23 @@ export function createGroups(page, filter) {
     const how = { className: 'is-small', of: text('groups.of', { cause: cause.slice(0, 120) }) };
     return html`
       <li class="group entry" data-outcome="dead">
-        <p class="group-count toned big" title=${count('groups.count', n)}>${formats.short(n)}</p>
+        <p class="group-count toned big" title=${count('groups.count', n)}>${formats.number(n)}</p>
         <div>
           <h3>
             <button type="button" class="entry-name" aria-pressed=${chosen === key} @click=${choose}>
               ${foreignText(cause === '' ? text('groups.no-text') : cause)}
             </button>
           </h3>
+          <p class="group-kinds cluster">
+            ${kinds.slice(0, FEW).map((of) => kindButton(of, kinds.length > 1))}
+            ${kinds.length > FEW ? html`<span class="note">${count('groups.more-kinds', kinds.length - FEW)}</span>` : nothing}
+          </p>
           <p class="note" title="${formats.dateTime(first)} – ${formats.dateTime(last)}">
             ${known(`reason.${reason}`, reason)}
             ${sources.map((of) => html`· ${foreignText(page.text.source(of.source))} ${formats.number(of.count)} `)} ·
             ${timeOf(first)} – ${timeOf(last)}
           </p>
-          <p class="note cut">
+          <p class="note clamp">
             <span class="unseen">${text('groups.example')}</span>
             ${foreignText((example.title ?? text('messages.unread')).slice(0, 200))}:
             ${foreignText(example.error_message.slice(0, 400))}
@@ -293,13 +308,14 @@ export function createGroups(page, filter) {
       const { cause_key: chosen } = filter.current();
       const few = list.items.filter(({ cause_key: key }, index) => index < FEW || key === chosen);
       const shown = showsAll ? list.items : few;
+      const digits = formats.number(Math.max(0, ...shown.map(({ count: n }) => n))).length;
       const hasMore = list.next !== null || shown.length < list.items.length;
       return panel(
         'groups',
         text('groups.title'),
         { isBusy: list.isBusy, head: html`<p class="note">${note()}</p>` },
         html`
-          <ul class="list" id="group-list">
+          <ul class="list" id="group-list" .style=${`--digits: ${digits}`}>
             ${list.isBusy && list.items.length === 0 ? bones('bone', 5) : repeat(shown, causeOf, row)}
           </ul>
           ${stateOf('groups-state', said())}

@@ -129,7 +129,7 @@ export function createLine(page, lanes) {
       const command = { selection: { message_ids: [id] }, scope: page.text.text('scope.this') };
       return html`
         <p class="small">${text('blocked.letter')}: ${letterOf(one)}</p>
-        <p class="small cut">${foreignText(error.slice(0, 400))}</p>
+        <p class="small clamp">${foreignText(error.slice(0, 400))}</p>
         <div class="cluster small">
           ${behindButton(id, one.waiting)}
           <div class="line to-end">

@@ -4,6 +4,7 @@ import { onDemand, whenLoaded } from '../view/dialog.js';
 import { letterLink, messageLink } from '../view/hash-link.js';
 import { startPage } from '../view/page.js';
 import { post } from '../view/request.js';
+import { createSearchBox } from '../view/search-box.js';
 import { startDrawing, withSession } from '../view/session.js';
 import { startBalance } from './balance.js';
 import { createFilter } from './filter.js';
@@ -51,6 +52,7 @@ window.addEventListener('hashchange', followAddress);
 const filter = createFilter(page, () => {
   letters.load();
   groups.load();
+  operations.load();
 });
 const groups = createGroups(page, filter);
 const letters = createLetters(page, filter, groups.sum);
@@ -68,16 +70,33 @@ const queue = startQueue(page, (summary, hasChanged) => {
   }
 });
 
+const searchBox = createSearchBox(page, ({ message_id: id, state }) =>
+  (state === 'dead' || state === 'discarded' ? letterLink : messageLink).hashOf(id),
+);
+
 startDrawing(
   page,
   () => html`
-    ${balance.view()}
+    ${balance.view(searchBox)}
     <div class="columns">
       <div class="column stack">${line()?.groups()} ${filter.view()} ${groups.view()} ${letters.view()}</div>
       <div class="column stack">${lanes.view()} ${line()?.scheduled()} ${operations.view()} ${queue.view()}</div>
     </div>
   `,
 );
+
+/** Milliseconds after which a link to a section is no longer followed, because the user has begun to read. */
+const SCROLLS_WITHIN = 15_000;
+
+/** The browser cannot follow a link such as `#lanes`, because the sections only appear with their data. */
+function scrollToSection() {
+  const section = document.getElementById(location.hash.slice(1));
+  const isReady = section !== null && document.querySelector('main [aria-busy=true]') === null;
+  const isLate = location.hash === '' || performance.now() > SCROLLS_WITHIN;
+  if (isReady && !isLate) section.scrollIntoView({ behavior: 'instant' });
+  if (isReady || isLate) page.drawings.delete(scrollToSection);
+}
+page.drawings.add(scrollToSection);
 
 function load() {
   for (const part of [balance, lanes, operations, queue, letters, groups]) part.load();

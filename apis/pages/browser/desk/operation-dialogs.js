@@ -100,7 +100,7 @@ export function openCommand(page, { kind, selection, scope, inWords = [], onStar
     view: (faults) => html`
       <p class="firm">${scope}</p>
       <ul class="cluster" ?hidden=${inWords.length === 0}>
-        ${inWords.map((said) => html`<li class="pill chip" data-tone="info">${foreignText(said, 'cut')}</li>`)}
+        ${inWords.map((said) => html`<li class="pill chip" data-tone="info">${foreignText(said)}</li>`)}
       </ul>
       <p>${text(`${kind}.lead`)}</p>
       <section class="dry-run well stack" aria-live="polite" aria-label=${text('dry-run.title')}>${dryRun()}</section>

@@ -62,7 +62,7 @@ export function whyItStands({ text: { text, count }, formats }, { waits_for: why
   return error === null ? said : `${said}; ${text('operation.most-often', { error })}`;
 }
 
-/** @param {Desk} page @param {FilterForm} filter knows the names of causes */
+/** @param {Desk} page @param {FilterForm} filter has the chosen kind and the names of causes */
 export function createOperations(page, filter) {
   const { formats, notices } = page;
   const { text, count } = page.text;
@@ -87,7 +87,7 @@ export function createOperations(page, filter) {
       const all = { operations: [], next: null };
       do {
         const atOnce = Math.min(MOST_AT_ONCE, limit - all.operations.length);
-        const query = { limit: String(atOnce), after: all.next ?? undefined };
+        const query = { limit: String(atOnce), after: all.next ?? undefined, kind: filter.current().kind };
         const page = /** @type {OperationPage} */ (await ask('/v0/operations', query, signal));
         all.operations.push(...page.operations);
         all.next = page.next;
@@ -135,6 +135,12 @@ export function createOperations(page, filter) {
     if (kind === 'edit') return text('scope.this');
     if (of === null) return count('scope.selected', messages.total);
     return filter.inWords({ ...of, state: 'dead' }).join(' · ') || text('scope.every');
+  }
+
+  /** Empty if the filter of the operation already names its kind. @param {Operation} operation */
+  function kindsOf({ kinds, filter: of }) {
+    if (of?.kind || kinds.length === 0) return '';
+    return kinds.length > FEW ? count('lane.kinds', kinds.length) : text('filter.of-kind', { kind: kinds.join(', ') });
   }
 
   /** @param {Operation} operation */
@@ -188,7 +194,8 @@ export function createOperations(page, filter) {
           <span class="pill to-end">${text(`operation.state.${state}`)}</span>
         </div>
         <p class="note">${foreignText(actor)} · <time datetime=${startedAt}>${formats.dateTime(startedAt)}</time></p>
-        <p class="clamp small">${foreignText(inWords(operation))}</p>
+        <p class="small">${foreignText(inWords(operation))}</p>
+        <p class="note">${kindsOf(operation)}</p>
         ${comment === null ? nothing : html`<p class="comment small">${foreignText(comment)}</p>`}
         <p class=${state === 'stopped' ? 'fault small firm' : 'note'}>${reasonOf(operation)}</p>
         <div role="progressbar" aria-labelledby="operation-${id}" aria-valuenow=${Math.round(share * 100)}>
@@ -223,11 +230,13 @@ export function createOperations(page, filter) {
     view() {
       const failure = whyStale(page, poll);
       const isBusy = poll.answeredAt === '' && failure === '';
-      const said = isBusy || operations.length > 0 ? '' : text('operations.none');
+      const { kind } = filter.current();
+      const said = isBusy || operations.length > 0 ? '' : text(kind ? 'operations.none-fit' : 'operations.none');
+      const head = kind && html`<p class="note">${foreignText(text('operations.of-kind', { kind }))}</p>`;
       return panel(
         'operations',
         text('operations.title'),
-        { isBusy, isStale: failure !== '' },
+        { isBusy, isStale: failure !== '', head },
         html`
           <ul class="list">
             ${isBusy ? bones('bone', 1) : repeat(operations, ({ id }) => id, row)}

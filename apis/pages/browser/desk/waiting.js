@@ -6,9 +6,10 @@ import { openForm } from '../view/forms.js';
 import { messageLink } from '../view/hash-link.js';
 import { foreignText, icon, withValue } from '../view/html.js';
 import { createList } from '../view/list.js';
+import { messageView } from '../view/message-view.js';
 import { ask, post, whyItFailed } from '../view/request.js';
 import { groupKey, lineText, standingNote } from '../view/standing.js';
-import { createMessageDialog, factList, messageTitle, relatives, timeline } from '../view/timeline.js';
+import { createMessageDialog } from '../view/timeline.js';
 import { operatorButton } from './components.js';
 
 /** @import { MessageDetails } from '../../../web/messages/details.ts' */
@@ -54,7 +55,7 @@ function waitingButtons(page, message, { isRunning = false, isDue = false } = {}
       first: '.dialog-foot button',
       cancel: page.text.text('operation.cancel.keep'),
       view: () =>
-        html`<p class="firm cut">${foreignText(nameOf(message))}</p>
+        html`<p class="firm clamp">${foreignText(nameOf(message))}</p>
           <p>${text('scheduled.cancel.lead')}</p>`,
       submit: () =>
         html`<button type="submit" class="button is-danger">
@@ -86,21 +87,10 @@ export function startWaitingDialog(page) {
       const now = { isRunning: line?.status === 'running', isDue: !due || Date.parse(due) <= page.clock.now() };
       /** @type {unknown} */
       const buttons = state === 'waiting' ? waitingButtons(page, message, now) : nothing;
-      return html`
-        ${messageTitle(page.text, message.title ?? message.kind)}
-        ${
-          line
-            ? standingNote(page, message, line, buttons)
-            : html`<p class="firm">${shared(`message.state.${state}`)}</p>
-                ${buttons}`
-        }
-        ${factList([
-          [text('line.kind'), message.kind && foreignText(message.kind)],
-          [shared('message.source'), message.source && foreignText(page.text.source(message.source))],
-          [shared('message.id'), html`<code>${message.message_id}</code>`],
-        ])}
-        ${message.timeline.length === 0 ? nothing : timeline(page, message)} ${relatives(page, message)}
-      `;
+      return messageView(page, message, {
+        notes: line ? standingNote(page, message, line, buttons) : buttons,
+        desk: '',
+      });
     },
   });
   reloads.add(dialog.hurry);
@@ -132,7 +122,7 @@ export function openScheduled(page) {
   function option(kind) {
     const n = kinds.reduce((sum, one) => (kind === '' || one.kind === kind ? sum + one.count : sum), 0);
     return html`<option value=${kind} .selected=${kind === chosen}>
-      ${kind || text('scheduled.every-kind')} (${formats.number(n)})
+      ${kind || page.text.text('message.every-kind')} (${formats.number(n)})
     </option>`;
   }
 

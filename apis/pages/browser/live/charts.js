@@ -1,11 +1,13 @@
 import { html, svg } from 'lit-html';
 import { byId, draw, foreignText, icon, table } from '../view/html.js';
-import { BARS, OUTCOMES } from './state.js';
+import { BARS, OUTCOMES, whyQuiet } from './state.js';
 
 /** @import { Bucket, LivePage, Outcome } from './state.js' */
 
 /** Draws the charts: recent outcomes, attempts needed, and dead letters by reason. @param {LivePage} page */
-export function startCharts({ text: { text, known }, formats, state, drawings }) {
+export function startCharts(page) {
+  const { formats, state, drawings } = page;
+  const { text, known } = page.text;
   /** @type {number | undefined} */
   let pointedAt;
 
@@ -23,6 +25,10 @@ export function startCharts({ text: { text, known }, formats, state, drawings })
       formats.minute(minute.at),
       ...shown.map((outcome) => formats.number(minute[outcome])),
     ]);
+    // The newest attempts are in the rates before their bar is complete.
+    const isQuiet =
+      OUTCOMES.every((outcome) => sum[outcome] === 0) &&
+      Object.values(state.rates.outcomes).every((rate) => rate === 0);
     draw(
       byId('outcome-chart'),
       html`<figcaption class="headline">
@@ -45,8 +51,8 @@ export function startCharts({ text: { text, known }, formats, state, drawings })
           <span>${formats.minute(Date.parse(state.at) - BARS * bucketSeconds * 1000)}</span>
           <span class="to-end">${text('chart.now')}</span>
         </p>
-        <p class="note">${OUTCOMES.every((outcome) => sum[outcome] === 0) ? text('chart.outcomes.none') : ''}</p>
-        <ul class="legend">
+        <p class="note">${isQuiet ? whyQuiet(page) : ''}</p>
+        <ul class="legend" ?hidden=${isQuiet}>
           ${shown.map(
             (outcome, index) =>
               html`<li data-outcome=${outcome}>
@@ -91,7 +97,7 @@ export function startCharts({ text: { text, known }, formats, state, drawings })
     draw(
       byId(`${name}-chart`),
       html`<figcaption class="headline"><h3>${text(`chart.${name}`)}</h3></figcaption>
-        ${most > 0 ? table(columns, rows, 'cut') : html`<p class="note">${text(`chart.${name}.none`)}</p>`}`,
+        ${most > 0 ? table(columns, rows) : html`<p class="note">${text(`chart.${name}.none`)}</p>`}`,
     );
   }
 
@@ -102,7 +108,7 @@ export function startCharts({ text: { text, known }, formats, state, drawings })
 export const asTable = (title, columns, rows) =>
   html`<details class="as-table small">
     <summary class="quiet">${title}</summary>
-    ${table(columns, rows, 'cut')}
+    ${table(columns, rows)}
   </details>`;
 
 /**

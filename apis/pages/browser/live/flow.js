@@ -5,8 +5,8 @@ import { sumOf } from './state.js';
 
 /** @import { FeedState, LivePage } from './state.js' */
 
-/** Longer source names are cut. */
-const LONGEST_NAME = 18;
+/** One line of a title. The name of a source has at most three. */
+const LINE = /.{1,21}/gsu;
 /** The outcomes whose colors the components have. @type {Partial<Record<PartName, string>>} */
 const COLORS = { attempts: 'running', retry: 'retrying', destination: 'succeeded', dead: 'dead' };
 
@@ -32,16 +32,15 @@ export function startFlow({ text: { text, count, source: nameOf }, formats, stat
     const rate = part.rate ?? 0;
     const pace = `animation-duration: ${rate < 10 ? 1.6 : rate < 500 ? 0.8 : 0.4}s`;
     const moving = rate > 0 ? way : '';
+    const lines = (title.match(LINE) ?? []).slice(0, 3);
     const picture = svg`<path d=${way} class="way" marker-end="url(#arrow)"></path>
       <path class="on-its-way" d=${moving} data-outcome=${COLORS[name] ?? 'running'} .style=${pace}></path>
       <text x=${label?.[0] ?? 0} y=${label?.[1] ?? 0}>
         ${label && rate > 0 ? text('flow.rate', { rate: formats.rate(rate) }) : ''}
       </text>
       <rect x=${x} y=${y} width="160" height="74" rx="12" class="part" data-outcome=${COLORS[name]}></rect>
-      <text x=${x + 80} y=${y + 30}>
-        ${title.length > LONGEST_NAME ? `${title.slice(0, LONGEST_NAME - 1)}…` : title}
-      </text>
-      <text x=${x + 80} y=${y + 53} class="part-number">${said}</text>`;
+      ${lines.map((line, index) => svg`<text x=${x + 80} y=${y + 37 - 7 * lines.length + 14 * index}>${line}</text>`)}
+      <text x=${x + 80} y=${y + 47 + 6 * Math.max(1, lines.length)} class="part-number">${said}</text>`;
     const numbers = [part.number, label && part.rate].map((n) => (n === undefined ? '–' : formats.rate(n)));
     return { picture, row: [title, ...numbers] };
   }

@@ -3,20 +3,12 @@ import { guard } from 'lit-html/directives/guard.js';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { whenLoaded } from '../view/dialog.js';
 import { messageLink } from '../view/hash-link.js';
-import { byId, draw, foreignText, icon } from '../view/html.js';
+import { byId, draw, foreignText, icon, withValue } from '../view/html.js';
+import { messageView } from '../view/message-view.js';
 import { startSwitch } from '../view/theme.js';
-import {
-  createMessageDialog,
-  endedBecause,
-  factList,
-  hint,
-  messageState,
-  messageTitle,
-  shownOutcome,
-  relatives,
-  timeline,
-} from '../view/timeline.js';
+import { createMessageDialog, endedBecause, shownOutcome } from '../view/timeline.js';
 import { extension } from './extension.js';
+import { whyQuiet } from './state.js';
 
 /** @import { MessageDetails } from '../../../web/messages/details.ts' */
 /** @import { AttemptEvent, LivePage, ServerFrame } from './state.js' */
@@ -24,9 +16,11 @@ import { extension } from './extension.js';
 /** Rows in the list, and rows added per update. */
 const ROWS = 40;
 const ROWS_AT_ONCE = 5;
+/** The number of attempts of all kinds that are kept for a change of the chosen kind. */
+const KEPT = 500;
 
-/** Shows attempts as they finish. Returns the listener for the feed. @param {LivePage} page */
-export function startLiveMessages(page) {
+/** Shows attempts as they finish. Returns the listener for the feed. @param {LivePage} page @param {() => string[]} kinds */
+export function startLiveMessages(page, kinds) {
   const { formats, state } = page;
   const { text, count, known } = page.text;
   const stream = byId('message-stream');
@@ -34,6 +28,11 @@ export function startLiveMessages(page) {
   /** On touch screens, `:hover` stays after a tap. */
   const canPoint = matchMedia('(hover: hover)');
   let attempts = createAttemptList(ROWS, []);
+  /** Newest first. @type {readonly AttemptEvent[]} */
+  let kept = [];
+  /** The kind whose attempts are shown; empty for all kinds. */
+  let chosen = '';
+  const isChosen = (/** @type {AttemptEvent} */ { kind }) => chosen === '' || kind === chosen;
   let isOnHold = false;
   /** A clicked row has the focus, but that does not mean that the list is being read by keyboard. */
   let isClicked = false;
@@ -42,9 +41,26 @@ export function startLiveMessages(page) {
   function note(isHeld) {
     const waiting = attempts.waiting();
     if (waiting > 0 && isHeld) return count('messages.held', waiting);
+    if (chosen !== '') return text('messages.of-kind');
     const sample = attempts.sampled(performance.now());
     if (sample === undefined) return text('messages.all');
     return text('messages.sampled', { shown: formats.rate(sample.shown), of: formats.rate(sample.of) });
+  }
+
+  const choose = withValue((kind) => {
+    chosen = kind;
+    attempts = createAttemptList(ROWS, kept.filter(isChosen));
+    page.draw();
+  });
+
+  function kindChoice() {
+    const names = [...new Set(['', ...kinds(), chosen])];
+    if (names.length <= 2 && chosen === '') return nothing;
+    const option = (/** @type {string} */ name) =>
+      html`<option value=${name} .selected=${name === chosen}>${name || text('message.every-kind')}</option>`;
+    return html`<select aria-label=${text('messages.kind')} @change=${choose}>
+      ${guard([names.join()], () => names.map(option))}
+    </select>`;
   }
 
   /** Renders a row only once, because a finished attempt does not change. @param {AttemptEvent} event */
@@ -57,7 +73,7 @@ export function startLiveMessages(page) {
       const shown = {
         outcome,
         label,
-        source: page.text.source(source),
+        source: [event.kind, page.text.source(source)].filter(Boolean).join(' · '),
         time: formats.time(at),
         title: formats.preciseTime(at),
       };
@@ -70,8 +86,11 @@ export function startLiveMessages(page) {
     const isPointedAt = canPoint.matches && stream.matches(':hover');
     const isHeld = isOnHold || isPointedAt || (!isClicked && stream.contains(document.activeElement));
     if (!isHeld) attempts.take(ROWS_AT_ONCE, performance.now());
-    const quiet = html`<li class="quiet">${text('messages.quiet')}</li>`;
+    const quiet = html`<li class="nothing quiet small">
+      ${chosen === '' ? whyQuiet(page) : ''} ${text('messages.quiet')}
+    </li>`;
     draw(stream, attempts.shown().length > 0 ? repeat(attempts.shown(), attemptKey, entry) : quiet);
+    draw(byId('messages-kind'), kindChoice());
     draw(byId('messages-note'), note(isHeld));
     if (!isHeld && attempts.waiting() > 0) page.refresh();
   });
@@ -86,8 +105,15 @@ export function startLiveMessages(page) {
   });
 
   return (/** @type {ServerFrame} */ frame) => {
-    if (frame.type === 'snapshot') attempts = createAttemptList(ROWS, frame.attempts);
-    else if (frame.type === 'delta' && frame.attempts) attempts.note(frame.attempts.list, frame.attempts.sampled.of);
+    if (frame.type === 'snapshot') {
+      kept = frame.attempts;
+      attempts = createAttemptList(ROWS, kept.filter(isChosen));
+    } else if (frame.type === 'delta' && frame.attempts) {
+      const { list, sampled } = frame.attempts;
+      const shown = list.filter(isChosen);
+      kept = [...list, ...kept].slice(0, KEPT);
+      attempts.note(shown, chosen === '' ? sampled.of : shown.length);
+    }
   };
 }
 
@@ -117,18 +143,18 @@ export function row({ text: texts, formats, state, openMessage }, message, { out
     if (outcome === 'ended') return nothing;
     const name = texts.known(`step.${step}`, step);
     const said = outcome === 'succeeded' ? count('messages.steps', all) : name;
-    return html`<span class="cut">${said}</span>
+    return html`<span>${said}</span>
       ${outcome === 'retrying' ? text('messages.attempt.short', { attempt: tried, of }) : nothing}`;
   }
   return html`<button type="button" class="row" data-outcome=${outcome} aria-haspopup="dialog" @click=${open}>
     ${icon(outcome)}
-    ${foreignText(name ?? text('messages.unread'), `row-title cut firm ${name === null ? 'is-unread' : ''}`)}
-    <span class="row-amount cut firm">${amount === undefined ? nothing : foreignText(amount)}</span>
+    ${foreignText(name ?? text('messages.unread'), `row-title clamp firm ${name === null ? 'is-unread' : ''}`)}
+    <span class="row-amount firm">${amount === undefined ? nothing : foreignText(amount)}</span>
     <span class="row-line line note">
-      <span class="row-label cut toned firm">${label}</span>
+      <span class="row-label toned firm">${label}</span>
       ${'step' in message ? steps(message) : attempts()}
       ${cycle > 0 ? html`<span>${text('messages.cycle', { cycle })}</span>` : nothing}
-      ${foreignText(source, 'row-source cut')}
+      ${foreignText(source, 'row-source')}
     </span>
     <span class="row-time note" title=${title}>${time}</span>
   </button>`;
@@ -196,15 +222,6 @@ export function chooseAttempts(events, limit) {
   return events.filter((event) => chosen.has(event));
 }
 
-const SYMBOLS = {
-  stored: 'succeeded',
-  waiting: 'waiting',
-  dead: 'dead',
-  discarded: 'dead',
-  deleted: 'ended',
-  unsettled: 'unknown',
-};
-
 /** The dialog for the message in the URL fragment. Returns the listener for the feed. @param {LivePage} page */
 export function startMessageDialog(page) {
   const { text } = page.text;
@@ -215,41 +232,20 @@ export function startMessageDialog(page) {
     path: '/v0/messages',
     title: text('message.title'),
     refusals: { 401: text('message.needs-login'), 404: text('message.unknown') },
+    logIn: () => page.askLogin(),
     logOf: (/** @type {MessageDetails} */ { history }) => history,
     view: (details) =>
-      messageView(page, details, details.line && loadStanding()?.standingNote(page, details, details.line)),
+      messageView(page, details, {
+        facts: extension.factsOf?.(page, details),
+        notes: details.line && loadStanding()?.standingNote(page, details, details.line),
+        desk: 'desk',
+      }),
   });
+  page.session.onChange(dialog.hurry);
   window.addEventListener('hashchange', dialog.followAddress);
   dialog.followAddress();
   return (/** @type {ServerFrame} */ frame) => {
     const open = messageLink.named(location.hash);
     if (frame.type === 'delta' && frame.attempts?.list.some(({ message_id: id }) => id === open)) dialog.hurry();
   };
-}
-
-/** @param {LivePage} page @param {MessageDetails} details @param {unknown} standing why it waits */
-function messageView(page, details, standing) {
-  const { text: texts, formats } = page;
-  const { text } = texts;
-  const { state, error, history } = details;
-  const isMoving = state === 'waiting' && error === null;
-  const hasRun = !details.line || details.timeline.length > 0;
-  const isResting = details.line && details.line.status !== 'running';
-  const facts = extension.factsOf?.(page, details) ?? [
-    [text('message.source'), details.source && foreignText(texts.source(details.source))],
-  ];
-  return html`${messageState(texts, details, SYMBOLS[state], text(isResting && isMoving ? 'totals.waiting' : `message.state.${isMoving ? 'moving' : state}`))}
-  ${messageTitle(texts, details.title)} ${standing}
-  ${factList([
-    ...facts,
-    [text('message.settled'), hasRun ? details.settled_at && formats.dateTime(details.settled_at) : null],
-    [text('message.id'), html`<code>${details.message_id}</code>`],
-  ])}
-  ${
-    // A complete timeline already shows the error of each attempt.
-    error && history !== 'complete' ? html`<p class="small">${foreignText(error.message)}</p>` : nothing
-  }
-  ${hasRun || !details.line?.behind ? html`<h3>${text('message.timeline')}</h3>` : nothing}
-  ${history === 'complete' ? nothing : hint(text(`message.history.${history}`))} ${timeline(page, details)}
-  ${relatives(page, details)}`;
 }

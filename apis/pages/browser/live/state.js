@@ -5,10 +5,11 @@
 /** @typedef {import('../../../web/schemas.ts').AttemptEvent} AttemptEvent */
 /** @typedef {AttemptEvent['outcome']} Outcome */
 /** @typedef {ReturnType<typeof createFeedState>['state']} FeedState */
+/** @typedef {import('../view/page.js').Page<typeof import('../text/live-texts.js').liveTexts>} FirstPage */
 
 /**
  * `refresh` redraws all parts one by one; `draw` redraws them immediately, in response to the user.
- * @typedef {import('../view/page.js').Page & { state: FeedState, refresh: () => void,
+ * @typedef {ReturnType<typeof import('../view/session.js').withSession<FirstPage>> & { state: FeedState, refresh: () => void,
  *   openMessage: (messageId: string) => void }} LivePage
  */
 
@@ -57,4 +58,16 @@ export function sumOf({ sources }) {
   for (const source of sources)
     for (const part of /** @type {const} */ (['stored', 'dead', 'discarded', 'waiting'])) sum[part] += source[part];
   return sum;
+}
+
+/**
+ * Explains why there are no attempts to show. The feed only knows those since its process connected to the broker, and a first copy of a
+ * small table can be over by then.
+ * @param {Pick<LivePage, 'text' | 'formats'> & { state: Pick<FeedState, 'at' | 'connections' | 'bucketSeconds'> }} page
+ */
+export function whyQuiet({ text: { text }, formats, state }) {
+  const { state: connection, since } = state.connections.broker;
+  if (connection !== 'up') return text('quiet.away');
+  const isNew = Date.parse(state.at) - Date.parse(since) < BARS * state.bucketSeconds * 1000;
+  return isNew ? text('quiet.since', { time: formats.time(since) }) : text('quiet.lately');
 }

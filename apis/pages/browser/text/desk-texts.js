@@ -93,7 +93,7 @@ export const deskTexts = {
 
   'filter.title': ['Filters', 'Filtros'],
   'filter.states': ['State', 'Estado'],
-  'filter.search': ['Search by name or message ID', 'Buscar por nome ou ID da mensagem'],
+  'filter.search': ['Filter by name or message ID', 'Filtrar por nome ou ID da mensagem'],
   'filter.search.hint': ['Name or message ID', 'Nome ou ID da mensagem'],
   'filter.reason': ['Reason', 'Motivo'],
   'filter.kind': ['Kind', 'Tipo'],
@@ -114,6 +114,8 @@ export const deskTexts = {
   'groups.count': ['{n} dead {letter|letters}', '{n} {mensagem morta|mensagens mortas}'],
   'groups.no-text': ['No error message', 'Sem mensagem de erro'],
   'groups.of': ['all with cause {cause}', 'todas com a causa {cause}'],
+  'groups.only-kind': ['Filter by {kind}', 'Filtrar por {kind}'],
+  'groups.more-kinds': ['and {n} more {kind|kinds}', 'e mais {n} {tipo|tipos}'],
   'groups.example': ['Example: ', 'Exemplo: '],
   'groups.show-all': ['Show all causes', 'Mostrar todas as causas'],
   'groups.none': ['No matching causes.', 'Nenhuma causa corresponde.'],
@@ -176,6 +178,8 @@ export const deskTexts = {
     'in the queue: {ready}, at consumers: {unacknowledged}',
     'na fila: {ready}, com consumidores: {unacknowledged}',
   ],
+  'lane.kinds': ['{n} {kind|kinds}', '{n} {tipo|tipos}'],
+  'lanes.all': ['Show all {n} lanes', 'Mostrar todas as {n} filas'],
   'lane.no-kind': ['no kind of message uses it', 'nenhum tipo de mensagem a usa'],
   'lane.failed': ['The lane was not changed: {why}', 'A fila não foi alterada: {why}'],
 

@@ -7,7 +7,6 @@ export const letterTexts = {
   'letter.position.is': ['attempt {attempt}', 'tentativa {attempt}'],
   'letter.position.sent': ['not attempted yet', 'ainda sem tentativa'],
   'letter.error': ['Error', 'Erro'],
-  'letter.stack': ['Stack trace', 'Rastreamento de pilha'],
   'letter.no-attempt': ['No attempts on record.', 'Nenhuma tentativa registrada.'],
   'letter.history': ['History of changes', 'Histórico de mudanças'],
   'letter.body': ['Body', 'Corpo'],

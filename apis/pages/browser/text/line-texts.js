@@ -70,7 +70,6 @@ export const lineTexts = {
     '{n} {message is|messages are} not due yet.',
     '{n} {mensagem aguarda|mensagens aguardam} a hora marcada.',
   ],
-  'scheduled.every-kind': ['All kinds', 'Todos os tipos'],
   'scheduled.run': ['Run now', 'Executar agora'],
   'scheduled.cancel.title': ['Cancel this message?', 'Cancelar esta mensagem?'],
   'scheduled.cancel.lead': [

@@ -5,6 +5,8 @@ export const operationTexts = {
     'No operations yet. Redrives, edits and discards show their progress here.',
     'Nenhuma operação ainda. Reenvios, edições e descartes mostram o andamento aqui.',
   ],
+  'operations.of-kind': ['of kind {kind}', 'do tipo {kind}'],
+  'operations.none-fit': ['No operations for this kind.', 'Nenhuma operação para este tipo.'],
   'operation.redrive': ['Redrive', 'Reenvio'],
   'operation.edit': ['Edit and redrive', 'Edição e reenvio'],
   'operation.discard': ['Discard', 'Descarte'],

@@ -70,8 +70,8 @@ export const wideButton = (label, run) =>
 /** Placeholders for `n` entries while they load. @param {string} className @param {number} n */
 export const bones = (className, n) => Array.from({ length: n }, () => html`<li class=${className}></li>`);
 
-/** The first cell of a row names it, and gets the class. @param {readonly string[]} columns @param {unknown[][]} rows */
-export const table = (columns, rows, className = '') =>
+/** The first cell of a row names it. @param {readonly string[]} columns @param {unknown[][]} rows */
+export const table = (columns, rows) =>
   html`<table class="bars">
     <thead>
       <tr>
@@ -82,7 +82,7 @@ export const table = (columns, rows, className = '') =>
       ${rows.map(
         ([first, ...others]) =>
           html`<tr>
-            <th class=${className} scope="row">${first}</th>
+            <th scope="row">${first}</th>
             ${others.map((cell) => html`<td>${cell}</td>`)}
           </tr>`,
       )}

@@ -17,6 +17,15 @@ import { ask } from './request.js';
  *   line?: { behind: string | null } }} MessageDetails
  */
 
+export const STATE_SYMBOLS = {
+  stored: 'succeeded',
+  waiting: 'waiting',
+  dead: 'dead',
+  discarded: 'dead',
+  deleted: 'ended',
+  unsettled: 'unknown',
+};
+
 /** Polling intervals in milliseconds: while the message is being processed, and otherwise. */
 const SOON = 1_500;
 const LATER = 10_000;
@@ -161,7 +170,7 @@ export function timeline({ text: texts, formats, clock }, message) {
       more.next_attempt_at !== null &&
         outcome === 'retrying' &&
         text('message.due', { time: formats.preciseTime(more.next_attempt_at) }),
-      record !== 'recorded' && text(`message.record.${record}`),
+      record !== 'recorded' && record !== 'kept' && text(`message.record.${record}`),
     ];
     return html`<li class="attempt" data-outcome=${outcome} data-record=${record}>
       ${icon(outcome === 'advanced' ? 'succeeded' : outcome)}
@@ -253,6 +262,20 @@ export function messageState(texts, { state, reason, timeline }, symbol, said) {
     ${reason && html`<span class="message-reason">· ${texts.known(`reason.${reason}`, reason)}</span>`}
   </p>`;
 }
+
+/** The stack of the last error, folded. @param {Text} texts @param {string | null | undefined} stack */
+export const stackOf = ({ text }, stack) =>
+  stack
+    ? html`<details class="fold box stack-trace">
+        <summary><span class="firm">${text('message.stack')}</span></summary>
+        <pre
+          class="code"
+          tabindex="0"
+          role="group"
+          aria-label=${text('message.stack')}
+        ><code dir="ltr">${stack}</code></pre>
+      </details>`
+    : nothing;
 
 /** A hint about the content below it. @param {unknown} said @param {string} [id] */
 export const hint = (said, id) =>

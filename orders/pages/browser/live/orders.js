@@ -57,7 +57,7 @@ export function startOrderSearch(page) {
       aria-label=${label}
       @click=${search.clear}
     >
-      ${foreignText(name, 'cut')}${icon('close')}
+      ${foreignText(name, 'clamp')}${icon('close')}
     </button>`;
   };
   const open = html`<button type="button" class="button" @click=${() => page.openMessage(words())}>

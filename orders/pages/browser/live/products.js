@@ -88,13 +88,13 @@ export function startProducts(page, showOrders) {
         </button>
       </h3>
       <p class="card-fact">
-        <span class="big cut">${formats.money(product.last_price)}</span>
-        <span class="note cut">${text('products.price')}</span>
+        <span class="big">${formats.money(product.last_price)}</span>
+        <span class="note">${text('products.price')}</span>
       </p>
       <p class="card-fact">
         <span class="unseen">${text('products.revenue')}</span>
-        <span class="firm cut" title=${formats.money(product.revenue)}>${formats.shortMoney(product.revenue)}</span>
-        <span class="note cut">${count('products.orders', product.orders)}</span>
+        <span class="firm" title=${formats.money(product.revenue)}>${formats.shortMoney(product.revenue)}</span>
+        <span class="note">${count('products.orders', product.orders)}</span>
       </p>
     </li>`;
   }

@@ -2,10 +2,10 @@ import { createList, PAUSE } from '../../../../apis/pages/browser/view/list.js';
 
 /** @import { Asked } from '../../../../apis/pages/browser/view/list.js' */
 /** @import { LivePage } from '../../../../apis/pages/browser/live/state.js' */
-/** @import { texts } from '../../../../apis/pages/browser/text/texts.js' */
+/** @import { liveTexts } from '../../../../apis/pages/browser/text/live-texts.js' */
 /** @import { Page } from '../../../../apis/pages/browser/view/page.js' */
 /** @import { orderTexts } from '../text/order-texts.js' */
-/** The live page with the texts of orders. @typedef {Omit<LivePage, 'text'> & Pick<Page<typeof texts & typeof orderTexts>, 'text'>} Storefront */
+/** The live page with the texts of orders. @typedef {Omit<LivePage, 'text'> & Pick<Page<typeof liveTexts & typeof orderTexts>, 'text'>} Storefront */
 
 /**
  * Connects a search box in the page's markup to the list of its results.

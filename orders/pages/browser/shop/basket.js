@@ -43,8 +43,8 @@ export function createCatalogue(page, add, inCart) {
     return html`<li class="card surface">
       <h3>${mark(String(id))} ${foreignText(name)}</h3>
       <p class="card-fact">
-        <span class="big cut">${page.formats.price(price)}</span>
-        <span class="note cut">${stock > 0 ? count('catalogue.left', stock) : text('catalogue.none')}</span>
+        <span class="big">${page.formats.price(price)}</span>
+        <span class="note">${stock > 0 ? count('catalogue.left', stock) : text('catalogue.none')}</span>
       </p>
       <button type="button" class="button" aria-label=${label} aria-disabled=${isOut ? 'true' : nothing} @click=${run}>
         ${text('catalogue.add')}

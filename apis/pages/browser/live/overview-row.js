@@ -1,0 +1,127 @@
+import { html, nothing } from 'lit-html';
+import { foreignText, icon } from '../view/html.js';
+
+/** @import { KindOverview, Overview, Problem, TableOverview } from '../../../web/overview/schema.ts' */
+/** @import { LivePage } from './state.js' */
+
+/**
+ * A kind with its tables, or a table that has no kind.
+ * @typedef {{ name: string, verdict: Overview['verdict'], problems: Problem[], kind?: KindOverview, tables: TableOverview[] }} Row
+ */
+
+export const COLUMNS = /** @type {const} */ (['rate', 'backlog', 'oldest', 'retries', 'dead']);
+
+export const LOOKS = {
+  ok: { tone: 'good', symbol: 'succeeded' },
+  unknown: { tone: 'none', symbol: 'unknown' },
+  warning: { tone: 'warn', symbol: 'alert' },
+  problem: { tone: 'bad', symbol: 'dead' },
+};
+
+/** The part of the desk that has more about a problem. @type {Partial<Record<Problem['code'], string>>} */
+const PLACES = {
+  ...{ lane_held: 'lanes', lane_paused: 'lanes', groups_held: 'held', blocked: 'blocked' },
+  ...{ source_unavailable: 'balance', queue_unavailable: 'balance', table_stopped: 'balance' },
+  ...{ differences: 'balance', drift: 'balance' },
+};
+
+/** @param {Record<string, string>} filter */
+const lettersAt = (filter) => `desk?${new URLSearchParams(filter)}#groups`;
+
+/** Says what is wrong, in the language of the page. @param {LivePage} page @param {Problem} problem @param {string} now */
+export function problemNote({ text: { text, count, known }, formats }, problem, now) {
+  const { code, name = '', detail = '', since } = problem;
+  const n = problem.count ?? 0;
+  const age = formats
+    .duration(since ? Math.max(1000, Date.parse(now) - Date.parse(since)) : n * 1000)
+    .replace(/\.$/, '');
+  // A newer server may report a problem that this page has no text for.
+  const key = /** @type {Parameters<typeof text>[0]} */ (`problem.${code}`);
+  const said = foreignText(known(key, '') === '' ? problem.text : count(key, n, { name, detail, age }));
+  const place = PLACES[code];
+  const reason =
+    code === 'table_stopped' || code === 'drift' ? html`<span lang="en">${foreignText(detail)}</span>` : nothing;
+  return html`<p>${place ? html`<a href="desk#${place}">${said}</a>` : said} ${reason}</p>`;
+}
+
+/** @param {LivePage} page @param {Row} row @param {string} now the time of the answer */
+export function overviewRow(page, { name, verdict, problems, kind, tables }, now) {
+  const { formats } = page;
+  const { text, count } = page.text;
+  const ageOf = (/** @type {string} */ time) => Math.max(0, Date.parse(now) - Date.parse(time));
+
+  /** @param {Problem} problem */
+  function reason(problem) {
+    if (problem.code !== 'dead_letters' || !kind?.top_cause) return problemNote(page, problem, now);
+    const { cause, cause_key, count: n } = kind.top_cause;
+    return html`<p>
+      ${count('problem.cause', n)} <a href=${lettersAt({ kind: name, cause_key })}>${foreignText(cause || '–')}</a>
+    </p>`;
+  }
+
+  /** @param {TableOverview} of */
+  function tableNote({ source, table, state, rows, copy }) {
+    const left = copy?.seconds_left ?? null;
+    const facts = [
+      text('table.name', { table, source }),
+      rows !== null && count('table.rows', rows),
+      text(`table.state.${state}`),
+      copy && count('table.copied', copy.rows),
+      left !== null && text('table.left', { time: formats.duration(Math.max(1, left) * 1000) }),
+    ];
+    return html`<p class="note">${foreignText(facts.filter(Boolean).join(' · '))}</p>`;
+  }
+
+  const facts = kind && [
+    count('overview.stored', kind.stored),
+    kind.scheduled > 0 && count('overview.scheduled', kind.scheduled),
+    kind.last_active_at &&
+      !kind.rate &&
+      text('overview.active', { when: formats.fromNow(-ageOf(kind.last_active_at) - 1) }),
+  ];
+  const amount = (/** @type {number | undefined} */ n) =>
+    n ? html`<span class="firm">${formats.number(n)}</span>` : html`<span class="quiet">${n ?? '–'}</span>`;
+  const note = (/** @type {string} */ said) => html`<span class="note">${said}</span>`;
+  const queued = kind?.lane?.queued ?? 0;
+  const unpublished = tables.reduce((sum, table) => sum + (table.unpublished ?? 0), 0);
+  const waits = [
+    ...(kind?.oldest_waiting_at ? [ageOf(kind.oldest_waiting_at)] : []),
+    ...tables.flatMap(({ lag_seconds: lag }) => (lag ? [lag * 1000] : [])),
+  ];
+  const rate = kind?.rate ?? null;
+  const cells = {
+    rate: html`<span class=${rate ? 'firm' : 'quiet'}
+      >${rate === null ? '–' : text('flow.rate', { rate: formats.rate(rate) })}</span
+    >`,
+    backlog: [
+      amount(kind?.backlog),
+      queued > 0 ? note(count(kind?.lane?.shared ? 'overview.queued.shared' : 'overview.queued', queued)) : nothing,
+      unpublished > 0 ? note(count('overview.unpublished', unpublished)) : nothing,
+    ],
+    oldest:
+      waits.length > 0 ? html`<span class="firm">${formats.duration(Math.max(...waits))}</span>` : amount(undefined),
+    retries: amount(kind?.retries),
+    dead: kind?.dead
+      ? html`<a
+          class="toned firm"
+          href=${lettersAt({ kind: name })}
+          aria-label=${count('overview.dead', kind.dead, { kind: name })}
+          >${formats.number(kind.dead)}</a
+        >`
+      : amount(kind?.dead),
+  };
+  return html`<tr data-tone=${LOOKS[verdict].tone}>
+    <th scope="row">
+      <div class="kind">
+        <span class="toned"
+          >${icon(LOOKS[verdict].symbol)}<span class="unseen">${text(`overview.verdict.${verdict}`)}: </span></span
+        >
+        <p class="headline">
+          ${foreignText(name, 'kind-name')} ${facts ? note(facts.filter(Boolean).join(' · ')) : nothing}
+        </p>
+        ${problems.map(reason)} ${tables.map(tableNote)}
+      </div>
+    </th>
+    ${COLUMNS.map((column) => html`<td data-column=${text(`overview.column.${column}`)}>${cells[column]}</td>`)}
+  </tr>`;
+}

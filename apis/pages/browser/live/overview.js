@@ -1,0 +1,200 @@
+import { html, nothing } from 'lit-html';
+import { guard } from 'lit-html/directives/guard.js';
+import { repeat } from 'lit-html/directives/repeat.js';
+import { byId, draw, foreignText, icon, withValue } from '../view/html.js';
+import { createPoll } from '../view/poll.js';
+import { ask } from '../view/request.js';
+import { COLUMNS, LOOKS, overviewRow, problemNote } from './overview-row.js';
+
+/** @import { Overview } from '../../../web/overview/schema.ts' */
+/** @import { Row } from './overview-row.js' */
+/** @import { LivePage } from './state.js' */
+
+/** Polling interval in milliseconds. */
+const EVERY = 2_000;
+/** Rows that are always shown, and the most that are shown before "Show more" if they have problems. */
+const FEW = 6;
+const MOST = 10;
+/** The number of kinds that the verdict names. */
+const NAMED = 5;
+const SEVERITY = { problem: 3, warning: 2, unknown: 1, ok: 0 };
+
+const hasTrouble = (/** @type {Row} */ { verdict }) => SEVERITY[verdict] >= SEVERITY.warning;
+
+/**
+ * One row for each kind with its tables, and one for each table without a kind. Trouble comes first, then whatever is active. The order
+ * does not depend on rates, so that rows stay where they are. @param {Overview} overview @returns {Row[]}
+ */
+export function rowsOf({ kinds, tables }) {
+  const names = new Set(kinds.map(({ kind }) => kind));
+  /** @type {Row[]} */
+  const rows = [
+    ...kinds.map((kind) => {
+      const { kind: name, verdict, problems } = kind;
+      return { name, verdict, problems, kind, tables: tables.filter((table) => table.kind === name) };
+    }),
+    ...tables
+      .filter(({ kind }) => kind === null || !names.has(kind))
+      .map((table) => ({ name: table.table, verdict: table.verdict, problems: table.problems, tables: [table] })),
+  ];
+  /** @param {Row} row */
+  const activity = ({ kind }) => {
+    const lately = Object.values(kind?.last_minute ?? {}).some((n) => n > 0);
+    return kind && (lately || kind.backlog + kind.retries > 0) ? 2 : Number(Boolean(kind?.stored));
+  };
+  return rows.sort(
+    (a, b) =>
+      SEVERITY[b.verdict] - SEVERITY[a.verdict] ||
+      (b.kind?.dead ?? 0) - (a.kind?.dead ?? 0) ||
+      activity(b) - activity(a) ||
+      a.name.localeCompare(b.name),
+  );
+}
+
+/** Says whether anything is wrong, and shows each kind and table. Returns a function that lists the kinds. @param {LivePage} page */
+export function startOverview(page) {
+  const { formats, session } = page;
+  const { text, count } = page.text;
+  /** @type {Overview | undefined} */
+  let overview;
+  /** @type {Row[]} */
+  let rows = [];
+  let needsLogin = false;
+  let showsAll = false;
+  let words = '';
+
+  const poll = createPoll(page, {
+    read: async (signal) => /** @type {Overview} */ (await ask('/v0/overview', {}, signal)),
+    every: () => EVERY,
+    onAnswer(answer) {
+      const before = overview?.verdict ?? answer.verdict;
+      overview = answer;
+      rows = rowsOf(answer);
+      needsLogin = false;
+      if (answer.verdict !== before) page.announce(headline(answer));
+    },
+    onFailure(status) {
+      needsLogin = status === 401 || status === 403;
+      if (!needsLogin) return;
+      overview = undefined;
+      poll.stop();
+      if (status === 401 && session.current()) session.forget();
+    },
+  });
+  session.onChange(poll.now);
+  poll.now();
+
+  /** @param {Overview} of */
+  function headline({ verdict, problems }) {
+    if (verdict === 'ok' || verdict === 'unknown') return text(`verdict.${verdict}`);
+    const troubled = rows.filter(hasTrouble).length;
+    return problems.length > 0 || troubled === 0 ? text('verdict.system') : count('verdict.kinds', troubled);
+  }
+
+  /** @param {Overview} of */
+  function sizeOf({ kinds, tables }) {
+    const distinct = new Set(tables.map(({ source, table }) => `${source} ${table}`)).size;
+    return [count('overview.kinds', kinds.length), ...(distinct > 0 ? [count('overview.tables', distinct)] : [])].join(
+      ', ',
+    );
+  }
+
+  /** @param {Overview['verdict']} verdict @param {string} title @param {unknown} details */
+  const banner = (verdict, title, details) =>
+    html`<div class="verdict surface" data-tone=${LOOKS[verdict].tone}>
+      ${icon(LOOKS[verdict].symbol)}
+      <h2 class="toned">${title}</h2>
+      <div class="small">${details}</div>
+    </div>`;
+
+  function verdictView() {
+    const logIn = html`<button type="button" class="link" @click=${() => page.askLogin()}>
+      ${text('login.submit')}
+    </button>`;
+    if (needsLogin) return banner('unknown', text('verdict.login'), logIn);
+    // An old answer must never say that nothing is wrong.
+    if (poll.failure !== '') {
+      const why = { why: poll.failure, time: formats.time(poll.answeredAt) };
+      return banner('warning', text('verdict.unknown'), text(overview ? 'stale' : 'failed', why));
+    }
+    if (!overview) return html`<p class="verdict bone"></p>`;
+    const { verdict, problems, as_of: now } = overview;
+    const names = rows.filter(hasTrouble).map(({ name }) => name);
+    const others = names.length - NAMED;
+    const details =
+      names.length === 0
+        ? text('verdict.checked', { what: sizeOf(overview) })
+        : html`${foreignText(names.slice(0, NAMED).join(', '))} ${others > 0 ? count('verdict.more', others) : nothing}
+            · <a href="#overview">${text('verdict.details')}</a>`;
+    return banner(verdict, headline(overview), [
+      problems.map((problem) => problemNote(page, problem, now)),
+      html`<p>${details}</p>`,
+    ]);
+  }
+
+  const filter = withValue((value) => {
+    words = value.trim().toLowerCase();
+    page.draw();
+  });
+  const matches = (/** @type {Row} */ { name, tables }) =>
+    [name, ...tables.map(({ table }) => table)].some((one) => one.toLowerCase().includes(words));
+
+  function turn() {
+    showsAll = !showsAll;
+    page.draw();
+  }
+
+  /** @param {readonly Row[]} folded */
+  function foldLabel(folded) {
+    if (showsAll) return text('overview.fewer');
+    const trouble = folded.filter(({ verdict }) => verdict !== 'ok').length;
+    return count(trouble > 0 ? 'overview.more.trouble' : 'overview.more', folded.length, { trouble });
+  }
+
+  /** @param {Overview} of */
+  function tableView(of) {
+    const first = Math.min(MOST, Math.max(FEW, rows.filter(hasTrouble).length));
+    const folded = words === '' ? rows.slice(first) : [];
+    const shown = rows.filter(matches).slice(0, showsAll || words !== '' ? undefined : first);
+    const keyOf = (/** @type {Row} */ { kind, name, tables }) => (kind ? name : `${tables[0]?.source} ${name}`);
+    const label = text('overview.filter');
+    return html`
+      <div class="panel-head cluster">
+        <h2>${text('overview.title')}</h2>
+        <p class="note">${sizeOf(of)}</p>
+        <div class="search to-end" ?hidden=${rows.length <= FEW && words === ''}>
+          ${icon('search')}
+          <input type="search" aria-label=${label} placeholder=${label} spellcheck="false" @input=${filter} />
+        </div>
+      </div>
+      <div class="list-box surface" ?hidden=${shown.length === 0}>
+        <table class="kinds">
+          <thead>
+            <tr>
+              <th scope="col">${text('message.kind')}</th>
+              ${COLUMNS.map((column) => html`<th scope="col">${text(`overview.column.${column}`)}</th>`)}
+            </tr>
+          </thead>
+          <tbody>
+            ${repeat(shown, keyOf, (row) => overviewRow(page, row, of.as_of))}
+          </tbody>
+        </table>
+      </div>
+      <p class="panel-state note" role="status">${shown.length === 0 ? text('overview.none') : ''}</p>
+      <button type="button" class="button wide" aria-expanded=${showsAll} ?hidden=${folded.length === 0} @click=${turn}>
+        ${foldLabel(folded)}
+      </button>
+    `;
+  }
+
+  page.drawings.add(() => {
+    const section = byId('overview');
+    const known = overview;
+    // The feed redraws the page many times a second, but these parts only change with an answer or an input.
+    draw(byId('verdict'), guard([known, poll.failure, needsLogin], verdictView));
+    draw(section, known ? guard([known, words, showsAll], () => tableView(known)) : nothing);
+    section.hidden = !known;
+    section.dataset.stale = String(poll.failure !== '');
+  });
+  return () => overview?.kinds.map(({ kind }) => kind) ?? [];
+}

@@ -1,0 +1,152 @@
+import { html, nothing } from 'lit-html';
+import { repeat } from 'lit-html/directives/repeat.js';
+import { searchTexts } from '../text/search-texts.js';
+import { openDialog } from './dialog.js';
+import { foreignText, icon, withValue } from './html.js';
+import { createList, PAUSE } from './list.js';
+import { ask, RequestFailed } from './request.js';
+import { STATE_SYMBOLS } from './timeline.js';
+
+/** @import { FoundMessage as Found, FoundPage } from '../../../web/messages/search.ts' */
+/** @import { SessionPage } from './session.js' */
+/** @typedef {import('./page.js').Page<typeof import('../text/texts.js').texts & typeof searchTexts>['text']} SearchText */
+
+const STATES = /** @type {const} */ (['waiting', 'stored', 'dead', 'discarded', 'deleted']);
+
+const keyOf = (/** @type {Found} */ { message_id: id }) => id;
+
+/** Opens the search for messages in any state. @param {SessionPage} page @param {string} typed @param {(found: Found) => string} linkOf */
+export function openSearch(page, typed, linkOf) {
+  page.addTexts(searchTexts);
+  const { formats } = page;
+  const { text, count, known } = /** @type {SearchText} */ (page.text);
+  let words = typed;
+  let state = '';
+  let timer = 0;
+  let needsLogin = false;
+  /** @type {FoundPage | undefined} */
+  let last;
+  const isEmpty = () => words.trim() === '' && state === '';
+
+  /** @param {{ after: string | undefined }} asked @param {AbortSignal} signal */
+  async function read({ after }, signal) {
+    needsLogin = false;
+    if (isEmpty()) return { items: [], next: null };
+    try {
+      const query = { q: words.trim() || undefined, state: state || undefined, after };
+      last = /** @type {FoundPage} */ (await ask('/v0/messages', query, signal));
+      return { items: last.messages, next: last.next };
+    } catch (error) {
+      needsLogin = error instanceof RequestFailed && error.status === 401;
+      throw error;
+    }
+  }
+  const list = createList(page, keyOf, read, 'search.failed');
+
+  function search(pause = 0) {
+    clearTimeout(timer);
+    // Until the new answer arrives, "Continue" would combine the new words with the old cursor.
+    list.clear();
+    list.isBusy = true;
+    timer = window.setTimeout(() => void list.load({ isOther: true }), pause);
+    page.draw();
+  }
+  const onWords = withValue((value) => {
+    words = value;
+    search(PAUSE);
+  });
+  const onState = withValue((value) => {
+    state = value;
+    search();
+  });
+  async function logIn() {
+    if (await page.askLogin()) search();
+  }
+
+  const nameOf = (/** @type {Found['state']} */ of) => text(`message.state.${of === 'waiting' ? 'resting' : of}`);
+
+  /** @param {Found} found */
+  function row(found) {
+    const { title, kind, source, matched, reason, changed_at: at } = found;
+    const facts = [
+      reason && known(`reason.${reason}`, reason),
+      kind,
+      page.text.source(source),
+      known(`found.by.${matched}`, ''),
+    ];
+    return html`<li>
+      <a class="row found" href=${linkOf(found)} data-state=${found.state}>
+        ${icon(STATE_SYMBOLS[found.state])} ${foreignText(title ?? found.message_id, 'row-title clamp firm')}
+        <time class="row-time note" datetime=${at} title=${formats.dateTime(at)}
+          >${formats.fromNow(Date.parse(at) - page.clock.now())}</time
+        >
+        <span class="row-line line note">
+          <span class="row-label toned firm">${nameOf(found.state)}</span>
+          ${foreignText(facts.filter(Boolean).join(' · '))}
+        </span>
+      </a>
+    </li>`;
+  }
+
+  function said() {
+    if (isEmpty()) return text('found.start');
+    if (list.isBusy) return text('searching');
+    if (list.failure !== '') return needsLogin ? text('found.login') : list.failure;
+    const { length } = list.items;
+    const share = formats.percent(last?.searched ?? 0);
+    const result =
+      list.next !== null
+        ? count('found.part', length, { share })
+        : length > 0
+          ? count('found.all', length)
+          : text('found.none');
+    return last?.keys_searched ? result : `${result} ${text('found.no-keys')}`;
+  }
+
+  /** @param {string} label @param {() => unknown} run @param {boolean} isShown */
+  const button = (label, run, isShown) =>
+    isShown ? html`<button type="button" class="button" @click=${run}>${label}</button>` : nothing;
+
+  openDialog(page, {
+    title: text('find.title'),
+    id: 'search-dialog',
+    className: 'is-wide',
+    first: 'input',
+    view: () => html`
+      <div class="search-fields">
+        <label class="field stack note firm">
+          ${text('found.words')}
+          <input
+            type="search"
+            maxlength="512"
+            autocomplete="off"
+            spellcheck="false"
+            .value=${typed}
+            @input=${onWords}
+          />
+        </label>
+        <label class="field stack note firm">
+          ${text('found.state')}
+          <select @change=${onState}>
+            <option value="">${text('found.every-state')}</option>
+            ${STATES.map((one) => html`<option value=${one}>${nameOf(one)}</option>`)}
+          </select>
+        </label>
+      </div>
+      <ul class="list">
+        ${repeat(list.items, keyOf, row)}
+      </ul>
+      <p class="note" role="status">${said()}</p>
+      <div class="cluster">
+        ${button(text('found.continue'), list.more, list.next !== null)}
+        ${button(text('message.again'), () => search(), list.failure !== '' && !needsLogin && list.next === null)}
+        ${button(text('login.submit'), logIn, needsLogin || last?.keys_searched === false)}
+      </div>
+    `,
+    onClose() {
+      clearTimeout(timer);
+      list.clear();
+    },
+  });
+  search();
+}
