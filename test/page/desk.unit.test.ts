@@ -12,7 +12,7 @@ import {
 import { diffLines, kindOfBody, readable } from '../../apis/pages/browser/desk/message-text.js';
 import { controlsOf, progressOf, whyItStands } from '../../apis/pages/browser/desk/operations.js';
 import { isTimeToRenew } from '../../apis/pages/browser/view/session.js';
-import { deskTexts } from '../../apis/pages/browser/text/desk-texts.js';
+import { LIBRARY_TEXTS } from './all-texts.ts';
 import { createFormats, createText } from '../../apis/pages/browser/text/language.js';
 
 const KEY = '08d0382e-8681-58ff-a43e-12f9d167641c';
@@ -125,7 +125,7 @@ describe('an operation', () => {
 describe('why an operation is waiting or stopped', () => {
   const canary = { max_dead_share: 0.005, step: 10_000 };
   const why = (locale: 'en' | 'pt-BR', of: Partial<Static<typeof Operation>>) => {
-    const text = createText(deskTexts, locale);
+    const text = createText(LIBRARY_TEXTS, locale);
     return whyItStands({ text, formats: createFormats(locale) }, operation({ canary, ...of }));
   };
 
