@@ -171,7 +171,6 @@ function livePage(sample: string | undefined, additions: readonly PageAdditions[
     scripts: [...additions.flatMap(({ live }) => live.scripts), '/main.js'],
     links: {
       ...Object.fromEntries(links.filter(([href]) => href.startsWith('#'))),
-      ...(isWide && { '#overview': 'overview.nav' }),
       '#messages': 'messages.title',
       '#flow': 'flow.title',
       ...Object.fromEntries(links.filter(([href]) => !href.startsWith('#'))),

@@ -43,7 +43,10 @@ export function startLiveMessages(page, kinds) {
     if (waiting > 0 && isHeld) return count('messages.held', waiting);
     if (chosen !== '') return text('messages.of-kind');
     const sample = attempts.sampled(performance.now());
-    if (sample === undefined) return text('messages.all');
+    // The feed has only examples of a burst, and of the successes that a copy does not record.
+    const counted = state.buckets.reduce((sum, { succeeded, retrying, dead }) => sum + succeeded + retrying + dead, 0);
+    const lacksSome = attempts.shown().length + waiting < Math.min(ROWS, counted);
+    if (sample === undefined) return lacksSome ? count('messages.some', counted) : text('messages.all');
     return text('messages.sampled', { shown: formats.rate(sample.shown), of: formats.rate(sample.of) });
   }
 

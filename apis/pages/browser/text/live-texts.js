@@ -82,6 +82,10 @@ export const liveTexts = {
     'newest first; only a sample while the system is busy',
     'as mais recentes primeiro; só uma amostra quando o sistema está ocupado',
   ],
+  'messages.some': [
+    'a sample of the {n} {attempt|attempts} of the last few minutes',
+    'uma amostra de {n} {tentativa|tentativas} dos últimos minutos',
+  ],
   'messages.quiet': ['New attempts appear here.', 'Novas tentativas aparecem aqui.'],
   'quiet.lately': ['No attempts in the last few minutes.', 'Nenhuma tentativa nos últimos minutos.'],
   'quiet.since': [

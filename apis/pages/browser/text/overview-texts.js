@@ -9,7 +9,6 @@ export const overviewTexts = {
   'verdict.more': ['and {n} more', 'e mais {n}'],
   'verdict.details': ['Show details', 'Mostrar detalhes'],
 
-  'overview.nav': ['Status', 'Estado'],
   'overview.title': ['Kinds and tables', 'Tipos e tabelas'],
   'overview.kinds': ['{n} {kind|kinds}', '{n} {tipo|tipos}'],
   'overview.tables': ['{n} {table|tables}', '{n} {tabela|tabelas}'],
