@@ -67,7 +67,7 @@ export async function createApp(
     contentSecurityPolicy: PAGE_POLICY,
   });
   // Has to come before the routes: it only compresses routes that are registered later.
-  await registerPages(app, withLoginNoted(await pagesOf(kinds), login));
+  await registerPages(app, withLoginNoted(await pagesOf(kinds), login, services.isMounted));
   const { guard, signUp } = await registerLogin(app, services);
   await registerFeedSocket(app, services, login.reading === 'private' ? guard : undefined);
   const desk = { ...services, guard };
@@ -102,8 +102,9 @@ export async function pagesOf(kinds: Kinds): Promise<Pages> {
 }
 
 /** Tells the scripts of the pages whether to ask for a login at once, and whether a proxy or a host may have logged the user in. */
-function withLoginNoted(pages: Pages, { reading, outside }: LoginServices['login']): Pages {
-  const notes = `${reading === 'private' ? ' data-reading="private"' : ''}${outside ? ' data-login="outside"' : ''}`;
+function withLoginNoted(pages: Pages, { reading, outside }: LoginServices['login'], isMounted = false): Pages {
+  const by = isMounted ? 'host' : 'sso';
+  const notes = `${reading === 'private' ? ' data-reading="private"' : ''}${outside ? ` data-login="${by}"` : ''}`;
   const html = Object.entries(pages.html).map(
     ([path, markup]) => [path, markup.replace('<body', `<body${notes}`)] as const,
   );

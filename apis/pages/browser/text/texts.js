@@ -217,6 +217,10 @@ export const texts = {
     'Verifique sua conexão e tente de novo, ou recarregue a página.',
   ],
   'login.submit': ['Log in', 'Entrar'],
+  'login.outside': [
+    'Log in to the application first, or ask for access.',
+    'Entre primeiro no aplicativo, ou peça acesso.',
+  ],
   'login.private': ['Log in to see this page.', 'Entre para ver esta página.'],
   'login.again': [
     'Your session has ended. Log in to continue where you left off; nothing you typed is lost.',

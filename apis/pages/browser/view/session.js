@@ -12,7 +12,7 @@ import { ask, DESK_TOKEN, post, RequestFailed, whyItFailed } from './request.js'
 
 /** What the server has noted in the markup: whether nothing can be read without a login, and whether a proxy or a host logs users in. */
 export const isPrivate = () => document.body.dataset.reading === 'private';
-const hasOutsideLogin = () => document.body.dataset.login === 'outside';
+const hasOutsideLogin = () => document.body.dataset.login !== undefined;
 
 /** Minimum milliseconds between two renewals: shortly before a login reaches its maximum age, renewing no longer extends it. */
 const LEAST_PAUSE = 10_000;
@@ -33,8 +33,8 @@ function createSession({ clock, everySecond }, onAnonymous) {
   let current;
   let madeAt = 0;
   let usedAt = 0;
-  /** Whether the last user was logged in by a proxy or a host. */
-  let isFromOutside = false;
+  /** Whether a host logs users in, or a proxy has logged in the last one. */
+  let isFromOutside = document.body.dataset.login === 'host';
   /** @type {Set<(how: Change) => void>} */
   const listeners = new Set();
 
@@ -118,7 +118,9 @@ function createSession({ clock, everySecond }, onAnonymous) {
 export function withSession(page, login) {
   const { text } = page.text;
   function askIfPrivate() {
-    if (isPrivate() && !session.isFromOutside()) void askLogin(text('login.private'));
+    if (!isPrivate()) return;
+    if (session.isFromOutside()) page.notices.show('session', { tone: 'info', text: text('login.outside') });
+    else void askLogin(text('login.private'));
   }
   const session = createSession(page, askIfPrivate);
   session.onChange((how) => {
