@@ -1,7 +1,7 @@
 import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
 import { forgetPages, mergeTotalsOfOperations, type Part, PARTS, type Rules } from './parts.ts';
 
-/** One step reads a megabyte, or up to about 7,000 messages. */
+/** One step reads a megabyte, or up to about 10,000 messages. */
 const PAGES = 128;
 /** The pause after a step, as a multiple of its duration. Deleting has to keep up with new messages, but mere reading is not urgent. */
 const RESTS = { deleting: 3, reading: 20 };
