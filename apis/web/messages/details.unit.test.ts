@@ -1,7 +1,7 @@
 import { Compile } from 'typebox/compile';
 import { expect, test } from 'vitest';
 import type { AttemptRecord } from '../../../messages/attempt-record.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { KindsByName, kindsOf } from '../../../messages/kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { copyOf } from '../../../messages/source-table.ts';
 import { order } from '../../../orders/kind.ts';
@@ -61,6 +61,12 @@ test('an order without a row and without records is unknown', () => {
 test('an order whose row was deleted is described by its records', () => {
   const found = details({ records: [record(1, 15)] });
   expect(found).toMatchObject({ state: 'unsettled', source: 'system_1', order: { source_id: 7 }, position: null });
+});
+
+test('a message that retention has deleted is unknown, even if its records still exist', () => {
+  const kinds = new KindsByName(kindsOf(order), { stored: '2m' });
+  expect(details({ kinds, records: [record(1, 121, 'succeeded')] })).toBeUndefined();
+  expect(details({ kinds, records: [record(1, 119, 'succeeded')] })).toBeDefined();
 });
 
 test('a waiting order has its attempts so far and the time of the next one', () => {
