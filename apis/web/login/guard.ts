@@ -1,4 +1,5 @@
 import type { FastifyReply, FastifyRequest, onRequestAsyncHookHandler } from 'fastify';
+import { rememberingAll } from '../../../runtime/remembering.ts';
 import { ApiError } from '../../http/errors.ts';
 import { type Actor, BadCredentials, type Door, hasRole, type Role } from './actor.ts';
 import type { Refusals } from './refusals.ts';
@@ -48,22 +49,24 @@ export function createGuard(doors: readonly Door[], refusals: Refusals, reading:
     }
   };
 
-  const requireRole = (role: Role): onRequestAsyncHookHandler =>
-    async function mustHaveRole(request, reply) {
-      const actor = await identify(request, reply);
-      if (actor === undefined) {
-        void reply.header('www-authenticate', 'Bearer');
-        throw refusals.refuse(request, new ApiError(401, 'NOT_LOGGED_IN', loginNeeded(role)));
-      }
-      if (!hasRole(actor, role))
-        throw refusals.refuse(request, new ApiError(403, 'ROLE_REFUSED', roleNeeded(role, actor)), actor.name);
-    };
+  const requireRole = rememberingAll(
+    (role: Role): onRequestAsyncHookHandler =>
+      async function mustHaveRole(request, reply) {
+        const actor = await identify(request, reply);
+        if (actor === undefined) {
+          void reply.header('www-authenticate', 'Bearer');
+          throw refusals.refuse(request, new ApiError(401, 'NOT_LOGGED_IN', loginNeeded(role)));
+        }
+        if (!hasRole(actor, role))
+          throw refusals.refuse(request, new ApiError(403, 'ROLE_REFUSED', roleNeeded(role, actor)), actor.name);
+      },
+  );
 
   const isViewer = async (request: FastifyRequest): Promise<boolean> =>
     hasRole(await askOnce(request).catch(() => undefined), 'viewer');
 
   return {
-    /** Refuses requests without a login (401) or without the role (403), and records that in the log and the audit table. */
+    /** Refuses requests without a login (401) or without the role (403), and records that in the log and the audit table. A role always gets the same hook. */
     requireRole,
     /** For routes that only read: no restriction with `DESK_READING=anyone`, else `requireRole('viewer')`. */
     reading: reading === 'anyone' ? () => Promise.resolve() : requireRole('viewer'),

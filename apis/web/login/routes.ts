@@ -31,7 +31,7 @@ import { createTokenDoor } from './tokens.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** The route answers anonymous requests even with `DESK_READING=private`. */
+    /** The route does not need a viewer, even with `DESK_READING=private`. */
     isOpen?: true;
   }
 }
@@ -48,7 +48,7 @@ export type SignUp = (
 
 /**
  * Registers the login routes. Resolves with the guard for all other routes. With `DESK_READING=private`, those that are registered later
- * need a viewer, unless they have their own `onRequest` or are marked as open or public.
+ * need a viewer, unless they require a role themselves or are marked as open or public.
  */
 export async function registerLogin(
   app: HttpServer,
@@ -63,7 +63,10 @@ export async function registerLogin(
   const guard = createGuard(doors, refusals, login.reading);
   if (login.reading === 'private')
     app.addHook('onRoute', (route) => {
-      if (!route.config?.isOpen && !route.config?.isPublic) route.onRequest ??= guard.reading;
+      // Plugins such as @fastify/compress have already added hooks of their own.
+      const hooks = [route.onRequest ?? []].flat();
+      const isGuarded = ROLES.some((role) => hooks.includes(guard.requireRole(role)));
+      if (!isGuarded && !route.config?.isOpen && !route.config?.isPublic) route.onRequest = [guard.reading, ...hooks];
     });
   // The door of a host application refuses everyone whom it does not know. This hook asks it for files and metrics, too.
   if (services.isMounted)
@@ -201,6 +204,7 @@ function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard, 
   app.get(
     '/v0/session',
     {
+      config: { isOpen: true },
       // A page calls this to find out whether to show the login form, so a missing token is not recorded as a refusal.
       onRequest: async (request, reply) => {
         void reply.header('cache-control', 'no-store');
