@@ -5,6 +5,7 @@ import { dataFolder } from '../runtime/data-folder.ts';
 import { createPrettifier } from '../runtime/logger.ts';
 import { createProgress } from '../runtime/progress.ts';
 import { commandLine } from './command-line.ts';
+import { withoutRowValues } from './log-files.ts';
 import { startProcess } from './services/process.ts';
 import { type LauncherSettings, logFolder } from './settings.ts';
 import { UserError } from './user-error.ts';
@@ -108,7 +109,7 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
     },
     /** Receives the log of a server. Shows only warnings and errors, and only while the system is ready. */
     server: (name: string) => (line: string) => {
-      toFile(name, line);
+      toFile(name, withoutRowValues(line));
       if (phase === 'ready' && ALARMING.test(line) && !EXPECTED.test(line)) say(`${prefixOf(name)} ${line}`);
     },
     ready(text: (seconds: string) => string): void {

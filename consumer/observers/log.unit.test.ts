@@ -5,13 +5,15 @@ import { createEvents } from './events.ts';
 import { createAttemptsLog } from './log.ts';
 import { createConsumerMetrics, metricsListener } from './metrics.ts';
 
-test('each dead letter is logged as a warning with its reason, and all attempts are counted', async () => {
+test('each dead letter is logged as a warning with its reason but without its data, and all attempts are counted', async () => {
   const { logger, lines } = recordingLogger();
   logger.level = 'info';
   const metrics = createConsumerMetrics();
   const log = createAttemptsLog(logger);
   const letter = dead({ at: { cycle: 0, attempt: 4 } });
-  Object.assign(letter.outcome, { error: { kind: 'transient', message: 'why', stack: 'Error: why\n    at handle' } });
+  const message = 'status 550 for Ada Lovelace';
+  Object.assign(letter.message, { body: () => Buffer.from('{"data":{"to":["Ada Lovelace"]}}') });
+  Object.assign(letter.outcome, { error: { kind: 'transient', message, stack: `Error: ${message}\n    at handle` } });
   createEvents([log, metricsListener(metrics)], logger, []).settled([stored(), waiting(), letter]);
   log.close();
   log.close();
@@ -19,7 +21,12 @@ test('each dead letter is logged as a warning with its reason, and all attempts 
   expect(lines).toMatchObject([
     {
       ...{ level: 40, message_id, source: 'system_1', cycle: 0, attempt: 5 },
-      ...{ reason: 'attempts_exhausted', error: 'why', kind: 'order', stack: 'Error: why\n    at handle' },
+      ...{
+        reason: 'attempts_exhausted',
+        error: 'status 550 for [hidden]',
+        kind: 'order',
+        stack: 'Error\n    at handle',
+      },
     },
     { level: 30, succeeded: 1, retrying: 1, dead: 1, msg: 'attempts settled' },
   ]);

@@ -1,0 +1,56 @@
+// Keeps the content of messages out of the log files in the data folder.
+import { existsSync } from 'node:fs';
+import { type FileHandle, open, readdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { UUID_TEXT } from '../messages/body.ts';
+
+/** The parts of PostgreSQL's log that quote rows: details, statements, their further lines, and values that do not fit their type. */
+const ROW_VALUES = [
+  /(?<=\bDETAIL: {2}(?:Failing row|Key|Partition key|Token) ).*/,
+  /(?<=\bCONTEXT: {2}(?:COPY|JSON data|unnamed portal|portal)).*/,
+  /(?<=\b(?:STATEMENT|QUERY): {2}).*/,
+  /(?<=^\t).*/,
+  /(?<=\bERROR: {2}.*(?::|value)) ".*/,
+];
+
+/** A line of a server's log does not name its message, so it could not be erased later. The desk shows the whole error. */
+export const withoutRowValues = (line: string): string =>
+  ROW_VALUES.reduce((rest, pattern) => rest.replace(pattern, ' …'), line);
+
+const ANY_ID = new RegExp(UUID_TEXT, 'g');
+/** An entry of the pretty format goes on in indented lines. */
+const ENTRY = /^\S.*(?:\n[ \t].*)*/gm;
+const CHUNK_BYTES = 4 * 1024 * 1024;
+
+/** Blanks the entries that name one of these messages, such as those of its handler. Resolves with their number. */
+export async function eraseFromLogs(folder: string, messageIds: ReadonlySet<string>): Promise<number> {
+  let entries = 0;
+  for (const name of existsSync(folder) ? await readdir(folder) : []) {
+    if (!/\.log(?:\.1)?$/.test(name)) continue;
+    const file = await open(join(folder, name), 'r+');
+    entries += await eraseFromFile(file, messageIds).finally(() => file.close());
+  }
+  return entries;
+}
+
+/** Overwrites entries in place, so that nothing is lost of what the launcher appends meanwhile. In Latin-1, a character is a byte. */
+async function eraseFromFile(file: FileHandle, messageIds: ReadonlySet<string>): Promise<number> {
+  const chunk = Buffer.alloc(CHUNK_BYTES);
+  let [entries, start, text] = [0, 0, ''];
+  for (let isEnd = false; !isEnd;) {
+    const { bytesRead } = await file.read(chunk, 0, chunk.length, start + text.length);
+    isEnd = bytesRead === 0;
+    text += chunk.toString('latin1', 0, bytesRead);
+    const found = [...text.matchAll(ENTRY)];
+    // The last entry may go on in the next chunk.
+    const rest = (isEnd ? undefined : found.pop()?.index) ?? text.length;
+    for (const { 0: entry, index } of found) {
+      if (!entry.match(ANY_ID)?.some((id) => messageIds.has(id))) continue;
+      await file.write('{"msg":"erased"}'.padEnd(entry.length), start + index, 'latin1');
+      entries += 1;
+    }
+    start += rest;
+    text = text.slice(rest);
+  }
+  return entries;
+}
