@@ -1,7 +1,8 @@
 import { inspect } from 'node:util';
 import { parseDuration } from '../runtime/configuration.ts';
 
-export type FailureKind = 'transient' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed' | 'canceled';
+export type FailureKind =
+  'transient' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed' | 'canceled' | 'erased';
 
 export interface Failure {
   kind: FailureKind;

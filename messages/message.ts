@@ -8,9 +8,9 @@ import type { RowKey } from './row-key.ts';
 import type { FollowUpOptions } from './send.ts';
 import type { Position, Progress } from './steps.ts';
 
-/** A message with the reason `canceled` is discarded, and has never been a dead letter in its cycle. */
+/** A message with the reason `canceled` or `erased` is discarded for good. A canceled one has never been a dead letter in its cycle. */
 export type DeadLetterReason =
-  'attempts_exhausted' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed' | 'canceled';
+  'attempts_exhausted' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed' | 'canceled' | 'erased';
 
 /**
  * A parsed body. A deletion is the last version of a row that was deleted at its source. `description` is the ID of the description
@@ -92,6 +92,8 @@ interface Known extends Arrived, Position {
   progress: Progress | undefined;
   /** True if the attempt before its current cycle failed. */
   followsFailure?: boolean | undefined;
+  /** True if the content of its current cycle was erased. */
+  isErased?: boolean | undefined;
   /** Only set on a `new` version of a copy: the older version that the destination still has. Its first attempt takes that one's place. */
   replaces?: KeptMessage | undefined;
 }
@@ -186,6 +188,7 @@ const messageFrom = (arrived: Arrived, content: Content | undefined) =>
     content,
     progress: undefined as Message['progress'],
     followsFailure: undefined as Message['followsFailure'],
+    isErased: undefined as Message['isErased'],
     replaces: undefined as Message['replaces'],
     state: 'new' as Message['state'],
     settledAt: undefined as Message['settledAt'],

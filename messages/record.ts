@@ -106,7 +106,7 @@ export interface RecordContext {
  * Records the last attempt of each message from its row. Wait for this before anything that moves the row on, because the row then forgets
  * the attempt, and its consumer may have crashed before recording it. Attempts that are `maxAge` ms old or older are left out, as are
  * messages without an attempt in their cycle, and attempts that their kind does not record. The last attempt of a canceled message was
- * recorded before it was canceled.
+ * recorded before it was canceled. The record of an erased message would bring its content back.
  */
 export function recordLastAttempts(
   messages: readonly KeptMessage[],
@@ -115,7 +115,7 @@ export function recordLastAttempts(
 ): Promise<void> {
   const since = Date.now() - maxAge;
   const records = messages
-    .filter(({ reason }) => reason !== 'canceled')
+    .filter(({ reason, isErased }) => reason !== 'canceled' && !isErased)
     .filter((message) => message.attempt > 0 && message.settledAt.getTime() > since && isRecorded(message, kinds))
     .map((message) => recordOf(message, maxAttemptsOf(message.kind), recordedOf(message, kinds)));
   return records.length > 0 ? record(records) : Promise.resolve();

@@ -7,6 +7,7 @@ import { registerIntake } from './accept.ts';
 import { registerBalance } from './balance/balance.ts';
 import { registerUnaccounted } from './balance/unaccounted.ts';
 import { registerDeadLetters } from './dead-letters/dead-letters.ts';
+import { registerErasures } from './erasure/routes.ts';
 import { type FeedServices, registerFeedSocket } from './feed/socket.ts';
 import { registerLanes } from './lanes/lanes.ts';
 import { type LoginServices, registerLogin } from './login/routes.ts';
@@ -81,6 +82,7 @@ export async function createApp(
   registerDeadLetters(app, desk);
   registerCommands(app, desk);
   registerOperations(app, desk);
+  registerErasures(app, desk);
   registerLanes(app, desk);
   registerGroups(app, desk);
   registerScheduled(app, desk);

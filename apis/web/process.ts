@@ -33,6 +33,8 @@ import { createTickets } from './accept.ts';
 import { createApp } from './app.ts';
 import { checkSurplus } from './balance/surplus.ts';
 import { readWebConfiguration } from './configuration.ts';
+import { cleanAfterErasures } from './erasure/cleaner.ts';
+import { keepFeedClean } from './erasure/feed.ts';
 import { listenToAttempts } from './feed/attempts.ts';
 import { createFeed } from './feed/feed.ts';
 import { createFeedClients, startPulse } from './feed/socket.ts';
@@ -220,11 +222,15 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
         onFailure: (err) => logger.debug({ err }, 'the tables that patterns match could not be read'),
       },
     );
+    const erasing = [
+      cleanAfterErasures({ ...shared, pool: operatorPool, attemptLog, rabbitmq }),
+      keepFeedClean({ ...shared, pool }),
+    ];
     const pulse = startPulse({ feed, clients });
     closers.push('the feed', async () => {
       pulse.stop();
       stop.abort();
-      await Promise.all([following, listening, comparing, verifying, learning]);
+      await Promise.all([following, listening, comparing, verifying, learning, ...erasing]);
     });
     await (mount ? app.ready() : app.listen(configuration.http));
     const exposure = mount ? undefined : exposureOfWeb(configuration.http.host, login.reading);

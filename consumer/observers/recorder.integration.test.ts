@@ -36,6 +36,7 @@ function fakeLog() {
       for (const record of records) if (!kept.has(attemptKey(record))) kept.set(attemptKey(record), record);
       return [];
     },
+    rewrite: () => Promise.resolve(),
     attemptsOf: () => Promise.resolve([]),
     close: () => Promise.resolve(),
   };

@@ -15,6 +15,8 @@ export interface AttemptLog {
   write(records: readonly AttemptRecord[], texts?: readonly string[]): Promise<RefusedRecord[]>;
   /** Sorted by cycle and attempt. */
   attemptsOf(messageId: string): Promise<AttemptRecord[]>;
+  /** Replaces each record of these messages with the result of `change`, which returns its argument to leave it as it is. */
+  rewrite(messageIds: readonly string[], change: (record: AttemptRecord) => AttemptRecord): Promise<void>;
   close(): Promise<void>;
 }
 

@@ -96,6 +96,17 @@ export function createMongodbAttemptLog(url: string, ttl: number, logger: Logger
         const attempts = await found.sort({ cycle: 1, 'processing.processing_attempts': 1 }).toArray();
         return attempts.map((stored) => withDates(stored, (date) => date.toISOString()));
       }),
+    rewrite: (messageIds, change) =>
+      whenConnected(async () => {
+        const found = collection.find<Dated<Date>>({ message_id: { $in: messageIds } }, { projection: { _id: 0 } });
+        const writes = (await found.toArray()).flatMap((stored) => {
+          const before = withDates(stored, (date) => date.toISOString());
+          const record = change(before);
+          const replaceOne = { filter: { _id: attemptKey(before) }, replacement: toDocument(record) };
+          return record === before ? [] : { replaceOne };
+        });
+        if (writes.length > 0) await collection.bulkWrite(writes, { ordered: false });
+      }),
     async close() {
       closed = true;
       await client.close();

@@ -85,6 +85,7 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
       const rows = await whenThere(() => rowsOf<{ document: AttemptRecord }>(pool, text, [messageId]));
       return rows.map(({ document }) => document);
     },
+    rewrite: (messageIds, change) => whenThere(() => rewrite(pool, messageIds, change)),
     async close() {
       closing.abort();
       await forgetting;
@@ -158,6 +159,20 @@ async function insertMissing(pool: Pool, rows: readonly Row[]): Promise<void> {
     text: `insert into ingestion_log.attempts (${ATTEMPTS.names}) select * from ${ATTEMPTS.unnest()} on conflict do nothing`,
     values: ATTEMPTS.values(rows),
   });
+}
+
+async function rewrite(pool: Pool, ...[messageIds, change]: Parameters<AttemptLog['rewrite']>): Promise<void> {
+  const text = 'select document from ingestion_log.attempts where message_id = any ($1::uuid[])';
+  const rows = (await rowsOf<{ document: AttemptRecord }>(pool, text, [messageIds])).flatMap(({ document }) => {
+    const record = change(document);
+    return record === document ? [] : { record, document: escapeUnicode(JSON.stringify(record)) };
+  });
+  for (const part of partsOf(rows.sort(compareKeys)))
+    await pool.query(
+      `update ingestion_log.attempts a set document = i.document from ${ATTEMPTS.unnest()}
+        where (a.message_id, a.cycle, a.attempt) = (i.message_id, i.cycle, i.attempt)`,
+      ATTEMPTS.values(part),
+    );
 }
 
 /** Number of rows to delete in one transaction, which keeps transactions short. */

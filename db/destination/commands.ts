@@ -62,9 +62,9 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
   return readOperation(client, id);
 }
 
-/** The state of a canceled message is `canceled` here. */
+/** The state of a canceled message is `canceled` here, and that of an erased letter `erased`. */
 export async function readStates(pool: Pool, messageIds: readonly string[]): Promise<Map<string, string>> {
-  const text = `select message_id, case when reason = 'canceled' then reason else state end as state
+  const text = `select message_id, case when reason in ('canceled', 'erased') then reason else state end as state
                   from ingestion.messages where message_id = any ($1::uuid[])`;
   const rows = await rowsOf<{ message_id: string; state: string }>(pool, text, [messageIds]);
   return new Map(rows.map((row) => [row.message_id, row.state]));

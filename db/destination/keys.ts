@@ -13,19 +13,20 @@ const MOST_OWNERS = 5_000;
  * this key. If an idempotency key was used again after it had expired, it finds the first and the latest message.
  */
 export async function findByKey(pool: Pool, kinds: Kinds, key: string): Promise<string[]> {
-  const rows = await rowsOf<(string | null)[]>(pool, {
-    rowMode: 'array',
-    text: 'select message_id, reused_as from ingestion.messages where message_id = any ($1::uuid[])',
-    values: [await possibleIdsOf(pool, kinds, key)],
-  });
-  return rows.flat().filter((id) => id !== null);
+  return findExisting(pool, await possibleIdsOf(pool, kinds, key));
 }
 
-/** Resolves with the IDs that this key gives a message, for each kind and sender that the destination has counted. */
-export async function possibleIdsOf(pool: Pool, kinds: Kinds, key: string): Promise<string[]> {
+/** The IDs that a message with this key would have, for each kind and source in the books. `only` limits the names of the kinds. */
+export async function possibleIdsOf(
+  pool: Pool,
+  kinds: Kinds,
+  key: string,
+  only?: readonly string[],
+): Promise<string[]> {
   const senders = await rowsOf<{ kind: string; source: string }>(
     pool,
-    `select distinct kind, source from ${TOTALS_NOW} t`,
+    `select distinct kind, source from ${TOTALS_NOW} t where $1::text[] is null or kind = any ($1)`,
+    [only],
   );
   const owners = senders.some(({ source }) => source === HTTP_SOURCE) ? await readOwners(pool) : [];
   const candidates = senders.flatMap(({ kind: stored, source }) => {
@@ -37,6 +38,16 @@ export async function possibleIdsOf(pool: Pool, kinds: Kinds, key: string): Prom
     );
   });
   return [...new Set(candidates)];
+}
+
+/** Resolves with those of the IDs that a message has, and with the messages that have used their idempotency keys again. */
+export async function findExisting(pool: Pool, candidates: readonly string[]): Promise<string[]> {
+  const rows = await rowsOf<(string | null)[]>(pool, {
+    rowMode: 'array',
+    text: 'select message_id, reused_as from ingestion.messages where message_id = any ($1::uuid[])',
+    values: [candidates],
+  });
+  return rows.flat().filter((id) => id !== null);
 }
 
 /** Skips through the index from one owner to the next. */

@@ -42,6 +42,7 @@ const MESSAGE = selectionOf<MessageColumns>([
   ['m.follows_failure', 'int4'],
   ['m.lane', 'text'],
   ['m.group_key', 'text'],
+  ['m.erased_cycle', 'int4'],
 ]);
 
 /** Columns of `messages m` and `joinBodies`. They are read with `rowMode: 'array'`, which is much cheaper than an object for each row. */
@@ -83,6 +84,7 @@ export function messageReader() {
     followsFailure: number | null,
     lane: string | null,
     group: string | null,
+    erasedCycle: number | null,
   ) => {
     now ??= Date.now();
     // The driver may overwrite the bytes, so they need a copy. A text is cheaper to collect than a buffer that outlives an attempt.
@@ -102,6 +104,7 @@ export function messageReader() {
       content: undefined,
       progress: progress ?? undefined,
       followsFailure: followsFailure === 1 || undefined,
+      isErased: erasedCycle === cycle || undefined,
       state: shared(state),
       settledAt: dateOf(settledAt),
       dueAt: dueAt === null ? undefined : dateOf(now + dueAt - clock),

@@ -26,14 +26,14 @@ export const TAKES: Record<Act, LetterState> = {
   rebuild: 'dead',
 };
 
-/** The condition on `messages m` for the letters that an act takes. A canceled message must never run, so it cannot be restored. */
+/** The condition on `messages m` for the letters that an act takes. A canceled or erased message must never run, so it cannot be restored. */
 export function conditionOfAct(
   act: Act,
   asked: Parameters<typeof conditionOf>[0],
   first: number,
 ): ReturnType<typeof conditionOf> {
   const { sql, values } = conditionOf({ ...asked, state: TAKES[act] }, first);
-  return { sql: act === 'restore' ? `${sql} and m.reason is distinct from 'canceled'` : sql, values };
+  return { sql: act === 'restore' ? `${sql} and coalesce(m.reason, '') not in ('canceled', 'erased')` : sql, values };
 }
 
 export const isSentAgain = (act: Act): boolean => act === 'redrive' || act === 'edit';

@@ -360,6 +360,13 @@ CREATE TABLE ingestion.descriptions (
   CONSTRAINT descriptions_pkey PRIMARY KEY (id)
 );
 
+CREATE TABLE ingestion.erasures (
+  message_id uuid NOT NULL, cycle integer NOT NULL, request bigint NOT NULL, has_died boolean NOT NULL,
+  due_at timestamp with time zone NOT NULL DEFAULT now(), is_cleaned boolean NOT NULL DEFAULT false, problem text,
+  CONSTRAINT erasures_pkey PRIMARY KEY (message_id, cycle, request)
+);
+CREATE INDEX erasures_due ON ingestion.erasures USING btree (due_at);
+
 CREATE TABLE ingestion.follow_ups (
   message_id uuid NOT NULL, parent_id uuid NOT NULL, cycle integer NOT NULL, attempt integer NOT NULL,
   call integer NOT NULL,
@@ -421,6 +428,7 @@ CREATE TABLE ingestion.messages (
   first_seen_at timestamp with time zone NOT NULL DEFAULT now(),
   changed_at timestamp with time zone NOT NULL DEFAULT now(), reused_as uuid, version bigint, content uuid,
   row_key text, error_stack text, follows_failure boolean, lane text, group_key text COLLATE "C", failures text,
+  erased_cycle integer,
   CONSTRAINT messages_pkey PRIMARY KEY (message_id),
   CONSTRAINT messages_check CHECK (((due_at IS NOT NULL) = (state = 'waiting'::text))),
   CONSTRAINT messages_check1 CHECK (((died_at IS NOT NULL) = (state = ANY (ARRAY['dead'::text, 'discarded'::text])))),
@@ -464,6 +472,7 @@ CREATE TABLE ingestion.operations (
 );
 CREATE INDEX operations_by_time ON ingestion.operations USING btree (ordered_at, id);
 CREATE INDEX operations_open ON ingestion.operations USING btree (ordered_at) WHERE (finished_at IS NULL);
+CREATE INDEX operations_with_body ON ingestion.operations USING gin (message_ids) WHERE (body IS NOT NULL);
 
 CREATE TABLE ingestion.queue_readers (
   source text NOT NULL, reader uuid NOT NULL, until timestamp with time zone NOT NULL,

@@ -7,6 +7,7 @@ import { isDatabaseError } from '../errors.ts';
 import { commitAfter, type Pool, type PoolClient, rowsOf, withClient } from '../pool.ts';
 import { runTogether, type Statement } from '../together.ts';
 import { copyBodies, dropBodies, keepBodies, keepProgress, replaceBodies } from './bodies.ts';
+import { eraseDeletedRows, isFollowedDeletion } from './erasure/history.ts';
 import { failureLineOf, withFailure } from './failures.ts';
 import { acceptFollowUps } from './follow-ups.ts';
 import { ARRIVED, byMessageId, REPLACES_ARRIVED } from './messages.ts';
@@ -103,6 +104,10 @@ async function followWithBodies(client: PoolClient, newer: readonly Attempt[]): 
     outdated.map(({ message }) => message),
   );
   await replaceBodies(client, unfinishedOf(newer));
+  await eraseDeletedRows(
+    client,
+    newer.flatMap(({ message }) => (message.replaces && isFollowedDeletion(message) ? message.replaces : [])),
+  );
 }
 
 async function beginWithTime(client: PoolClient): Promise<number> {

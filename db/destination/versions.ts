@@ -3,6 +3,7 @@ import { bulkOf, columnsVia } from '../bulk.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
 import { replaceBodies } from './bodies.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
+import { eraseDeletedRows, isFollowedDeletion } from './erasure/history.ts';
 import { placeVersions } from './line/adopt.ts';
 import { ARRIVED, BEGINS_CYCLE, byMessageId, REPLACES_ARRIVED } from './messages.ts';
 
@@ -45,8 +46,8 @@ export async function raiseVersions(pool: Pool, newer: readonly Newer[]): Promis
 }
 
 /**
- * Replaces the content of messages. They wait for the first attempt of a new cycle, except for discarded ones. Messages that have changed
- * since they were read stay as they are.
+ * Replaces the content of messages. They wait for the first attempt of a new cycle, except for those that an operator has
+ * discarded. An erasure only concerns the content that it has found. Messages that have changed since they were read stay as they are.
  */
 export async function beginVersions(pool: Pool, newer: readonly Newer[]): Promise<void> {
   await writeOrEscape(newer, escapeNewer, (some) => replaceVersions(pool, some));
@@ -56,15 +57,23 @@ const replaceVersions = (pool: Pool, newer: readonly Newer[]): Promise<string[]>
   inTransaction(pool, async (client) => {
     const sorted = newer.toSorted((a, b) => byMessageId(a.row, b.row));
     const [discarded, others] = [true, false].map((isDiscarded) =>
-      sorted.filter(({ row }) => (row.state === 'discarded') === isDiscarded),
+      sorted.filter(({ row }) => (row.state === 'discarded' && row.reason !== 'erased') === isDiscarded),
     );
     const changed = new Set([
-      ...(await changeMessages(client, others ?? [], `, ${BEGINS_CYCLE}`)),
+      ...(await changeMessages(
+        client,
+        others ?? [],
+        `, ${BEGINS_CYCLE}, title = case when m.reason is distinct from 'erased' then m.title end`,
+      )),
       ...(await changeMessages(client, discarded ?? [], '')),
     ]);
     const versions = sorted.flatMap(({ arrived }) => (changed.has(arrived.messageId) ? arrived : []));
     await replaceBodies(client, versions);
     await placeVersions(client, versions);
+    await eraseDeletedRows(
+      client,
+      sorted.flatMap(({ row, arrived }) => (changed.has(row.messageId) && isFollowedDeletion(arrived) ? row : [])),
+    );
     return [...changed];
   });
 
@@ -120,7 +129,7 @@ async function changeMessages(client: PoolClient, newer: readonly Newer[], set: 
            set ${REPLACES_ARRIVED}, revision = m.revision + 1, changed_at = now()${set}
           from (select * from ${NEWER.unnest()} order by message_id) i
          where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and m.attempt = i.attempt
-           and coalesce(m.version, 0) = i.known
+           and coalesce(m.version, 0) = i.known ${set === '' ? `and m.reason is distinct from 'erased'` : ''}
         returning m.message_id
       ), noted as (
         -- The statement sees the tables as they were before. Operators may want to know what was wrong with a dead letter.

@@ -17,6 +17,7 @@ export const Reason = Type.Enum([
   'refused_by_endput',
   'consumer_crashed',
   'canceled',
+  'erased',
 ]);
 
 export const filterFields = {

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
+import { type ErasedCycles, isErasedIn } from '../../../messages/erased.ts';
 import type { AttemptEvent, OutcomeCounts, Totals } from '../schemas.ts';
 import {
   type Bucket,
@@ -59,6 +60,11 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
     const bytes = Buffer.from(JSON.stringify(frame));
     lastSnapshot = { seq, because, bytes };
     return bytes;
+  }
+
+  function forgetFrames(): void {
+    kept.length = 0;
+    keptBytes = 0;
   }
 
   return {
@@ -132,6 +138,16 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
       while (keptBytes > KEPT_BYTES) keptBytes -= kept.shift()?.length ?? 0;
       return { bytes };
     },
+    /** The messages whose attempts a snapshot shows. */
+    messageIds: (): string[] => state.attempts.map(({ message_id }) => message_id),
+    forgetAttempts(erased: ErasedCycles): void {
+      if (!state.attempts.some((attempt) => isErasedIn(erased, attempt))) return;
+      state.attempts = state.attempts.filter((attempt) => !isErasedIn(erased, attempt));
+      lastSnapshot = undefined;
+      forgetFrames();
+    },
+    /** Clients that have missed a frame get a snapshot instead. */
+    forgetFrames,
     /** Returns the frames that answer a hello. Clients share these buffers, so never modify them. */
     answer({ resume }: Hello): { kind: 'resumed' | Snapshot['because']; frames: Buffer[] } {
       if (resume === undefined) return { kind: 'first', frames: [snapshot('first')] };

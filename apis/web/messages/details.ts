@@ -51,6 +51,8 @@ export const TimelineAttempt = named('TimelineAttempt', {
 });
 export type TimelineAttempt = Static<typeof TimelineAttempt>;
 
+export const Erased = Type.Optional(Type.Literal(true, { description: 'Only set if its content was erased.' }));
+
 const Position = Type.Object({ cycle: Type.Integer(), attempt: Type.Integer() });
 
 export const MessageDetails = named('MessageDetails', {
@@ -65,11 +67,12 @@ export const MessageDetails = named('MessageDetails', {
   position: nullable(Position, 'The last settled attempt.'),
   settled_at: nullable(Type.String(), 'When that attempt was settled; ISO 8601, UTC.'),
   next_attempt_at: nullable(Type.String(), 'When the next attempt is due. Only set in state waiting.'),
-  reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled`.'),
+  reason: nullable(Type.String(), 'Why the message was dead-lettered, or `canceled` or `erased`.'),
   error: nullable(Failure, 'The last error, unless the message is stored.'),
   stack: Type.Optional(
     Type.String({ description: 'The type, code and stack of that error and of its causes, if the handler threw it.' }),
   ),
+  erased: Erased,
   line: Type.Optional(Standing),
   max_attempts: Type.Integer(),
   history: Type.Enum(['complete', 'expired', 'unavailable', 'failures_only'], {
@@ -221,6 +224,7 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
     reason: message?.reason ?? null,
     error: message?.error ?? null,
     ...(stack !== undefined && { stack }),
+    ...(message?.isErased && { erased: true }),
     max_attempts: maxAttemptsOf(known.kinds, message?.kind ?? '', known.maxAttempts),
     history: historyOf(known, timeline),
     timeline,
@@ -308,8 +312,8 @@ function kept(failure: FailedAttempt, message: KeptMessage): TimelineAttempt {
 
 /** Describes an attempt without a record. The outcome of the last one is known. Without steps, all earlier ones failed. */
 function missing(message: KeptMessage, attempt: number, record: TimelineAttempt['record'], kinds: Kinds) {
-  // The row of a canceled message no longer describes its last attempt.
-  const isLast = attempt === message.attempt && message.reason !== 'canceled';
+  // The row of a canceled or erased letter no longer describes its last attempt.
+  const isLast = attempt === message.attempt && message.reason !== 'canceled' && message.reason !== 'erased';
   const ofEarlier = message.progress ? null : ('retrying' as const);
   return {
     cycle: message.cycle,

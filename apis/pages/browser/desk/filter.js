@@ -16,7 +16,14 @@ import { PAUSE } from '../view/list.js';
 /** @type {readonly LetterState[]} */
 const STATES = ['dead', 'discarded'];
 /** @type {readonly NonNullable<LetterFilter['reason']>[]} */
-const REASONS = ['attempts_exhausted', 'invalid_message', 'refused_by_endput', 'consumer_crashed', 'canceled'];
+const REASONS = [
+  'attempts_exhausted',
+  'invalid_message',
+  'refused_by_endput',
+  'consumer_crashed',
+  'canceled',
+  'erased',
+];
 
 const isTime = (/** @type {string} */ value) => !Number.isNaN(Date.parse(value));
 /** Validates values as the API does. @type {Map<string, (value: string) => boolean>} */

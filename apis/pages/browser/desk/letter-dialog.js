@@ -44,7 +44,8 @@ export function createLetterDialog(page, loadLine) {
   /** @param {LetterDetails} letter */
   function actions(letter) {
     const { state, message_id: id } = letter;
-    if ((state !== 'dead' && state !== 'discarded') || letter.reason === 'canceled') return nothing;
+    if ((state !== 'dead' && state !== 'discarded') || letter.reason === 'canceled' || letter.reason === 'erased')
+      return nothing;
     const edit = () => operatorButton(page, 'edit', () => void openEdit(page, letter), { className: 'is-primary' });
     const reason = whyNot(page);
     const logIn = html`<button type="button" class="link" @click=${() => page.askLogin()}>

@@ -22,6 +22,7 @@ export const auditTexts = {
   'audit.action.resume_lane': ['Lane resumed', 'Fila retomada'],
   'audit.action.cancel': ['Cancel', 'Cancelamento'],
   'audit.action.cancel_message': ['Message canceled', 'Mensagem cancelada'],
+  'audit.action.erase': ['Erasure', 'Apagamento'],
   'audit.action.run_now': ['Run now', 'Execução imediata'],
   'audit.action.rebuild': ['Rebuild', 'Reconstrução'],
   'audit.action.token_created': ['API token created', 'Token de API criado'],

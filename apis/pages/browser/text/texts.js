@@ -97,6 +97,7 @@ export const texts = {
   'reason.invalid_message': ['Invalid message', 'Mensagem inválida'],
   'reason.refused_by_endput': ['Rejected by destination', 'Rejeitada pelo destino'],
   'reason.canceled': ['Canceled', 'Cancelada'],
+  'reason.erased': ['Erased', 'Apagada'],
   'reason.consumer_crashed': ['Consumer crashed', 'Falha do consumidor'],
 
   'message.name': ['Name', 'Nome'],
@@ -166,6 +167,7 @@ export const texts = {
   'kind.invalid_message': ['Invalid message', 'Mensagem inválida'],
   'kind.refused_by_endput': ['Rejected by destination', 'Rejeitada pelo destino'],
   'kind.canceled': ['Canceled', 'Cancelada'],
+  'kind.erased': ['Erased', 'Apagada'],
   'kind.consumer_crashed': ['Consumer crashed', 'Falha do consumidor'],
 
   'error.network': ['The server is not responding.', 'O servidor não responde.'],

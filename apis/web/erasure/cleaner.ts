@@ -1,0 +1,130 @@
+// Removes the content of erased messages from the attempt log and the queues, after the destination has listed them.
+import type { AttemptLog } from '../../../db/attempt-log/attempt-log.ts';
+import { CLAIMED_ID, ENVELOPE_BYTES } from '../../../db/destination/erasure/find.ts';
+import {
+  noteCleaned,
+  noteProblem,
+  type PendingErasure,
+  readDue,
+  takeDue,
+} from '../../../db/destination/erasure/pending.ts';
+import { withSessionLock } from '../../../db/destination/pool.ts';
+import type { Pool, PoolClient } from '../../../db/pool.ts';
+import type { AttemptRecord } from '../../../messages/attempt-record.ts';
+import { type ErasedCycles, erasedRecord, isErasedIn } from '../../../messages/erased.ts';
+import { readRecords } from '../../../rabbitmq/attempt-records.ts';
+import { type BrokerAccess, openConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
+import { HEADERS, readCount } from '../../../rabbitmq/headers.ts';
+import { readQueue } from '../../../rabbitmq/management.ts';
+import { type Sieve, sieveQueue } from '../../../rabbitmq/sieve.ts';
+import { ATTEMPT_LOG_QUEUE, DEAD_LETTER_QUEUE, type Name, realName } from '../../../rabbitmq/topology.ts';
+import { keepRunning } from '../../../runtime/keep-running.ts';
+import { type Logger, reasonOf } from '../../../runtime/logger.ts';
+import { inParts } from '../../../runtime/parts.ts';
+
+/** Milliseconds until the second cleaning. A consumer that has settled an attempt just before the erasure has published it by then. */
+const SECOND_CLEANING = 60_000;
+/** The fewest milliseconds until a cleaning that has failed is repeated. */
+const RETRY_DELAY = 10_000;
+/** Unless an operator waits, a cleaning is followed by a pause that is this many times as long, because it moves all of `dlq_queue`. */
+const REST_FOR_WORK = 10;
+const MESSAGES_AT_ONCE = 100_000;
+const RECORDS_AT_ONCE = 500;
+
+interface CleanerContext {
+  pool: Pool;
+  attemptLog: Pick<AttemptLog, 'rewrite'>;
+  rabbitmq: BrokerAccess;
+  logger: Logger;
+  stop: AbortSignal;
+}
+
+/** Any number of processes may run this, because a lock gives the work to one of them. Resolves when `stop` is aborted, and never rejects. */
+export function cleanAfterErasures(context: CleanerContext): Promise<void> {
+  const { pool, logger, stop } = context;
+  let restsUntil = 0;
+  const look = async (works: () => void): Promise<void> => {
+    const due = await readDue(pool);
+    works();
+    const began = performance.now();
+    if (!due || (!due.isUrgent && began < restsUntil)) return;
+    await withSessionLock(pool, 'order-ingestion erasures', (client) => cleanDue(client, context));
+    restsUntil = performance.now() + REST_FOR_WORK * (performance.now() - began);
+  };
+  // At the start, the table may not exist yet.
+  const onFailure = (err: unknown) => logger.debug({ err }, 'reading erasures failed; trying again');
+  return keepRunning(look, { stop, backoff: { shortest: 1_000, longest: 5_000 }, onFailure });
+}
+
+async function cleanDue(client: PoolClient, context: CleanerContext): Promise<void> {
+  const { attemptLog, logger, stop } = context;
+  const began = performance.now();
+  const taken = await takeDue(client, MESSAGES_AT_ONCE);
+  if (taken.length === 0) return;
+  const erased = cyclesOf(taken);
+  const died = cyclesOf(taken.filter(({ has_died }) => has_died));
+  const withoutContent = (record: AttemptRecord) => (isErasedIn(erased, record) ? erasedRecord(record) : record);
+
+  const problems: string[] = [];
+  const clean = (store: string, work: () => Promise<void>) =>
+    work().catch((error: unknown) => void problems.push(`${store} was not cleaned: ${reasonOf(error)}`));
+  const cleanQueue = (queue: Name, sieve: Sieve) =>
+    clean(`queue ${realName(context.rabbitmq, queue)}`, () => sieveOnce(queue, sieve, context));
+  // The queue comes first, because its records move on to the log.
+  await cleanQueue(ATTEMPT_LOG_QUEUE, ({ content }) => rewritten(content, withoutContent));
+  await clean('the attempt log', async () => {
+    for (const some of inParts([...erased.keys()], RECORDS_AT_ONCE))
+      if (!stop.aborted) await attemptLog.rewrite(some, withoutContent);
+  });
+  if (died.size > 0) await cleanQueue(DEAD_LETTER_QUEUE, withoutLetters(died));
+
+  // Another process, or the next start, begins again.
+  if (stop.aborted) return;
+  if (problems.length === 0) return noteCleaned(client, taken, SECOND_CLEANING);
+  const problem = problems.join('; ');
+  logger.warn({ messages: erased.size }, `an erasure is not finished and will be continued: ${problem}`);
+  await noteProblem(client, taken, problem, Math.max(RETRY_DELAY, REST_FOR_WORK * (performance.now() - began)));
+}
+
+function cyclesOf(erasures: readonly PendingErasure[]): ErasedCycles {
+  const cycles = new Map<string, number>();
+  for (const { message_id: id, cycle } of erasures) cycles.set(id, Math.max(cycle, cycles.get(id) ?? cycle));
+  return cycles;
+}
+
+async function sieveOnce(queue: Name, sieve: Sieve, { rabbitmq, stop }: CleanerContext): Promise<void> {
+  const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'web: erasure' });
+  try {
+    const { ready } = await readQueue(connection, queue).catch((error: unknown) => {
+      // No consumer has declared it yet.
+      if (replyCodeOf(error) === 404) return { ready: 0 };
+      throw error;
+    });
+    if (ready > 0) await sieveQueue(connection, queue, sieve, stop);
+  } finally {
+    await connection.close();
+  }
+}
+
+function rewritten(body: Buffer, change: (record: AttemptRecord) => AttemptRecord): Buffer {
+  try {
+    return Buffer.from(JSON.stringify(readRecords(body).map(change)));
+  } catch {
+    // It does not contain attempt records. A consumer drops it, and says so.
+    return body;
+  }
+}
+
+const claimedId = new RegExp(CLAIMED_ID);
+
+/** A letter that was invalid has the hash of its bytes as its ID, but may have continued under the ID in its body. */
+const withoutLetters =
+  (erased: ErasedCycles): Sieve =>
+  ({ content, properties }) => {
+    const cycle = readCount(properties.headers, HEADERS.cycle);
+    const ids = [
+      String(properties.messageId),
+      claimedId.exec(content.toString('latin1', 0, ENVELOPE_BYTES))?.[1] ?? '',
+    ];
+    return ids.some((id) => isErasedIn(erased, { message_id: id, cycle })) ? undefined : content;
+  };

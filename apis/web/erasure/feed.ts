@@ -1,0 +1,28 @@
+// Each web process keeps the latest attempts for its feed, with their titles and errors, so each has to look for erasures itself.
+import { hasPending, readErasedCycles } from '../../../db/destination/erasure/pending.ts';
+import type { Pool } from '../../../db/pool.ts';
+import { keepRunning } from '../../../runtime/keep-running.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import type { Feed } from '../feed/feed.ts';
+
+/** Makes the feed forget the attempts of erased messages, and those of source rows that were deleted since. */
+export async function cleanFeed(pool: Pool, feed: Feed): Promise<void> {
+  const messageIds = feed.messageIds();
+  const erased = messageIds.length > 0 ? await readErasedCycles(pool, messageIds) : new Map<string, number>();
+  feed.forgetAttempts(erased);
+  if (await hasPending(pool)) feed.forgetFrames();
+}
+
+/** Resolves when `stop` is aborted, and never rejects. */
+export const keepFeedClean = (context: { pool: Pool; feed: Feed; logger: Logger; stop: AbortSignal }): Promise<void> =>
+  keepRunning(
+    async (works) => {
+      await cleanFeed(context.pool, context.feed);
+      works();
+    },
+    {
+      stop: context.stop,
+      backoff: { shortest: 2_000, longest: 5_000 },
+      onFailure: (err) => context.logger.debug({ err }, 'looking for erased messages of the feed failed; trying again'),
+    },
+  );

@@ -1,0 +1,104 @@
+// Turns what an operator has asked to erase into message IDs. A key is personal data, so no error repeats it.
+import Type, { type Static } from 'typebox';
+import { findByRowKey, findInGroup, findInvalid } from '../../../db/destination/erasure/find.ts';
+import { findExisting, possibleIdsOf } from '../../../db/destination/keys.ts';
+import { namesOf } from '../../../messages/kind.ts';
+import { reasonOf } from '../../../runtime/logger.ts';
+import { counted } from '../../../runtime/progress.ts';
+import { ApiError, invalidRequest } from '../../http/errors.ts';
+import { ask } from '../balance/source-apis.ts';
+import { onDestination, plainText } from '../requests.ts';
+import { Uuid } from '../schemas.ts';
+import type { Services } from '../services.ts';
+
+const Text = (description: string, maxLength = 255) => Type.String({ minLength: 1, maxLength, description });
+const Key = Type.Union(
+  [Text('A key.', 2_000), Type.Array(Type.String({ maxLength: 2_000 }), { minItems: 1, maxItems: 32 })],
+  { description: 'The key with which a message was sent, or the values of the primary key of a row.' },
+);
+const kind = Text('The name of a kind of message. Its aliases match too.');
+const only = { additionalProperties: false };
+
+export const Selection = Type.Union([
+  Type.Object({ message_ids: Type.Array(Uuid('Message id.'), { minItems: 1, maxItems: 1_000 }) }, only),
+  Type.Object({ kind, key: Key }, only),
+  Type.Object({ kind, group: Text('The key of a group.') }, only),
+  Type.Object(
+    {
+      table: Text('A source table, such as public.customers. Selects the row for all of its kinds.'),
+      key: Key,
+      source: Type.Optional(Text('Needed if several sources have such a table.')),
+    },
+    only,
+  ),
+]);
+export type Selection = Static<typeof Selection>;
+
+export type SelectionServices = Pick<Services, 'deskPool' | 'kinds' | 'sourceApis'>;
+
+/** Resolves with the IDs that the selection names, which need not exist. Rejects with an `ApiError`. */
+export async function selectedIds(selection: Selection, services: SelectionServices): Promise<string[]> {
+  const { deskPool: pool, kinds } = services;
+  const withInvalid = async (ids: readonly string[], claimed = ids) => [
+    ...new Set([...ids, ...(await findInvalid(pool, claimed))]),
+  ];
+  if ('message_ids' in selection)
+    return onDestination(() => withInvalid(selection.message_ids.map((id) => id.toLowerCase())));
+  if ('table' in selection) return idsOfRow(selection, services);
+
+  const known = kinds.get(selection.kind);
+  const names = known ? namesOf(known) : [selection.kind];
+  plainText('kind', selection.kind);
+  if ('group' in selection) {
+    plainText('group', selection.group);
+    return onDestination(() => findInGroup(pool, names, selection.group));
+  }
+  const values = valuesOf(selection.key);
+  return onDestination(async () => {
+    const possible = values.length === 1 ? await possibleIdsOf(pool, kinds, values.join(), names) : [];
+    const sent = await withInvalid(await findExisting(pool, possible), possible);
+    return sent.length > 0 ? sent : findByRowKey(pool, names, values);
+  });
+}
+
+function valuesOf(key: Static<typeof Key>): string[] {
+  const values = [key].flat();
+  for (const value of values) plainText('key', value);
+  return values;
+}
+
+const RowIds = Type.Object({ rows: Type.Array(Type.Object({ table: Type.String(), message_id: Type.String() })) });
+
+/** Only its source knows the IDs of a row. Every source has to answer, or the row of another one might be erased by mistake. */
+async function idsOfRow(
+  { table, key, source }: Extract<Selection, { table: string }>,
+  { sourceApis }: SelectionServices,
+): Promise<string[]> {
+  const values = valuesOf(key);
+  const asked = sourceApis.filter(({ system }) => system === (source ?? system));
+  const otherwise = 'Without its source, select the row by each of its kinds and its key.';
+  if (asked.length === 0)
+    throw invalidRequest(`SOURCE_API_URLS of the web process has no ${source ? 'such ' : ''}source. ${otherwise}`);
+  const answers = await Promise.all(
+    asked.map(async (api) => {
+      const { rows } = await ask(api, '/v0/rows/ids', RowIds, { body: { key: values }, timeout: 20_000 }).catch(
+        (error: unknown) => {
+          const remedy = asked.length > 1 ? 'If the table belongs to another source, name that one.' : otherwise;
+          throw new ApiError(503, 'SOURCE_API_UNAVAILABLE', `${reasonOf(error)} Nothing was erased. ${remedy}`);
+        },
+      );
+      return { system: api.system, rows: rows.filter((row) => [table, `public.${table}`].includes(row.table)) };
+    }),
+  );
+  const [found, ...others] = answers.filter(({ rows }) => rows.length > 0);
+  if (!found)
+    throw invalidRequest(
+      `No source publishes a table ${table} whose key has ${counted(values.length, 'column')}. Check its name, and give a value for each ` +
+        'column of its key. If it is no longer published, select the row by each of its kinds and its key.',
+    );
+  if (others.length > 0)
+    throw invalidRequest(
+      `The sources ${[found, ...others].map(({ system }) => system).join(', ')} have a table ${table}. Name one of them.`,
+    );
+  return found.rows.map((row) => row.message_id);
+}

@@ -1,0 +1,199 @@
+// Erases the content of messages in the destination. Their rows stay, so the books still balance and duplicates are still recognized.
+import { causeKey } from '../../../messages/cause.ts';
+import { FILTERED } from '../../../messages/content.ts';
+import type { MessageState } from '../../../messages/message.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { WITHOUT_HISTORY } from './history.ts';
+
+export interface EraseCommand {
+  messageIds: readonly string[];
+  withFollowUps: boolean;
+  /** Without it, nothing is changed. */
+  by?: { actor: string; comment: string } | undefined;
+}
+
+export interface FoundMessage {
+  messageId: string;
+  kind: string;
+  /** The state before the erasure. */
+  state: MessageState;
+  cycle: number;
+  /** A follow-up that was not named itself. */
+  isFollowUp: boolean;
+  /** The destination has not heard of the deletion of its source row. */
+  rowExists: boolean;
+  /** It is a deletion that has not taken effect, or such a follow-up of one. Discarding it would leave the data where it was copied to. */
+  isPendingDeletion: boolean;
+}
+
+export interface Erasure {
+  /** The ID of the audit entry. Undefined if nothing was changed. */
+  request: number | undefined;
+  messages: FoundMessage[];
+  /** The follow-ups that were left out. */
+  followUps: string[];
+}
+
+/** All erased letters have the same cause. */
+const CAUSE = causeKey('erased', 'erased', 'erased');
+/** Stands for every cycle of a message that has no row. */
+const LAST_CYCLE = 2 ** 31 - 1;
+
+/**
+ * Changes the destination in one transaction, which also asks the web processes to clean the other stores. They do that for IDs without a
+ * row, too, because retention may have deleted it.
+ */
+export const eraseMessages = (pool: Pool, { messageIds, withFollowUps, by }: EraseCommand): Promise<Erasure> =>
+  inTransaction(pool, async (client) => {
+    const named = new Set(messageIds);
+    const family = new Set(named);
+    const messages: FoundMessage[] = [];
+    const followUps: string[] = [];
+    // A message is locked before its follow-ups are read, so that an attempt in flight cannot add any.
+    for (let generation = [...named]; generation.length > 0;) {
+      const found = await readMessages(client, generation, by !== undefined);
+      for (const one of found) messages.push({ ...one, isFollowUp: !named.has(one.messageId) });
+      const sent = (await readSent(client, generation)).filter((id) => !family.has(id) && family.add(id));
+      if (!withFollowUps) for (const id of sent) followUps.push(id);
+      generation = withFollowUps ? sent : [];
+    }
+    if (!by || named.size === 0) return { request: undefined, messages, followUps };
+
+    const erased = messages.filter((one) => !one.isPendingDeletion).map(({ messageId }) => messageId);
+    const known = new Set(messages.map(({ messageId }) => messageId));
+    const unknown = messageIds.filter((id) => !known.has(id));
+    const detail = { comment: by.comment, total: erased.length, message_ids: [...erased, ...unknown] };
+    const [{ request } = { request: 0 }] = await rowsOf<{ request: number }>(
+      client,
+      `insert into ingestion.audit (actor, action, detail) values ($1, 'erase', $2) returning id::float8 as request`,
+      [by.actor, JSON.stringify(detail)],
+    );
+    await askToClean(client, request, messages, unknown);
+    await client.query(`with ${WITHOUT_HISTORY} select`, [[...known]]);
+    await eraseDifferences(client, erased);
+    await eraseRows(client, erased, by.actor);
+    await eraseRemarks(client, erased);
+    await leaveLines(client, erased);
+    return { request, messages, followUps };
+  });
+
+const isDeletion = (m: string) =>
+  `(${m}.version is not null and coalesce(${m}.content, '${FILTERED}') = '${FILTERED}')`;
+
+const readMessages = (client: PoolClient, messageIds: readonly string[], locks: boolean) =>
+  rowsOf<Omit<FoundMessage, 'isFollowUp'>>(
+    client,
+    `select m.message_id as "messageId", m.kind, m.state, m.cycle, m.content is not null as "rowExists",
+            m.state in ('waiting', 'dead') and (${isDeletion('m')} or exists (
+              select from ingestion.follow_ups f join ingestion.messages p on p.message_id = f.parent_id
+               where f.message_id = m.message_id and f.cycle = p.cycle and ${isDeletion('p')})) as "isPendingDeletion"
+       from ingestion.messages m where m.message_id = any ($1::uuid[]) order by m.message_id ${locks ? 'for update of m' : ''}`,
+    [messageIds],
+  );
+
+async function readSent(client: PoolClient, parents: readonly string[]): Promise<string[]> {
+  const text = 'select message_id as id from ingestion.follow_ups where parent_id = any ($1::uuid[])';
+  return (await rowsOf<{ id: string }>(client, text, [parents])).map(({ id }) => id);
+}
+
+async function askToClean(
+  client: PoolClient,
+  request: number,
+  messages: readonly FoundMessage[],
+  unknown: readonly string[],
+): Promise<void> {
+  const rows = [
+    ...messages.map(({ messageId: id, state, cycle, isPendingDeletion }) => ({
+      id,
+      cycle: isPendingDeletion ? cycle - 1 : cycle,
+      // Only a new cycle takes a message out of the dead letters.
+      has_died: state === 'dead' || state === 'discarded' || cycle > 0,
+    })),
+    ...unknown.map((id) => ({ id, cycle: LAST_CYCLE, has_died: true })),
+  ];
+  await client.query(
+    `insert into ingestion.erasures (message_id, cycle, request, has_died)
+     select id, cycle, $2, has_died from json_to_recordset($1) as i (id uuid, cycle integer, has_died boolean) on conflict do nothing`,
+    [JSON.stringify(rows), request],
+  );
+}
+
+/** The results of `verify` name the keys of some rows. */
+async function eraseDifferences(client: PoolClient, messageIds: readonly string[]): Promise<void> {
+  await client.query(
+    `update ingestion.verifications v set result = jsonb_set(result, '{examples}', (
+              select coalesce(jsonb_agg(example order by n), '[]')
+                from jsonb_array_elements(result -> 'examples') with ordinality as e (example, n) where example -> 'key' <> all (k.keys)))
+       from (select source, kind, array_agg(row_key::jsonb) as keys from ingestion.messages
+              where message_id = any ($1::uuid[]) and row_key is not null group by source, kind) k
+      where v.source = k.source and v.kind = k.kind and result -> 'examples' <> '[]'`,
+    [messageIds],
+  );
+}
+
+/** An attempt in flight can no longer be settled, because its message no longer waits. */
+async function eraseRows(client: PoolClient, messageIds: readonly string[], actor: string): Promise<void> {
+  const ifUnfinished = (value: string) => `case when state not in ('stored', 'deleted') then ${value} end`;
+  await client.query(
+    `with bodies as (delete from ingestion.message_bodies where message_id = any ($1::uuid[])),
+          routes as (delete from ingestion.sent_letters where message_id = any ($1::uuid[]))
+     update ingestion.messages
+        set erased_cycle = cycle, revision = revision + 1, title = ${ifUnfinished(`'(erased)'`)},
+            error_stack = null, failures = null, owner = null,
+            group_key = case when lane is not null then '' end,
+            -- The key of a row that exists is needed to notice if its source loses it. The books need to know that there was a key.
+            row_key = case when content is null and row_key is not null then '{}' else row_key end,
+            state = coalesce(${ifUnfinished(`'discarded'`)}, state), due_at = null, died_at = ${ifUnfinished('coalesce(died_at, now())')},
+            changed_at = case when state in ('waiting', 'dead') then now() else changed_at end,
+            reason = ${ifUnfinished(`'erased'`)}, error_kind = ${ifUnfinished(`'erased'`)},
+            error_message = ${ifUnfinished(`'erased by ' || $2`)}, cause_key = ${ifUnfinished('$3::uuid')}
+      where message_id = any ($1::uuid[])`,
+    [messageIds, actor, CAUSE],
+  );
+}
+
+/**
+ * An operation may have selected the messages by words of their titles, which it needs until it is finished. Its comment goes if it has only
+ * concerned erased messages. The audit log repeats both.
+ */
+async function eraseRemarks(client: PoolClient, messageIds: readonly string[]): Promise<void> {
+  const changed = await rowsOf<{ id: string; comment: string | null; title: string | null }>(
+    client,
+    `update ingestion.operations o
+        set filter = case when finished_at is null then filter else jsonb_set(filter, '{product}', '"(erased)"', false) end,
+            comment = case when comment is null or exists (
+                             select from ingestion.acts a join ingestion.messages m using (message_id)
+                              where a.operation = o.id and m.erased_cycle is null) then comment else '(erased)' end
+      where id = any (array(select distinct operation from ingestion.acts where message_id = any ($1::uuid[])))
+        and (comment is not null or filter ? 'product')
+     returning id, comment, filter ->> 'product' as title`,
+    [messageIds],
+  );
+  if (changed.length === 0) return;
+  // The audit log has no index for this, so one statement reads it once.
+  await client.query(
+    `update ingestion.audit
+        set detail = jsonb_set(jsonb_set(jsonb_set(detail, '{comment}', $1::jsonb #> array[detail ->> 'operation', 'comment'], false),
+                       '{filter,title}', $1::jsonb #> array[detail ->> 'operation', 'title'], false),
+                       '{filter,product}', $1::jsonb #> array[detail ->> 'operation', 'title'], false)
+      where $1::jsonb ? (detail ->> 'operation')`,
+    [JSON.stringify(Object.fromEntries(changed.map((one) => [one.id, one])))],
+  );
+}
+
+/** Releases their groups at once, even if no consumer runs. A message with a lease leaves when that ends. */
+async function leaveLines(client: PoolClient, messageIds: readonly string[]): Promise<void> {
+  const lanes = await rowsOf<{ lane: string }>(
+    client,
+    `select lane collate "C" from ingestion.messages where message_id = any ($1::uuid[]) and lane is not null
+      union select lane from ingestion.line where message_id = any ($1::uuid[]) order by 1`,
+    [messageIds],
+  );
+  for (const { lane } of lanes) {
+    await client.query('select from ingestion.lock_any_lane($1)', [lane]);
+    await client.query(
+      'select ingestion.release_leases(ingestion.lock_lane($1), clock_timestamp(), null, null, $2::uuid[])',
+      [lane, messageIds],
+    );
+  }
+}

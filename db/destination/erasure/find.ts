@@ -1,0 +1,39 @@
+// Finds the messages that an erasure is about where no index helps. Each of these statements may take seconds in a large destination.
+import { UUID_TEXT } from '../../../messages/body.ts';
+import { inTransaction, type Pool, rowsOf } from '../../pool.ts';
+
+/** Finds the ID that a body claims, if it is a single message that begins with its envelope. JavaScript and PostgreSQL read it alike. */
+export const CLAIMED_ID = String.raw`^\s*\{[^{]*"message_id"\s*:\s*"(${UUID_TEXT})"`;
+/** The number of bytes in which to look for it. */
+export const ENVELOPE_BYTES = 512;
+
+const scan = (pool: Pool, text: string, values: unknown[]): Promise<string[]> =>
+  inTransaction(pool, async (client) => {
+    await client.query('set local enable_seqscan to on; set local enable_hashjoin to on');
+    return (await rowsOf<[string]>(client, { text, values, rowMode: 'array' })).flat();
+  });
+
+export const findInGroup = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
+  scan(pool, 'select message_id from ingestion.messages where group_key = $2 and kind = any ($1)', [kinds, group]);
+
+/** Finds source rows without asking their source. `key` has the values of the primary key. */
+export const findByRowKey = (pool: Pool, kinds: readonly string[], key: readonly string[]): Promise<string[]> =>
+  scan(
+    pool,
+    `select message_id from ingestion.messages
+      where kind = any ($1) and case when strpos(row_key, $3) > 0 then array(select value from json_each_text(row_key::json)) = $2 end`,
+    [kinds, key, JSON.stringify(key[0])],
+  );
+
+/** A message that is invalid when it arrives is stored under the hash of its bytes. This finds those that claim one of these IDs. */
+export function findInvalid(pool: Pool, claimedIds: readonly string[]): Promise<string[]> {
+  const claims = (body: string) =>
+    `substring(encode(substring(${body} for ${ENVELOPE_BYTES}), 'escape') from $2) = any ($1::text[])`;
+  return scan(
+    pool,
+    `select message_id from ingestion.messages join ingestion.message_bodies b using (message_id)
+      where died_at is not null and reason = 'invalid_message' and ${claims('b.body')}
+     union select message_id from ingestion.acts where reason = 'invalid_message' and ${claims('body_before')}`,
+    [claimedIds, CLAIMED_ID],
+  );
+}

@@ -1,0 +1,50 @@
+// Removes the earlier bodies and errors of messages. The entries of their history stay, because operations count them.
+import { ERASED_TEXT } from '../../../messages/erased.ts';
+import type { KeptMessage, Message } from '../../../messages/message.ts';
+import { bulkOf } from '../../bulk.ts';
+import type { PoolClient } from '../../pool.ts';
+
+/** Two common table expressions for a statement whose first parameter is a list of message IDs. */
+export const WITHOUT_HISTORY = `
+  acts as (
+    update ingestion.acts set body_before = null, error_message = '${ERASED_TEXT}' where message_id = any ($1::uuid[]) returning message_id
+  ), edits as (
+    update ingestion.operations set body = null where body is not null and message_ids && $1::uuid[]
+  )`;
+
+const DELETED = bulkOf<KeptMessage>({
+  message_id: ['uuid', ({ messageId }) => messageId],
+  cycle: ['int4', ({ cycle }) => cycle],
+  was: ['text', ({ state }) => state],
+  // The number of failures is not known, only whether there were any.
+  failures: ['int4', (row) => Number(row.error !== undefined || row.attempt > 1 || row.followsFailure === true)],
+});
+
+/** A row that only leaves a filter has a digest. */
+export const isFollowedDeletion = ({ content, version }: Message): boolean =>
+  content !== undefined && 'deletion' in content && content.deletion.isFollowed && version?.digest === undefined;
+
+/**
+ * Removes what the destination has of the earlier versions of deleted rows, and lets a web process clean the other stores of those that have
+ * failed. Call it in the transaction that has replaced them, with the messages as they were before.
+ */
+export async function eraseDeletedRows(client: PoolClient, rows: readonly KeptMessage[]): Promise<void> {
+  if (rows.length === 0) return;
+  await client.query({
+    name: 'erase_deleted_rows',
+    text: `
+      with ${WITHOUT_HISTORY}, deleted as (
+        select *, message_id in (table acts) or was = 'discarded' as has_died from ${DELETED.unnest()}
+      ), superseded as (
+        -- A deletion that has been attempted has overwritten these columns itself. A discarded letter stays discarded.
+        update ingestion.messages
+           set title = case when state = 'discarded' then kind || ' ' || row_key end, error_stack = null, failures = null, error_message = case when state = 'discarded' then '${ERASED_TEXT}' end,
+               cause_key = case when state = 'discarded' then md5(concat_ws(e'\\n', reason, error_kind, '${ERASED_TEXT}'))::uuid end
+         where message_id = any ($1::uuid[]) and (state = 'discarded' or attempt = 0)
+      )
+      insert into ingestion.erasures (message_id, cycle, request, has_died)
+      select message_id, cycle, 0, has_died from deleted where has_died or failures > 0
+          on conflict do nothing`,
+    values: DELETED.values(rows),
+  });
+}

@@ -1,0 +1,39 @@
+// What remains of a message and its attempts once their content is gone.
+import { type AttemptRecord, StepRecord } from './attempt-record.ts';
+import { claimedSource } from './body.ts';
+
+/** Takes the place of an error message, which may quote the data. */
+export const ERASED_TEXT = 'the error message was erased';
+
+/** The last erased cycle of each message, by its ID. */
+export type ErasedCycles = ReadonlyMap<string, number>;
+
+export const isErasedIn = (erased: ErasedCycles, { message_id, cycle }: { message_id: string; cycle: number }) =>
+  cycle <= (erased.get(message_id) ?? -1);
+
+/** The fields that stay are listed, because a kind can add any others to its records. */
+const KEPT = new Set([
+  ...[
+    'message_id',
+    'kind',
+    'cycle',
+    'version',
+    'processing',
+    'processed_at',
+    'outcome',
+    'next_attempt_at',
+    'consumer',
+    'duration_ms',
+  ],
+  ...Object.keys(StepRecord.properties),
+]);
+
+export function erasedRecord(record: AttemptRecord): AttemptRecord {
+  const { error } = record;
+  const system = claimedSource(record);
+  return {
+    ...(Object.fromEntries(Object.entries(record).filter(([name]) => KEPT.has(name))) as AttemptRecord),
+    ...(system !== undefined && { origin: { system } }),
+    ...(error && { error: { kind: error.kind, message: ERASED_TEXT } }),
+  };
+}
