@@ -9,6 +9,7 @@ import { consumer } from './consumer.ts';
 import { deadLetters } from './dead-letters.ts';
 import { deskUser, firstLogin } from './desk-user.ts';
 import { doctor } from './doctor.ts';
+import { erase } from './erase.ts';
 import { importQueue } from './import-queue.ts';
 import { init } from './init.ts';
 import { kafkaRelay } from './kafka-relay.ts';
@@ -32,7 +33,7 @@ const program = new Command('order-ingestion').description(manifest.description)
 const COMMANDS = [
   ...[init, start, stop, logs, clean],
   ...[consumer, web, source, kafkaRelay],
-  ...[status, deadLetters, operations, lanes, groups, messages, audit],
+  ...[status, deadLetters, operations, lanes, groups, messages, erase, audit],
   ...[attach, detach, retire, importQueue, migrate, doctor, notify, balance, verify, republish, deskUser, token],
 ];
 for (const command of COMMANDS) program.addCommand(command);
