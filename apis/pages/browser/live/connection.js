@@ -1,5 +1,8 @@
 import { byId, draw } from '../view/html.js';
 import { reconnectDelay } from '../view/poll.js';
+import { recall } from '../view/remembered.js';
+import { DESK_TOKEN } from '../view/request.js';
+import { isPrivate } from '../view/session.js';
 import { sumOf } from './state.js';
 
 /** @import { LivePage, ServerFrame, Totals } from './state.js' */
@@ -11,6 +14,9 @@ const GOOD_AFTER = 5_000;
 /** How long the notice after a reconnect is shown, in milliseconds. */
 const BACK_FOR = 15_000;
 
+/** The close code for a token that is no longer valid. */
+const LOGIN_ENDED = 4401;
+
 /** `connecting` also covers reconnecting. @typedef {'connecting' | 'waiting' | 'live'} ConnectionState */
 
 /**
@@ -18,8 +24,9 @@ const BACK_FOR = 15_000;
  * is lost or silent, or when a frame is missing.
  * @param {(frame: ServerFrame) => void} onFrame
  * @param {(state: ConnectionState, triedAt?: number) => void} onState `triedAt`: milliseconds since 1970
+ * @param {() => string} [tokenOf] the token for the next connection, or an empty text
  */
-export function createConnection(onFrame, onState) {
+export function createConnection(onFrame, onState, tokenOf = () => '') {
   /** @type {WebSocket | undefined} */
   let socket;
   /** @type {{ copy_id: string, seq: number } | undefined} */
@@ -33,7 +40,10 @@ export function createConnection(onFrame, onState) {
   /** Connects, unless there is already a connection. */
   function connect() {
     if (socket) return;
-    const opened = new WebSocket(new URL('ws', location.href).href.replace(/^http/, 'ws'));
+    const token = tokenOf();
+    // A browser cannot set the headers of a WebSocket.
+    const protocols = token ? ['feed', `bearer.${token}`] : [];
+    const opened = new WebSocket(new URL('ws', location.href).href.replace(/^http/, 'ws'), protocols);
     socket = opened;
     onState('connecting');
     expectFrame();
@@ -41,8 +51,14 @@ export function createConnection(onFrame, onState) {
     opened.addEventListener('message', (event) => {
       if (socket === opened) receive(String(event.data));
     });
-    opened.addEventListener('close', () => {
-      if (socket === opened) lose();
+    opened.addEventListener('close', (event) => {
+      if (socket !== opened) return;
+      if (tokenOf() === token || event.code !== LOGIN_ENDED) lose();
+      else {
+        // The session was renewed in the meantime.
+        stop();
+        connect();
+      }
     });
   }
 
@@ -93,12 +109,13 @@ export function createConnection(onFrame, onState) {
 }
 
 /** Shows the state of the connection and, after a reconnect, what happened in the meantime. @param {LivePage} page @param {(frame: ServerFrame) => void} onFrame */
-export function startConnection({ text: { text, count }, formats, notices, state, drawings }, onFrame) {
+export function startConnection({ text: { text, count }, formats, notices, state, drawings, session }, onFrame) {
   const pill = byId('connection');
   const pillText = /** @type {HTMLElement} */ (pill.querySelector('.connection-text'));
   /** @type {ConnectionState} */
   let connection = 'connecting';
   let triedAt = 0;
+  const needsLogin = () => isPrivate() && !session.current();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let hiding;
   /**
@@ -111,6 +128,7 @@ export function startConnection({ text: { text, count }, formats, notices, state
     const isWaiting = connection === 'waiting';
     const seconds = Math.max(1, Math.ceil((triedAt - Date.now()) / 1000));
     pill.dataset.state = connection;
+    pill.hidden = needsLogin();
     draw(pillText, text(`connection.${isWaiting && !navigator.onLine ? 'offline' : connection}`, { seconds }));
     if (triedAt === 0) notices.hide('connection');
     else {
@@ -136,6 +154,8 @@ export function startConnection({ text: { text, count }, formats, notices, state
     // The notice stays during the next attempt.
     if (next !== 'connecting') triedAt = at;
     if (next === 'waiting') {
+      // A browser does not say whether the login was refused.
+      if (isPrivate()) void session.look();
       if (state.totals) loss ??= { at: Date.now(), before: state.totals, behind: 0, hasGap: false };
       notices.hide('back');
     }
@@ -163,10 +183,23 @@ export function startConnection({ text: { text, count }, formats, notices, state
     loss = undefined;
   }
 
-  const { connect, stop } = createConnection((frame) => {
-    onFrame(frame);
-    summarize(frame);
-  }, onState);
+  const { stop, ...feed } = createConnection(
+    (frame) => {
+      onFrame(frame);
+      summarize(frame);
+    },
+    onState,
+    () => (isPrivate() && recall(DESK_TOKEN)) || '',
+  );
+  function connect() {
+    if (!needsLogin()) feed.connect();
+  }
+  session.onChange(() => {
+    if (!isPrivate()) return;
+    stop();
+    triedAt = 0;
+    connect();
+  });
   drawings.add(show);
   connect();
   window.addEventListener('online', connect);

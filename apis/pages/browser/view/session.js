@@ -33,6 +33,8 @@ function createSession({ clock, everySecond }, onAnonymous) {
   let current;
   let madeAt = 0;
   let usedAt = 0;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  let lookingAgain;
   /** Whether a host logs users in, or a proxy has logged in the last one. */
   let isFromOutside = document.body.dataset.login === 'host';
   /** @type {Set<(how: Change) => void>} */
@@ -64,7 +66,8 @@ function createSession({ clock, everySecond }, onAnonymous) {
   async function look() {
     if (!recall(DESK_TOKEN) && !hasOutsideLogin()) set(undefined, 'ended');
     else if (!(await take(ask('/v0/session', {}, AbortSignal.timeout(30_000))))) {
-      setTimeout(() => void look(), 5_000);
+      clearTimeout(lookingAgain);
+      lookingAgain = setTimeout(() => void look(), 5_000);
       return;
     }
     if (!current) onAnonymous();
