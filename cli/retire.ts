@@ -20,7 +20,7 @@ Nothing changes while one of the messages waits for a retry or is a dead letter.
       await Promise.all([
         import('../apis/source/retire.ts'),
         import('../apis/web/configuration.ts'),
-        import('../apis/web/accept.ts'),
+        import('../messages/outgoing.ts'),
         import('../runtime/logger.ts'),
         import('../runtime/settings.ts'),
       ]);
