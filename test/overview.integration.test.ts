@@ -83,7 +83,7 @@ test('the overview follows kinds and a table through trouble, and the metrics ag
     verdict: 'ok',
     of: { mail: { rate: 0, last_active_at: null, lane: { name: 'primary', queued: 0, consumers: 1 } } },
     tables: [
-      { source: 'crm', table: 'people', kind: 'people', state: 'following', rows: 2, stored: 2, lag_seconds: 0 },
+      { source: 'crm', table: 'public.people', kind: 'people', state: 'following', rows: 2, stored: 2, lag_seconds: 0 },
     ],
   });
 
@@ -128,6 +128,8 @@ test('the overview follows kinds and a table through trouble, and the metrics ag
   await shows({
     problems: codes('source_unavailable'),
     of: { mail: { backlog: 0, last_active_at: expect.any(String) as unknown, lane: { consumers: 0 } } },
-    tables: [{ table: 'people', state: 'unknown', rows: null, problems: codes('source_unavailable', 'no_consumer') }],
+    tables: [
+      { table: 'public.people', state: 'unknown', rows: null, problems: codes('source_unavailable', 'no_consumer') },
+    ],
   });
 });

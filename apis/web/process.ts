@@ -134,6 +134,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       ...configuration,
       env,
       kinds,
+      sources: config.sources,
       lanes,
       pool,
       deskPool,

@@ -4,6 +4,7 @@ import { readDrift } from '../../../db/destination/follow/drift.ts';
 import { readVerifications } from '../../../db/destination/verifications.ts';
 import { withClient } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
+import { filledIn } from '../../../messages/table-names.ts';
 import { shareReading } from '../../../runtime/abort.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { TableResult } from '../../verify/result.ts';
@@ -46,8 +47,9 @@ export function registerOverview(
   receiving: readonly ReceivingSource[],
 ): void {
   const { pool, kinds, sources = {}, sourceApis, guard, logger } = services;
+  // Sources name their tables with the schema.
   const named = Object.entries(sources).flatMap(([source, { attached }]) =>
-    (attached?.tables ?? []).map((target) => ({ ...target, source })),
+    (attached?.tables ?? []).map((target) => ({ ...target, table: filledIn(target.table, ''), source })),
   );
   const readAnswers = shareReading(
     async () => {

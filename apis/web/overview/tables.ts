@@ -3,6 +3,7 @@ import type { StateCount } from '../../../db/destination/by-kind.ts';
 import type { Drift } from '../../../db/destination/follow/drift.ts';
 import type { Verification } from '../../../db/destination/verifications.ts';
 import type { Kinds } from '../../../messages/kind.ts';
+import { identityOf } from '../../../messages/table-names.ts';
 import { isConclusive, type TableResult, unaccountedIn } from '../../verify/result.ts';
 import type { SourceAnswer } from '../balance/source-apis.ts';
 import { currentName, sumOf } from '../by-kind.ts';
@@ -45,8 +46,8 @@ function rowsOf(
     ...tables.map(({ table, kind }) => ({ source, table, kind })),
     ...dropped.flatMap(({ table, kinds }) => kinds.map((kind) => ({ source, table, kind }))),
     ...uncounted.flatMap(({ table }): Row[] => {
-      const named = known.filter((one) => one.source === source && one.table === table);
-      return named.length > 0 ? named : [{ source, table, kind: null }];
+      const named = known.filter((one) => one.source === source && identityOf(one.table) === identityOf(table));
+      return named.length > 0 ? named.map(({ kind }) => ({ source, table, kind })) : [{ source, table, kind: null }];
     }),
   ];
 }
