@@ -1,4 +1,7 @@
+import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import fastify from 'fastify';
 import type { Registry } from 'prom-client';
 import { describe, expect, test } from 'vitest';
@@ -9,8 +12,10 @@ import { createMetricsRegistry } from '../runtime/meters.ts';
 import { watchBacklog } from '../apis/source/backlog.ts';
 import { createSourceMetrics } from '../apis/source/publishing.ts';
 import { createWebMetrics } from '../apis/web/metrics.ts';
+import { exportKinds } from '../apis/web/overview/metrics.ts';
 import { createConsumerMetrics } from '../consumer/observers/metrics.ts';
 import { createRelayMetrics } from '../kafka-relay/relay.ts';
+import { findOnPath } from '../local/services/process.ts';
 import { createOrderMetrics } from '../orders/source/metrics.ts';
 
 interface Compose {
@@ -92,6 +97,7 @@ function metricsOfOurs(): Map<string, string[]> {
   registerMetrics(fastify(), api);
   const storefront = createMetricsRegistry();
   createWebMetrics(storefront, config.kinds);
+  exportKinds({ registry: storefront, kinds: config.kinds, lanes: unused }, unused);
   return new Map([createConsumerMetrics().registry, createRelayMetrics().registry, api, storefront].flatMap(seriesOf));
 }
 
@@ -176,6 +182,15 @@ describe('alerts', () => {
     expect(rule.annotations.runbook).toBe(`docs/alerts.md, section ${rule.alert}`);
     expect(rule.annotations).not.toHaveProperty('runbook_url');
   });
+
+  const promtool = findOnPath('promtool');
+  test.skipIf(!promtool)(
+    `name the kind that is in trouble${promtool ? '' : ' (SKIPPED: promtool is not installed)'}`,
+    async () => {
+      const { stdout } = await promisify(execFile)('promtool', ['test', 'rules', fileURLToPath(at('test/alerts.yml'))]);
+      expect(stdout).toContain('SUCCESS');
+    },
+  );
 
   test.runIf(existsSync(at('docs/alerts.md')))('have a section each in docs/alerts.md', () => {
     const headings = [...read('docs/alerts.md').matchAll(/^#+ (\w+)$/gm)].map((match) => match[1] ?? '');

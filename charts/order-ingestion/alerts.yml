@@ -138,6 +138,18 @@ groups:
           description: The oldest one has been due for {{ $value | humanizeDuration }}, and no consumer completes an attempt.
           runbook: docs/alerts.md, section LineStuck
 
+      - alert: KindLate
+        # Lanes that are paused or wait for a service have separate alerts.
+        expr: |
+          max by (kind, lane) (storefront_kind_oldest_waiting_seconds) > 300
+          unless on (lane) (consumer_lane_paused == 1 or consumer_lane_held_since_seconds)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Messages of kind {{ $labels.kind }} wait too long.
+          description: The oldest one has been waiting for {{ $value | humanizeDuration }} in lane {{ $labels.lane }}.
+          runbook: docs/alerts.md, section KindLate
+
       - alert: BatchesSlow
         expr: histogram_quantile(0.99, sum by (le) (rate(consumer_batch_duration_seconds_bucket[5m]))) > 10
         for: 10m
@@ -245,6 +257,19 @@ groups:
           summary: More than 5% of messages become dead letters.
           description: In the last 15 minutes, {{ $value | humanizePercentage }} of all completed messages were dead-lettered.
           runbook: docs/alerts.md, section DeadLettersHigh
+
+      - alert: KindDeadLettersHigh
+        # DeadLettersHigh misses a kind that has only a small share of all messages.
+        expr: |
+          sum by (kind) (rate(consumer_kind_attempts_total{outcome="dead"}[15m]))
+            / sum by (kind) (rate(consumer_kind_attempts_total{outcome=~"dead|succeeded"}[15m]))
+            > 0.05
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: More than 5% of the messages of kind {{ $labels.kind }} become dead letters.
+          description: In the last 15 minutes, {{ $value | humanizePercentage }} of its completed messages were dead-lettered.
+          runbook: docs/alerts.md, section KindDeadLettersHigh
 
       - alert: GroupBlocked
         expr: max by (lane) (storefront_line_oldest_blocked_seconds) > 900
