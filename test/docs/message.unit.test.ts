@@ -97,10 +97,11 @@ describe('docs/kafka.md', () => {
     const events = blocksOf(kafka).map(({ code }) => JSON.parse(code) as { type: string; data: AttemptRecord });
     expect(events.map(({ type }) => type)).toEqual(['attempt.succeeded', 'attempt.advanced']);
     for (const shown of events) {
-      const { message_id, cycle, processing, processed_at, outcome, consumer, duration_ms, ...content } = shown.data;
+      const { message_id, kind, cycle, processing, processed_at, outcome, consumer, duration_ms, ...content } =
+        shown.data;
       const { processing_times } = processing;
       const settled = {
-        ...{ messageId: message_id, cycle, attempt: processing.processing_attempts },
+        ...{ messageId: message_id, kind, cycle, attempt: processing.processing_attempts },
         state: outcome === 'advanced' ? 'waiting' : 'stored',
         settledAt: new Date(processed_at),
       } as KeptMessage;
