@@ -175,7 +175,7 @@ function refusalIn(answer: Received, url: string, hasToken = false): WebError {
   const { code, message = '' } = (parsed(answer) ?? {}) as { code?: unknown; message?: unknown };
   if (typeof code !== 'string' || typeof message !== 'string') return foreign(answer, url);
   const refused = (text: string) => new WebError(code, text, status);
-  const create = 'order-ingestion token creates one.';
+  const create = '"order-ingestion token create" makes one.';
   if (status === 401 && !hasToken)
     return refused(`The web process at ${url} requires a login. Set API_TOKEN to a token of that system. ${create}`);
   if (status === 401)

@@ -2,7 +2,7 @@
 import { titleOfSource, verdictOf } from '../../apis/web/balance/balance-cli.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
 import { EXIT, WebError } from '../../apis/web/client.ts';
-import type { KindOverview, Overview, TableOverview } from '../../apis/web/overview/schema.ts';
+import type { KindOverview, Overview, Problem, TableOverview } from '../../apis/web/overview/schema.ts';
 import { BLOCKED_COLUMNS, type BlockedGroup, type Lane, LANE_COLUMNS } from './lanes.ts';
 import { type Listed, mistake, readList } from './lists.ts';
 import { isOpen, type Operation, OPERATION_COLUMNS } from './operations.ts';
@@ -108,7 +108,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
     { wrong: 'SOMETHING IS WRONG', unknown: 'NOT EVERYTHING COULD BE CHECKED', ok: 'Nothing is wrong.' }[verdict],
     ...fields(
       [
-        ...problems.map(({ severity, about, text }) => [severity, `${about ? `${about}: ` : ''}${text}`] as const),
+        ...problems.map(({ severity, kind: of, text }) => [severity, of === null ? text : `${of}: ${text}`] as const),
         ['problem', books.code === EXIT.wrong ? 'The books do not balance.' : null],
         ['unknown', books.code === EXIT.failed ? 'The books could not be checked.' : null],
       ],
@@ -126,25 +126,23 @@ function narrowed(overview: Overview, name: string | undefined): Overview {
   throw mistake(`There is no kind "${name}". The kinds are: ${overview.kinds.map(({ kind }) => kind).join(', ')}`);
 }
 
-/** The overview repeats a problem for everything that it affects. This list has each one once, with the kind or table that it is about. */
-function problemsIn({ problems, kinds, tables }: Overview) {
+/**
+ * The overview repeats a problem for everything that it affects. This list has each one once. `kind` is null if its text names a lane, a
+ * table or a source instead.
+ */
+function problemsIn({ problems, kinds, tables }: Overview): (Problem & { kind: string | null })[] {
+  const isOfOnePart = ({ code }: Problem) => code !== 'broker_unavailable' && code !== 'not_watched';
   const all = [
-    ...problems.map((problem) => ({ ...problem, about: null })),
-    ...tables.flatMap((one) =>
-      // A source without an API is not checked, as in the books. Dead letters are reported for their kind.
-      one.problems.flatMap((problem) =>
-        ['not_watched', 'dead_letters'].includes(problem.code) ? [] : { ...problem, about: one.source },
-      ),
-    ),
+    ...problems.map((problem) => ({ ...problem, kind: null })),
     ...kinds.flatMap(({ kind, problems: own }) =>
-      own.map((problem) => ({ ...problem, about: problem.name === undefined ? kind : null })),
+      own.filter(isOfOnePart).map((problem) => ({ ...problem, kind: problem.name === undefined ? kind : null })),
+    ),
+    // A table that its source cannot open belongs to no kind.
+    ...tables.flatMap(({ problems: own }) =>
+      own.flatMap((problem) => (isOfOnePart(problem) && problem.name !== undefined ? { ...problem, kind: null } : [])),
     ),
   ];
-  const isSame = (one: (typeof all)[number], other: (typeof all)[number]) =>
-    one.code === other.code &&
-    (one.code === 'broker_unavailable' ||
-      (one.text === other.text && (one.about === other.about || one.about === null || other.about === null)));
-  return all.filter((one, index) => all.findIndex((other) => isSame(one, other)) === index);
+  return [...new Map(all.map((problem) => [`${problem.kind ?? ''} ${problem.text}`, problem])).values()];
 }
 
 /** The rest of the status is useful even if the books cannot be read. */
