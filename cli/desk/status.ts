@@ -1,5 +1,5 @@
 // Answers whether anything is wrong. The answer comes last, where a terminal shows it.
-import { titleOfSource, verdictOf } from '../../apis/web/balance/balance-cli.ts';
+import { hasNothingToCompare, titleOfSource, verdictOf } from '../../apis/web/balance/balance-cli.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
 import { EXIT, WebError } from '../../apis/web/client.ts';
 import type { KindOverview, Overview, Problem, TableOverview } from '../../apis/web/overview/schema.ts';
@@ -149,7 +149,9 @@ function problemsIn({ problems, kinds, tables }: Overview): (Problem & { kind: s
 async function readBooks({ web }: Terminal): Promise<{ code: number; text: string; balance: Balance | null }> {
   try {
     const balance = await web.get<Balance>('/v0/balance');
-    return { ...verdictOf(balance), balance };
+    const { code, text } = verdictOf(balance);
+    // That is how such a project works, so it must not keep the status from ever being good.
+    return { code: code === EXIT.failed && hasNothingToCompare(balance.sources) ? EXIT.ok : code, text, balance };
   } catch (error) {
     if (!(error instanceof WebError)) throw error;
     return { code: EXIT.failed, text: `Unknown: ${error.message}`, balance: null };

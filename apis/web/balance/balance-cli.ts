@@ -88,8 +88,14 @@ export function verdictOf({ balanced, quiet, sources, queues }: Balance): { code
     const text = `Unknown: the web process cannot reach the broker of queue ${unreachable.join(' and ')}. order-ingestion doctor says why.`;
     return { code: EXIT.failed, text };
   }
+  if (quiet && hasNothingToCompare(sources)) {
+    const text =
+      'Nothing is in flight, but no source counts what it has sent, so there is nothing to compare. ' +
+      'Applications that use a publisher never do. If a source has an API, add it to SOURCE_API_URLS.';
+    return { code: EXIT.failed, text };
+  }
   if (quiet) {
-    const away = sources.filter(({ reachable }) => !reachable).map(({ source }) => source);
+    const away = sources.filter(({ reachable, has_api: hasApi }) => !reachable && hasApi !== false).map(({ source }) => source);
     const text = `Unknown: the web process cannot reach the API of ${away.join(' and ')}. Check SOURCE_API_URLS.`;
     return { code: EXIT.failed, text };
   }
@@ -108,6 +114,10 @@ export function verdictOf({ balanced, quiet, sources, queues }: Balance): { code
   const why = reasons.join('; ') || 'the numbers are still changing';
   return { code: EXIT.inProgress, text: `Unknown until the system is quiet: ${why}. Try again later.` };
 }
+
+/** Whether the books have no side to compare the destination with, as in a project whose messages all come from publishers. */
+export const hasNothingToCompare = (sources: Balance['sources']): boolean =>
+  sources.every(({ has_api: hasApi }) => hasApi === false);
 
 function faultsOfReceived({ source, received }: Balance['sources'][number]): string[] {
   const { unaccounted = 0, queues = [] } = received ?? {};

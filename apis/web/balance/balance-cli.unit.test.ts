@@ -67,6 +67,12 @@ test.each<[string, Balance, keyof typeof EXIT, RegExp]>([
     'failed',
     /cannot reach the API of system_1/,
   ],
+  [
+    'a project with only publishers',
+    { ...balanced, balanced: null, sources: [{ ...source, has_api: false, reachable: false, difference: null }] },
+    'failed',
+    /nothing to compare/,
+  ],
   ['a run', { ...open, sources: [{ ...source, running: true }] }, 'inProgress', /a run of system_1/],
   [
     'a queue that is not empty',
