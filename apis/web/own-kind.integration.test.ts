@@ -1,5 +1,7 @@
 import type { Static } from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
+import { showStatus } from '../../cli/desk/status.ts';
+import { runAction } from '../../cli/desk/terminal.fixture.ts';
 import { logIn } from '../../test/harness/desk-login.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { call, startSystemWithOwnKind } from '../../test/harness/system.ts';
@@ -49,6 +51,13 @@ test('a project with only its own kind of message has a feed, totals and a desk,
     expect((await call(storefront, 'GET', absent)).status, absent).toBe(404);
   }
 
+  const status = () => runAction(storefront.url, (terminal) => showStatus(terminal, {}));
+  await eventually(async () => {
+    const { code, text } = await status();
+    expect(text).toMatch(/reading +# °C is below absolute zero.*SOMETHING IS WRONG.*reading: 1 dead letter/s);
+    expect(code).toBe(1);
+  });
+
   const { token } = await logIn(storefront);
   const letter = `/v0/dead-letters/${cold}`;
   const read = async () => (await call(storefront, 'GET', letter, undefined, token)).body;
@@ -66,4 +75,9 @@ test('a project with only its own kind of message has a feed, totals and a desk,
     status: 202,
   });
   await eventually(async () => expect(await read()).toMatchObject({ state: 'stored' }));
+  await eventually(async () => {
+    const { code, text } = await status();
+    expect(text).toMatch(/Balanced.*Nothing is wrong/s);
+    expect(code).toBe(0);
+  });
 });

@@ -1,6 +1,5 @@
-import { Writable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
-import { createWebClient, EXIT } from '../../apis/web/client.ts';
+import { EXIT } from '../../apis/web/client.ts';
 import { registerCommands } from '../../apis/web/dead-letters/commands.ts';
 import { registerDeadLetters } from '../../apis/web/dead-letters/dead-letters.ts';
 import {
@@ -17,7 +16,8 @@ import { installedBroker } from '../../test/harness/vhosts.ts';
 import { changeLetters } from './changes.ts';
 import { exportLetters, listCauses } from './letters.ts';
 import { changeOperation } from './operations.ts';
-import { createTerminal, type Terminal } from './terminal.ts';
+import { runAction } from './terminal.fixture.ts';
+import type { Terminal } from './terminal.ts';
 
 /** Serves the routes of dead letters. The test plays the consumer. */
 async function setUp() {
@@ -34,19 +34,10 @@ async function setUp() {
     registerCommands(server, services);
     registerOperations(server, services);
   });
-  const web = createWebClient({}, await app.listen({ host: '127.0.0.1', port: 0 }));
-
-  async function run(action: (terminal: Terminal) => Promise<number>, json = false) {
-    const chunks: Buffer[] = [];
-    const stdout = new Writable({
-      write(chunk: Buffer, _, done) {
-        chunks.push(chunk);
-        done();
-      },
-    });
-    const code = await action(createTerminal(web, { json }, { stdout, stderr: { write: () => true } }));
-    return { code, text: Buffer.concat(chunks).toString() };
-  }
+  // A connection that the server closes while the client stalls would fail the next request.
+  app.server.keepAliveTimeout = 0;
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
+  const run = (action: (terminal: Terminal) => Promise<number>, json = false) => runAction(url, action, json);
   return { desk, run };
 }
 

@@ -1,0 +1,17 @@
+import { Writable } from 'node:stream';
+import { createWebClient } from '../../apis/web/client.ts';
+import { createTerminal, type Terminal } from './terminal.ts';
+
+/** Runs the action of a command against the web process at `url`. Resolves with its exit code and its standard output. */
+export async function runAction(url: string, action: (terminal: Terminal) => Promise<number>, json = false) {
+  const chunks: Buffer[] = [];
+  const stdout = new Writable({
+    write(chunk: Buffer, _, done) {
+      chunks.push(chunk);
+      done();
+    },
+  });
+  const streams = { stdout, stderr: { write: () => true } };
+  const code = await action({ ...createTerminal(createWebClient({}, url), { json }, streams), width: Infinity });
+  return { code, text: Buffer.concat(chunks).toString() };
+}
