@@ -34,24 +34,21 @@ export interface Listed<Row> {
   more: boolean;
 }
 
-export async function readList<Row, Answer extends { next: string | null } = { next: string | null }>(
+/** `last` is the last page that was read. */
+export async function readList<Row, Answer = unknown>(
   { web }: Pick<Terminal, 'web'>,
   { path, field, query, limit }: Listing,
   onPage?: (page: Answer) => void,
-): Promise<Listed<Row>> {
+): Promise<Listed<Row> & { last: Answer }> {
   const rows: Row[] = [];
-  let after: string | undefined;
-  do {
-    const page = await web.get<Answer & Record<string, Row[] | undefined>>(path, {
-      ...query,
-      after,
-      limit: Math.min(PAGE, limit - rows.length),
-    });
+  for (let after: string | undefined; ;) {
+    const asked: Query = { ...query, after, limit: Math.min(PAGE, limit - rows.length) };
+    const page: Answer & { next: string | null } & Record<string, unknown> = await web.get(path, asked);
     onPage?.(page);
-    rows.push(...(page[field] ?? []));
-    after = page.next ?? undefined;
-  } while (after !== undefined && rows.length < limit);
-  return { rows, more: after !== undefined };
+    rows.push(...(page[field] as Row[]));
+    if (page.next === null || rows.length >= limit) return { rows, more: page.next !== null, last: page };
+    after = page.next;
+  }
 }
 
 /** Prints a list as a table, or as JSON with the rows under `field`. `none` is the text for an empty list. */

@@ -23,16 +23,12 @@ export async function findMessages(
   { kind, state, limit }: FindOptions,
 ): Promise<number> {
   const query = { q: words.length > 0 ? words.join(' ') : undefined, kind, state };
-  const seen = { keysSearched: true };
   const found = await readList<FoundMessage, FoundPage>(
     terminal,
     { path: '/v0/messages', field: 'messages', query, limit },
-    ({ searched, keys_searched: keysSearched }) => {
-      seen.keysSearched &&= keysSearched;
-      terminal.progress.show(`searched ${Math.floor(searched * 100)}% of the messages`, searched);
-    },
+    ({ searched }) => terminal.progress.show(`searched ${Math.floor(searched * 100)}% of the messages`, searched),
   );
-  if (query.q !== undefined && !seen.keysSearched)
+  if (query.q !== undefined && !found.last.keys_searched)
     terminal.note('Keys and groups were not searched, because that requires a login. Set API_TOKEN.');
   return printList(terminal, found, {
     field: 'messages',

@@ -32,9 +32,8 @@ export async function runInTerminal(
     process.stderr.write(`Writing the output failed: ${error.message}\n`);
     process.exit(EXIT.failed);
   });
-  let terminal: Terminal | undefined;
   try {
-    terminal = createTerminal(createWebClient(settingsFor(options.url), options.url), options, process);
+    const terminal = createTerminal(createWebClient(settingsFor(options.url), options.url), options, process);
     return await action(terminal).finally(terminal.progress.clear);
   } catch (error) {
     const text = error instanceof Error ? ('code' in error ? error.message : error.stack) : undefined;
