@@ -1,9 +1,11 @@
 // Tries every route of the web process and of the sources as everyone who might call it.
 import { randomUUID } from 'node:crypto';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
 import type { FastifyInstance, InjectOptions } from 'fastify';
 import Type from 'typebox';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { WebSocket } from 'ws';
 import { TOKEN_ROLES } from '../../../db/destination/api-tokens.ts';
 import { addUser, USER_ROLES } from '../../../db/destination/users.ts';
 import { inTransaction } from '../../../db/pool.ts';
@@ -15,6 +17,7 @@ import { openEndput } from '../../../test/harness/databases.ts';
 import { SIGNING_SECRET } from '../../../test/harness/secret.ts';
 import { ATTACHED_API } from '../../source/attached.ts';
 import { readWebConfiguration } from '../configuration.ts';
+import { CLOSE_CODES, LOGIN_CHECK_INTERVAL } from '../feed/messages.ts';
 import type { Role } from './actor.ts';
 import { createPasswords } from './passwords.ts';
 import { createToken, revokeToken } from './tokens.ts';
@@ -204,18 +207,25 @@ test('tokens and users of the proxy cannot pose as each other or as local users,
   expect((await post('/open', bearer('oit_unknown'))).json()).toMatchObject({ code: 'TOKEN_INVALID' });
 });
 
-test('a token is stored as a hash, notes its use, and stops working as soon as it is revoked', async () => {
+test('a token is stored as a hash, notes its use, and stops working when it is revoked, also for an open feed', async () => {
   const { app } = await openWeb('private');
   const token = await tokenFor('deploy', 'viewer');
   await expect(tokenFor('Deploy', 'viewer')).rejects.toThrow('There is already a token Deploy');
-  // As a browser offers it for the feed.
-  const headers = { 'sec-websocket-protocol': `feed, bearer.${token}` };
-  expect(await probe(app, 'GET /ws', { headers })).toBe(ADMITTED);
+  const url = await app.listen({ host: '127.0.0.1', port: 0 });
+  vi.useFakeTimers({ toFake: ['setInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  // This is how a browser sends the token.
+  const feed = new WebSocket(`${url.replace('http', 'ws')}/ws`, ['feed', `bearer.${token}`]);
+  const closed = once(feed, 'close');
+  feed.on('open', () => feed.send(JSON.stringify({ type: 'hello' })));
+  await once(feed, 'message');
   const { rows } = await pool.query(`select * from ingestion.api_tokens where name = 'deploy'`);
   expect(rows).toMatchObject([{ last_used_at: expect.any(Date) as Date }]);
 
   await revokeToken(pool, 'DEPLOY', 'test');
   expect((await app.inject({ url: '/v0/totals', ...bearer(token) })).json()).toMatchObject({ code: 'TOKEN_REVOKED' });
+  vi.advanceTimersByTime(LOGIN_CHECK_INTERVAL);
+  expect(await closed).toContain(CLOSE_CODES.login_ended);
   await expect(revokeToken(pool, 'deploy', 'test')).rejects.toThrow('There is no token deploy');
   // The name is free after a revocation, and after an expiry.
   await tokenFor('deploy', 'viewer', -86_400_000);

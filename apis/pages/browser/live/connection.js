@@ -115,7 +115,7 @@ export function startConnection({ text: { text, count }, formats, notices, state
   /** @type {ConnectionState} */
   let connection = 'connecting';
   let triedAt = 0;
-  const needsLogin = () => isPrivate() && !session.current();
+  const needsLogin = () => isPrivate() && !session.isViewer();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let hiding;
   /**

@@ -223,6 +223,10 @@ export const texts = {
     'Log in to the application first, or ask for access.',
     'Entre primeiro no aplicativo, ou peça acesso.',
   ],
+  'login.no-role': [
+    'Your account has no access. Ask an administrator.',
+    'Sua conta não tem acesso. Fale com um administrador.',
+  ],
   'login.private': ['Log in to see this page.', 'Entre para ver esta página.'],
   'login.again': [
     'Your session has ended. Log in to continue where you left off; nothing you typed is lost.',

@@ -96,6 +96,7 @@ function createSession({ clock, everySecond }, onAnonymous) {
     look,
     current: () => current,
     isFromOutside: () => isFromOutside,
+    isViewer: () => current?.role === 'viewer' || current?.role === 'operator',
     isOperator: () => current?.role === 'operator',
     /** @param {Session} session */
     begin: (session) => set(session, 'in'),
@@ -128,6 +129,9 @@ export function withSession(page, login) {
   const session = createSession(page, askIfPrivate);
   session.onChange((how) => {
     if (how === 'ended') askIfPrivate();
+    if (how === 'in' && isPrivate() && !session.isViewer())
+      page.notices.show('role', { tone: 'info', text: text('login.no-role') });
+    else page.notices.hide('role');
   });
   const openLogin = onDemand(page, async () => (await import('./login-dialog.js')).createLogin(page, session, login));
 
