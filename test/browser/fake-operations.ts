@@ -15,9 +15,9 @@ import {
   OperationMessagePage,
   OperationMessageQuery,
   OperationPage,
+  OperationQuery,
   shownOperation,
 } from '../../apis/web/dead-letters/operations.ts';
-import { PageQuery } from '../../apis/web/schemas.ts';
 import { isSentAgain, leftOfCanary, TAKES } from '../../db/destination/operations.ts';
 import config from '../../ingestion.config.ts';
 import { ALIVE, attemptOf, countBy, deathOf, groupsOf, listed } from './fake-letters.ts';
@@ -209,10 +209,11 @@ export function registerMadeUpOperations(app: HttpServer, desk: MadeUpDesk, logi
 
   app.get(
     '/v0/operations',
-    { schema: { querystring: PageQuery, response: { 200: OperationPage } } },
-    ({ query: { after, limit } }) => {
+    { schema: { querystring: OperationQuery, response: { 200: OperationPage } } },
+    ({ query: { after, limit, kind } }) => {
       for (const operation of desk.operations) advance(operation, desk);
-      const { rows, next } = pageAt(desk.operations, after, limit);
+      const fitting = desk.operations.filter(({ kinds }) => kind === undefined || kinds.includes(kind));
+      const { rows, next } = pageAt(fitting, after, limit);
       return { operations: rows.map(shown), next };
     },
   );

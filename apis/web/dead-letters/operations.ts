@@ -81,10 +81,15 @@ export const OperationPage = named('OperationPage', {
   operations: Type.Array(Operation, { description: 'Newest first.' }),
   next: Next,
 });
+export const OperationQuery = Type.Object(
+  { kind: KindAsked, after: After, limit: Limit },
+  { additionalProperties: false },
+);
+
 const operationsSchema = {
   tags,
   summary: 'List the operations of the desk, newest first',
-  querystring: Type.Object({ kind: KindAsked, after: After, limit: Limit }, { additionalProperties: false }),
+  querystring: OperationQuery,
   response: { 200: OperationPage },
 };
 

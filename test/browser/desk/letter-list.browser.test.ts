@@ -37,6 +37,9 @@ describeDesk((desk) => {
     const { page, allErrors } = await desk.open();
     await page.getByLabel('Kind').selectOption('invoice');
     await eventually(async () => expect(await rows(page).count()).toBe(1));
+    await page.getByText('No operations for this kind.').waitFor();
+    await page.locator('.group-kinds').getByRole('button', { name: 'invoice', exact: true }).waitFor();
+    expect(new URL(page.url()).search).toBe('?kind=invoice');
     await page.getByRole('button', { name: 'Remove filter “Kind: invoice”' }).click();
     await page.getByLabel('Source').selectOption('system_2');
     await eventually(async () => expect(await rows(page).count()).toBe(40));

@@ -233,12 +233,7 @@ export function createGroups(page, filter) {
 
   /** @param {LetterGroup['kinds'][number]} of @param {boolean} isCounted */
   const kindButton = ({ kind, count: n }, isCounted) =>
-    html`<button
-      type="button"
-      class="pill"
-      title=${text('groups.only-kind', { kind })}
-      @click=${() => filter.change({ kind })}
-    >
+    html`<button type="button" class="pill" title=${text('groups.only-kind')} @click=${() => filter.change({ kind })}>
       ${foreignText(kind)} ${isCounted ? formats.number(n) : nothing}
     </button>`;
 

@@ -140,7 +140,9 @@ export function createOperations(page, filter) {
   /** Empty if the filter of the operation already names its kind. @param {Operation} operation */
   function kindsOf({ kinds, filter: of }) {
     if (of?.kind || kinds.length === 0) return '';
-    return kinds.length > FEW ? count('lane.kinds', kinds.length) : text('filter.of-kind', { kind: kinds.join(', ') });
+    return kinds.length > FEW
+      ? count('lane.kinds', kinds.length)
+      : html`${text('filter.kind')}: ${foreignText(kinds.join(', '))}`;
   }
 
   /** @param {Operation} operation */

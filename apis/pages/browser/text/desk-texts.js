@@ -114,7 +114,7 @@ export const deskTexts = {
   'groups.count': ['{n} dead {letter|letters}', '{n} {mensagem morta|mensagens mortas}'],
   'groups.no-text': ['No error message', 'Sem mensagem de erro'],
   'groups.of': ['all with cause {cause}', 'todas com a causa {cause}'],
-  'groups.only-kind': ['Filter by {kind}', 'Filtrar por {kind}'],
+  'groups.only-kind': ['Filter by this kind', 'Filtrar por este tipo'],
   'groups.more-kinds': ['and {n} more {kind|kinds}', 'e mais {n} {tipo|tipos}'],
   'groups.example': ['Example: ', 'Exemplo: '],
   'groups.show-all': ['Show all causes', 'Mostrar todas as causas'],
