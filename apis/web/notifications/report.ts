@@ -106,7 +106,7 @@ function describeOpen(trouble: Notification['troubles'][number], context: Report
     case 'lane_held':
       return `Lane ${trouble.lane} is held`;
     case 'groups_blocked':
-      return `Dead letters block ${counted(trouble.groups, 'group')} in lane ${trouble.lane}, with ${counted(trouble.messages, 'message')} behind them`;
+      return `Dead letters block ${counted(trouble.groups, 'group')} in lane ${trouble.lane}, with ${counted(trouble.messages, 'message')} waiting`;
     case 'table_stopped':
       return `Table ${trouble.table} of source ${trouble.source} is stopped`;
     case 'source_unavailable':
