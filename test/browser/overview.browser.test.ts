@@ -92,6 +92,7 @@ describeInChromium('the first page of a project with 50 kinds', (chromium) => {
     web.overview.findable = [
       { ...found, ...times, message_id: randomUUID(), title: 'Welcome, Rui' },
       { ...found, ...times, message_id: ID, title: 'Welcome, Ana' },
+      { ...found, ...times, message_id: randomUUID(), title: 'Goodbye, Ana' },
     ];
     const timeline = waitingOrder().timeline.map((attempt) => ({ ...attempt, record: 'kept' as const }));
     web.answers.details.set(ID, waitingOrder({ timeline, stack: 'Error: timeout\n    at send (mail.ts:12:11)' }));
@@ -99,9 +100,9 @@ describeInChromium('the first page of a project with 50 kinds', (chromium) => {
     const box = page.getByRole('searchbox', { name: 'Find any message' });
     await box.fill('Ana');
     await box.press('Enter');
-    await page.getByText('0 found so far, after searching 50% of all messages.').waitFor();
+    await page.getByText('1 found so far, after searching 66% of all messages.').waitFor();
     await page.getByRole('button', { name: 'Continue the search' }).click();
-    await page.getByText('1 message found.').waitFor();
+    await page.getByText('2 messages found.').waitFor();
     await expectNothingCutOff(page);
     await expectAccessible(page);
     await page.getByRole('link', { name: 'Welcome, Ana' }).click();

@@ -204,6 +204,8 @@ export function createLetters(page, filter, sum) {
 }
 
 const FEW = 6;
+/** A cause names the kinds with the most dead letters. */
+const NAMED_KINDS = 2;
 
 const causeOf = (/** @type {LetterGroup} */ { cause_key: key }) => key;
 
@@ -259,8 +261,11 @@ export function createGroups(page, filter) {
             </button>
           </h3>
           <p class="group-kinds cluster">
-            ${kinds.slice(0, FEW).map((of) => kindButton(of, kinds.length > 1))}
-            ${kinds.length > FEW ? html`<span class="note">${count('groups.more-kinds', kinds.length - FEW)}</span>` : nothing}
+            ${kinds
+              .toSorted((a, b) => b.count - a.count)
+              .slice(0, NAMED_KINDS)
+              .map((of) => kindButton(of, kinds.length > 1))}
+            ${kinds.length > NAMED_KINDS ? html`<span class="note">${count('groups.more-kinds', kinds.length - NAMED_KINDS)}</span>` : nothing}
           </p>
           <p class="note" title="${formats.dateTime(first)} – ${formats.dateTime(last)}">
             ${known(`reason.${reason}`, reason)}

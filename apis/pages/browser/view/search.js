@@ -13,6 +13,9 @@ import { STATE_SYMBOLS } from './timeline.js';
 
 const STATES = /** @type {const} */ (['waiting', 'stored', 'dead', 'discarded', 'deleted']);
 
+/** The most requests, of about a second each, that a search makes by itself while it finds nothing. */
+const MOST_REQUESTS = 20;
+
 const keyOf = (/** @type {Found} */ { message_id: id }) => id;
 
 /** Opens the search for messages in any state. @param {SessionPage} page @param {string} typed @param {(found: Found) => string} linkOf */
@@ -33,9 +36,15 @@ export function openSearch(page, typed, linkOf) {
     needsLogin = false;
     if (isEmpty()) return { items: [], next: null };
     try {
-      const query = { q: words.trim() || undefined, state: state || undefined, after };
-      last = /** @type {FoundPage} */ (await ask('/v0/messages', query, signal));
-      return { items: last.messages, next: last.next };
+      const query = { q: words.trim() || undefined, state: state || undefined };
+      for (let requests = 1, cursor = after; ; requests += 1) {
+        const answer = /** @type {FoundPage} */ (await ask('/v0/messages', { ...query, after: cursor }, signal));
+        const { messages, next } = answer;
+        last = answer;
+        if (messages.length > 0 || next === null || requests === MOST_REQUESTS) return { items: messages, next };
+        cursor = next;
+        page.draw();
+      }
     } catch (error) {
       needsLogin = error instanceof RequestFailed && error.status === 401;
       throw error;
@@ -48,6 +57,7 @@ export function openSearch(page, typed, linkOf) {
     // Until the new answer arrives, "Continue" would combine the new words with the old cursor.
     list.clear();
     list.isBusy = true;
+    last = undefined;
     timer = window.setTimeout(() => void list.load({ isOther: true }), pause);
     page.draw();
   }
@@ -90,10 +100,10 @@ export function openSearch(page, typed, linkOf) {
 
   function said() {
     if (isEmpty()) return text('found.start');
-    if (list.isBusy) return text('searching');
+    const share = formats.percent(Math.floor((last?.searched ?? 0) * 100) / 100);
+    if (list.isBusy) return last ? `${text('searching')} ${share}` : text('searching');
     if (list.failure !== '') return needsLogin ? text('found.login') : list.failure;
     const { length } = list.items;
-    const share = formats.percent(last?.searched ?? 0);
     const result =
       list.next !== null
         ? count('found.part', length, { share })
