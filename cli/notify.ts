@@ -3,7 +3,10 @@ import { Command } from 'commander';
 import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import { openProject } from './project.ts';
 
-const test = new Command('test')
+export const notify = new Command('notify').description('tries the channels for notifications');
+
+notify
+  .command('test')
   .description('posts a test notification to each channel, and exits with code 1 if one of them fails')
   .argument('[channels...]', 'names of channels, such as slack (default: all)')
   .action(async (names: string[]) => {
@@ -38,5 +41,3 @@ const test = new Command('test')
       else fail(`${channel.name}: ${posted.problem}`);
     }
   });
-
-export const notify = new Command('notify').description('tries the channels for notifications').addCommand(test);
