@@ -33,7 +33,9 @@ test('the OpenAPI document of a project without orders has none of their words, 
 });
 
 test('its pages have none of their words, in any language', async () => {
-  expect(wordsIn(Object.values(LIBRARY_TEXTS).flat().join('\n'))).toEqual([]);
+  const texts = Object.values(LIBRARY_TEXTS).flat().join('\n');
+  // These are about sequence, not about purchases.
+  expect(wordsIn(texts.replaceAll(/in this order|ordered groups/g, ''))).toEqual([]);
   for (const path of ['/', '/desk']) {
     const { statusCode, body } = await app.inject(path);
     expect([path, statusCode, wordsIn(body)]).toEqual([path, 200, []]);
