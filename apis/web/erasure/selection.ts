@@ -25,7 +25,7 @@ export const Selection = Type.Union([
   Type.Object({ kind, group: Text('The key of a group.') }, only),
   Type.Object(
     {
-      table: Text('A source table, such as public.customers. Selects the row for all of its kinds.'),
+      table: Text('A source table, such as public.accounts. Selects the row for all of its kinds.'),
       key: Key,
       source: Type.Optional(Text('Needed if several sources have such a table.')),
     },
