@@ -1,7 +1,6 @@
 import type { Logger } from '../runtime/logger.ts';
 import { failureOf } from './failure.ts';
 import { type Hide, hideFields, type Mask, maskFailure } from './hide.ts';
-import type { Message } from './message.ts';
 
 type Level = 'debug' | 'info' | 'warn' | 'error';
 type Line = [text: string] | [fields: object, text?: string];
@@ -9,7 +8,11 @@ type Line = [text: string] | [fields: object, text?: string];
 /** Writes to the log of the consumer, as pino does: `log.info({ to }, 'sent')`. Each line has the fields `kind` and `message_id`. */
 export type Log = Record<Level, (...line: Line) => void>;
 
-type Logged = Pick<Message, 'kind' | 'messageId'> & Partial<Pick<Message, 'content'>>;
+interface Logged {
+  kind: string;
+  messageId: string;
+  content?: { kind: { hide?: Hide }; mask?: Mask } | { unreadable: string } | undefined;
+}
 
 /** Most handlers never log, so the child logger is only created for the first line. */
 export class MessageLog implements Log {
