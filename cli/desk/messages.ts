@@ -56,7 +56,7 @@ export async function showMessage({ web, print, command, width }: Terminal, id: 
         ['title', message.title],
         ['state', state],
         ['line', standingOf(message.line)],
-        ['settled', settled && `${moment(settled)} (${ago(settled)})`],
+        ['changed', settled && `${moment(settled)} (${ago(settled)})`],
         ['due', due && moment(due)],
         ['reason', message.reason],
         ['error', message.error?.message],

@@ -104,8 +104,8 @@ async function report(terminal: Terminal, first: Operation, { wait, timeout }: W
       ],
       terminal.width,
     ),
-    '',
-    ...verdictOf(operation, terminal),
+    // If the waiting was interrupted, standard error has already said how to go on.
+    ...(wait && isWorking(operation) ? [] : ['', ...verdictOf(operation, terminal)]),
   ]);
   return operation;
 }
