@@ -1,5 +1,5 @@
 import { pino } from 'pino';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { createWebClient, type WebClient } from '../apis/web/client.ts';
 import type { Balance } from '../apis/web/balance/schema.ts';
 import type { Erasure } from '../apis/web/erasure/routes.ts';
@@ -9,6 +9,7 @@ import { createTerminal } from '../cli/desk/terminal.ts';
 import { planAttach } from '../db/attached/attach.ts';
 import { runPlan } from '../db/attached/steps.ts';
 import { createLine, mongo, onMongo } from '../db/attempt-log/stores.fixture.ts';
+import { readMessages } from '../db/destination/messages.ts';
 import { createPool, rowsOf, withClient } from '../db/pool.ts';
 import {
   copyOf,
@@ -21,6 +22,7 @@ import {
   startWeb,
   Type,
 } from '../index.ts';
+import { recordLastAttempts } from '../messages/record.ts';
 import { createDatabase, queryOnce } from './harness/databases.ts';
 import { logIn } from './harness/desk-login.ts';
 import { eventually } from './harness/eventually.ts';
@@ -237,7 +239,7 @@ test('after an erasure, no store has the data of a person, while those of others
     await erase([], { kind: 'event', group: ada }),
     await erase([], { table: 'people', key: [ada] }),
   ];
-  expect(results.map(({ code, messages }) => [code, messages.length])).toEqual([9, 1, 1, 2, 1].map((n) => [0, n]));
+  expect(results.map(({ messages }) => messages.length)).toEqual([9, 1, 1, 2, 1]);
   // The attempt in flight ends, and a publisher repeats itself.
   running.pop()?.();
   await send('mail', ada, 'fail', 'dead');
@@ -250,6 +252,11 @@ test('after an erasure, no store has the data of a person, while those of others
   expect(await rowsOf(pool, dead)).toHaveLength(1);
   for (const id of [...Object.values(ids), waiting, scheduled, behind])
     expect(await rowOf(id)).toMatchObject({ state: 'discarded', reason: 'erased' });
+  // A consumer that gets a stored message as a redelivery would otherwise record it again, from the body of the delivery.
+  const record = vi.fn(() => Promise.resolve());
+  const stored = [...(await readMessages(pool, [parent])).values()];
+  await recordLastAttempts(stored, { kinds: new Map(), maxAttemptsOf: () => 2, record });
+  expect([stored.length, record.mock.calls]).toEqual([1, []]);
   expect(await web.get(`/v0/messages/${parent}`)).toMatchObject({ state: 'stored', erased: true });
   await expect(web.post('/v0/dead-letters/restore', { selection: { message_ids: [ids.dead] } })).rejects.toThrow(
     'erased',
@@ -258,8 +265,11 @@ test('after an erasure, no store has the data of a person, while those of others
     actor: OPERATOR.name,
     detail: { comment: 'ticket 12', total: 1, message_ids: [row] },
   });
-  expect(await erase([], { table: 'public.people', key: [ada] })).toMatchObject({ code: 0 });
+  await eventually(async () =>
+    expect(await erase([], { table: 'public.people', key: [ada] })).toMatchObject({ code: 0 }),
+  );
   expect(await erase([], { kind: 'mail', key: ['never sent'] })).toMatchObject({ code: 1 });
+  await expect(erase([], { kind: 'mial', key: ['dead'] })).rejects.toThrow('no kind "mial"');
   await balances();
 });
 

@@ -1,7 +1,7 @@
 import Type, { type Static } from 'typebox';
 import { eraseMessages, type FoundMessage } from '../../../db/destination/erasure/erase.ts';
 import { readProgress } from '../../../db/destination/erasure/pending.ts';
-import { DEAD_LETTER_QUEUE, KAFKA_QUEUE } from '../../../rabbitmq/topology.ts';
+import { KAFKA_QUEUE } from '../../../rabbitmq/topology.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
@@ -122,7 +122,7 @@ const shownErased = ({ messageId, kind, state, isFollowUp, rowExists }: FoundMes
 
 const OUT_OF_REACH = [
   'your own tables: source rows, their copies, and the results of handlers',
-  'the services that handlers have called, and the programs that have read our queues',
+  'the services that handlers have called, and what other programs have taken from our queues, even if they have not acknowledged it',
   'Kafka, if attempts are published to it',
   'log collectors, the logs of containers, traces, and notifications that were already sent',
   'backups, and the files of the servers until they reuse the space: WAL, dead tuples, the logs of quorum queues',
@@ -130,15 +130,10 @@ const OUT_OF_REACH = [
 
 /** Names the messages in our own queues that cannot be searched right now. */
 async function readOutOfReach(queues: Services['queues']): Promise<string[]> {
-  const [inLanes, forKafka, held] = await Promise.all([
-    queues.readReady(),
-    queues.readyIn(KAFKA_QUEUE),
-    queues.inHandOf(DEAD_LETTER_QUEUE),
-  ]);
+  const [inLanes, forKafka] = await Promise.all([queues.readReady(), queues.readyIn(KAFKA_QUEUE)]);
   const some = (count: number | undefined, where: string) => (count ? [`${counted(count, 'message')} ${where}`] : []);
   return [
     ...some(inLanes, 'in the queues of the lanes. If one of them has the same data, erase it once it was processed'),
     ...some(forKafka, 'in kafka_events, on the way to Kafka'),
-    ...some(held, 'of dlq_queue that a program has taken and not acknowledged'),
   ];
 }

@@ -38,6 +38,14 @@ export type SelectionServices = Pick<Services, 'deskPool' | 'kinds' | 'sourceApi
 
 /** Resolves with the IDs that the selection names, which need not exist. Rejects with an `ApiError`. */
 export async function selectedIds(selection: Selection, services: SelectionServices): Promise<string[]> {
+  const ids = await findSelected(selection, services);
+  // The destination may still have messages of a kind that was removed from the config.
+  if (ids.length === 0 && 'kind' in selection && !services.kinds.has(selection.kind))
+    throw invalidRequest(`The config has no kind "${selection.kind}", and no such message was found. Check the name.`);
+  return ids;
+}
+
+async function findSelected(selection: Selection, services: SelectionServices): Promise<string[]> {
   const { deskPool: pool, kinds } = services;
   const withInvalid = async (ids: readonly string[], claimed = ids) => [
     ...new Set([...ids, ...(await findInvalid(pool, claimed))]),
