@@ -1,6 +1,9 @@
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { expectAnswers, wildRequest, type AnyRequest } from '../../test/harness/any-request.ts';
 import { queryOnce } from '../../test/harness/databases.ts';
 import { logIn } from '../../test/harness/desk-login.ts';
@@ -15,7 +18,12 @@ const STORED = 20;
 
 /** Starts a storefront with stored orders and dead letters, but without a consumer. */
 async function startWithLetters() {
-  const { storefront, endput } = await startAlone();
+  // An erasure by table asks the sources, and answers 503 if one of them does not respond. This one has no tables.
+  const source = createServer((_request, response) => response.end('{"rows":[]}')).listen(0, '127.0.0.1');
+  await once(source, 'listening');
+  onTestFinished(() => void source.close());
+  const { port } = source.address() as AddressInfo;
+  const { storefront, endput } = await startAlone({ SOURCE_API_URLS: `system_1=http://127.0.0.1:${port}` });
   const sql = <Row extends object>(text: string, values: unknown[] = []) => queryOnce<Row>(endput, text, values);
   const letters: string[] = Array.from({ length: LETTERS }, () => randomUUID());
   // Each dead letter belongs to a different source row, and none of these rows has a stored order.
