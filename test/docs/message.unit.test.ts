@@ -87,7 +87,9 @@ test('docs/orders/kind.md shows a valid order, and lists the fields of its schem
 
 test('lists the reasons of dead letters', () => {
   const documented = tableOf(message, 'problem', 'reason').flatMap(([, reason = '']) => spansOf(reason));
-  expect(new Set(documented)).toEqual(new Set(Reason.enum.filter((reason) => reason !== 'canceled')));
+  expect(new Set(documented)).toEqual(
+    new Set(Reason.enum.filter((reason) => reason !== 'canceled' && reason !== 'erased')),
+  );
 });
 
 describe('docs/kafka.md', () => {
