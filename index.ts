@@ -204,7 +204,7 @@ async function forMigrations(env: NodeJS.ProcessEnv, config: Config) {
 }
 
 /**
- * Checks that every row of every source is accounted for. Asks the web process at `url`, or at the setting WEB_URL. `code` is the exit
+ * Checks that every row of every source is accounted for. Asks the web process at `url`, or at the setting INGESTION_URL. `code` is the exit
  * code of `order-ingestion balance`: 0 if the books balance, 1 if not, 2 while messages are in progress, 3 if nobody answers.
  */
 export async function balance(env: NodeJS.ProcessEnv, url?: string): Promise<{ code: number; text: string }> {

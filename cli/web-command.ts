@@ -9,7 +9,7 @@ const FAILED = 3;
 
 export const URL_OPTION = [
   '--url <url>',
-  'URL of the web process (default: the setting WEB_URL, or the one that runs on this machine)',
+  'URL of the web process (default: the setting INGESTION_URL, or the one that runs on this machine)',
 ] as const;
 
 /** Makes a mistake in the arguments of a command end with the exit code of a refusal. */
@@ -36,7 +36,7 @@ export const subcommand = (parent: Command, usage: string, description: string, 
 
 export const EXIT_CODES =
   '\nExit code: 0 on success, 1 if something is wrong, 2 if the work is still in progress, 3 if the web process\n' +
-  'cannot be reached or the command is refused. The setting API_TOKEN has the token.';
+  'cannot be reached or the command is refused. The setting INGESTION_TOKEN has the token.';
 
 export function readCount(text: string): number {
   if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);

@@ -204,7 +204,7 @@ async function checksOf(
   const at = (port: number, host = web.http.host) => (port === 0 ? [] : [`http://${addressOf(host)}:${port}`]);
   const running = (name: string, setting: string, urls: readonly string[], token?: string): Check[] =>
     urls.map((url) => ({ subject: name, run: (report) => checkProcess(report, { name, url, setting, token }) }));
-  const webUrl = [env.WEB_URL, env.BALANCE_URL].find((url = '') => /^https?:/.test(url) && URL.canParse(url));
+  const webUrl = [env.INGESTION_URL, env.BALANCE_URL].find((url = '') => /^https?:/.test(url) && URL.canParse(url));
   const webUrls = webUrl ? [webUrl] : at(web.http.port);
   const sourceToken = env.SOURCE_API_TOKEN ?? '';
   const apis = listSourceApis(env.SOURCE_API_URLS ?? '').flatMap(({ system: name, url }) =>

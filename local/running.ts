@@ -92,7 +92,7 @@ export function writeRunning(
     BALANCE_URL,
     SOURCE_API_URLS: apis.join(','),
     ...(SOURCE_API_TOKEN && { SOURCE_API_TOKEN }),
-    ...(apiToken && { API_TOKEN: apiToken }),
+    ...(apiToken && { INGESTION_TOKEN: apiToken }),
     ...Object.fromEntries(saved),
   };
   const lines = Object.entries(withBothNames(settings)).map(
@@ -106,7 +106,7 @@ export function writeRunning(
 export function apiTokenIn(answer: string, say: Screen['say']): string | undefined {
   const { token, tokenFault } = (answer.startsWith('{') ? JSON.parse(answer) : {}) as Partial<Record<string, string>>;
   if (tokenFault !== undefined)
-    say(`Commands such as status may need API_TOKEN, because no token could be created for them: ${tokenFault}`);
+    say(`Commands such as status may need INGESTION_TOKEN, because no token could be created for them: ${tokenFault}`);
   return token;
 }
 

@@ -92,7 +92,7 @@ async function start() {
     await Promise.all([source.end(), pool.end(), toLog.cut()]);
     await Promise.all([vhost.delete(), app.drop(), destination.drop(), log.drop()]);
   }
-  const web: WebClient = createWebClient({ API_TOKEN: token }, server.url);
+  const web: WebClient = createWebClient({ INGESTION_TOKEN: token }, server.url);
   return { vhost, app, destination, log, toLog, source, pool, lines, server, web, publisher, running, stop };
 }
 

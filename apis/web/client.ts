@@ -46,16 +46,16 @@ interface Asked {
 /** The URL of the web process according to the settings. The default is the one on this machine. */
 export function webUrlIn(env: NodeJS.ProcessEnv): string {
   const { WEB_PORT } = launcherSettings;
-  return env.WEB_URL || env.BALANCE_URL || `http://127.0.0.1:${readConfiguration({ WEB_PORT }, env).WEB_PORT}`;
+  return env.INGESTION_URL || env.BALANCE_URL || `http://127.0.0.1:${readConfiguration({ WEB_PORT }, env).WEB_PORT}`;
 }
 
 /**
- * Sends API_TOKEN with each request. If the web process does not accept it, or there is none, the client logs in with
+ * Sends INGESTION_TOKEN with each request. If the web process does not accept it, or there is none, the client logs in with
  * DESK_OPERATOR_PASSWORD. Throws if the URL or the token is malformed.
  */
 export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): WebClient {
   const { url, proxyLogin } = readUrl(given);
-  let token = readToken(env.API_TOKEN);
+  let token = readToken(env.INGESTION_TOKEN);
 
   async function send({ method, path, body, timeout = TIMEOUTS[method] }: Asked) {
     try {
@@ -85,7 +85,7 @@ export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): 
     const answer = await send({ method: 'POST', path: '/v0/login', body: { name, password } });
     if (answer.response.ok) return (jsonIn(answer, url) as { token: string }).token;
     const { code, message, status } = refusalIn(answer, url);
-    const reason = status === 401 ? 'Check DESK_OPERATOR_PASSWORD, or set API_TOKEN.' : message;
+    const reason = status === 401 ? 'Check DESK_OPERATOR_PASSWORD, or set INGESTION_TOKEN.' : message;
     throw new WebError(code, `The login as ${name} failed. ${reason}`, status);
   }
 
@@ -114,7 +114,7 @@ function readUrl(text: string): { url: string; proxyLogin: string | undefined } 
   if (!/^https?:\/\//.test(text) || !URL.canParse(text))
     throw new CodedError(
       'WEB_URL_INVALID',
-      'The URL of the web process is not valid. Set --url or WEB_URL to a URL such as https://ingestion.example.',
+      'The URL of the web process is not valid. Set --url or INGESTION_URL to a URL such as https://ingestion.example.',
     );
   const { origin, pathname, username, password } = new URL(text);
   const login = Buffer.from(unescape(`${username}:${password}`)).toString('base64');
@@ -127,7 +127,7 @@ function readToken(text = ''): string | undefined {
   if (/^[!-~]*$/.test(token)) return token || undefined;
   throw new CodedError(
     'API_TOKEN_INVALID',
-    'API_TOKEN contains a space or another character that no token has. Set it to the token alone.',
+    'INGESTION_TOKEN contains a space or another character that no token has. Set it to the token alone.',
   );
 }
 
@@ -146,7 +146,7 @@ function unreachable(url: string, error: unknown, method: Asked['method'], timeo
     ? 'If your company signs its own certificates, set NODE_EXTRA_CA_CERTS to the file of its authority.'
     : method === 'POST' && !wasNotSent
       ? 'It may have carried out the command. Check that before you repeat it.'
-      : 'Start the system, or select another one with --url or WEB_URL.';
+      : 'Start the system, or select another one with --url or INGESTION_URL.';
   return new WebError('WEB_UNREACHABLE', `The web process at ${url} cannot be reached: ${reason}\n${advice}`);
 }
 
@@ -177,12 +177,14 @@ function refusalIn(answer: Received, url: string, hasToken = false): WebError {
   const refused = (text: string) => new WebError(code, text, status);
   const create = '"order-ingestion token create" makes one.';
   if (status === 401 && !hasToken)
-    return refused(`The web process at ${url} requires a login. Set API_TOKEN to a token of that system. ${create}`);
+    return refused(
+      `The web process at ${url} requires a login. Set INGESTION_TOKEN to a token of that system. ${create}`,
+    );
   if (status === 401)
     return refused(
-      `The web process at ${url} does not accept API_TOKEN: ${message}\nSet it to a valid token. ${create}`,
+      `The web process at ${url} does not accept INGESTION_TOKEN: ${message}\nSet it to a valid token. ${create}`,
     );
-  if (code === 'ROLE_REFUSED') return refused(`${message}\nSet API_TOKEN to a token with that role. ${create}`);
+  if (code === 'ROLE_REFUSED') return refused(`${message}\nSet INGESTION_TOKEN to a token with that role. ${create}`);
   if (code === 'NOT_FOUND')
     return refused(`${message}\nCheck the path in ${url}, and that the web process is not older than this command.`);
   return refused(message || `The web process at ${url} responds with status ${status} (${code}).`);
@@ -196,12 +198,12 @@ function foreign({ response: { status, headers } }: Received, url: string): WebE
   if (target !== undefined && status >= 300 && status < 400)
     return fail(
       `redirects to ${target}. Commands follow no redirects, so that the token stays secret.\n` +
-        `If the web process has moved, correct --url or WEB_URL. ${atProxy}`,
+        `If the web process has moved, correct --url or INGESTION_URL. ${atProxy}`,
     );
   const what = headers.get('content-type')?.includes('html') ? 'a web page' : 'something other than the API';
   const advice =
     status >= 500
       ? 'The proxy in front of the web process probably cannot reach it. Try again, or check that it runs.'
-      : `Check --url or WEB_URL, including its path. ${atProxy}`;
+      : `Check --url or INGESTION_URL, including its path. ${atProxy}`;
   return fail(`responds with ${what} (status ${status}).\n${advice}`);
 }

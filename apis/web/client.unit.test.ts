@@ -2,13 +2,13 @@ import { expect, test } from 'vitest';
 import { serveRequests } from './client.fixture.ts';
 import { createWebClient } from './client.ts';
 
-const env = { API_TOKEN: 'oit_secret\n' };
+const env = { INGESTION_TOKEN: 'oit_secret\n' };
 
 test('keeps the path of the URL, and leaves Authorization to a proxy whose login is in the URL', async () => {
   const url = await serveRequests(({ url: path, headers }, response) => {
     response.end(JSON.stringify([path, headers.authorization, headers['x-desk-token']]));
   });
-  const direct = createWebClient({ ...env, WEB_URL: `${url}/desk/` });
+  const direct = createWebClient({ ...env, INGESTION_URL: `${url}/desk/` });
   expect(await direct.get('/v0/lanes', { kind: 'a&b', after: undefined })).toEqual([
     '/desk/v0/lanes?kind=a%26b',
     'Bearer oit_secret',
@@ -31,8 +31,13 @@ test('does not follow a redirect, so that no other server gets the token', async
 });
 
 test.each([
-  [401, '{"code":"TOKEN_EXPIRED","message":"It has expired."}', /does not accept API_TOKEN: It has expired/, false],
-  [403, '{"code":"ROLE_REFUSED","message":"It needs an operator."}', /needs an operator.*API_TOKEN/s, false],
+  [
+    401,
+    '{"code":"TOKEN_EXPIRED","message":"It has expired."}',
+    /does not accept INGESTION_TOKEN: It has expired/,
+    false,
+  ],
+  [403, '{"code":"ROLE_REFUSED","message":"It needs an operator."}', /needs an operator.*INGESTION_TOKEN/s, false],
   [503, '{"code":"ENDPUT_UNAVAILABLE","message":"Try again later."}', /^Try again later/, true],
   [200, '<html>Sign in</html>', /a web page \(status 200\).*including its path/s, false],
   [502, '<html>Bad Gateway</html>', /a web page \(status 502\).*proxy/s, true],
@@ -51,6 +56,8 @@ test('a command whose response is lost may have been carried out', async () => {
 });
 
 test('errors quote neither a malformed token nor a malformed URL', () => {
-  expect(() => createWebClient({ API_TOKEN: 'Bearer secret' }, 'http://127.0.0.1:1')).toThrow(/^(?!.*secret)API_TOKEN/);
-  expect(() => createWebClient({}, 'ann:secret@host')).toThrow(/^(?!.*secret).*WEB_URL/);
+  expect(() => createWebClient({ INGESTION_TOKEN: 'Bearer secret' }, 'http://127.0.0.1:1')).toThrow(
+    /^(?!.*secret)INGESTION_TOKEN/,
+  );
+  expect(() => createWebClient({}, 'ann:secret@host')).toThrow(/^(?!.*secret).*INGESTION_URL/);
 });

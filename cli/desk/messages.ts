@@ -29,7 +29,7 @@ export async function findMessages(
     ({ searched }) => terminal.progress.show(`searched ${Math.floor(searched * 100)}% of the messages`, searched),
   );
   if (query.q !== undefined && !found.last.keys_searched)
-    terminal.note('Keys and groups were not searched, because that requires a login. Set API_TOKEN.');
+    terminal.note('Keys and groups were not searched, because that requires a login. Set INGESTION_TOKEN.');
   return printList(terminal, found, {
     field: 'messages',
     none: 'No message matches.',

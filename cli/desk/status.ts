@@ -1,5 +1,5 @@
 // Answers whether anything is wrong. The answer comes last, where a terminal shows it.
-import { hasNothingToCompare, titleOfSource, verdictOf } from '../../apis/web/balance/balance-cli.ts';
+import { titleOfSource, verdictOf } from '../../apis/web/balance/balance-cli.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
 import { EXIT, WebError } from '../../apis/web/client.ts';
 import type { KindOverview, Overview, Problem, TableOverview } from '../../apis/web/overview/schema.ts';
@@ -151,7 +151,7 @@ async function readBooks({ web }: Terminal): Promise<{ code: number; text: strin
     const balance = await web.get<Balance>('/v0/balance');
     const { code, text } = verdictOf(balance);
     // That is how such a project works, so it must not keep the status from ever being good.
-    return { code: code === EXIT.failed && hasNothingToCompare(balance.sources) ? EXIT.ok : code, text, balance };
+    return { code, text, balance };
   } catch (error) {
     if (!(error instanceof WebError)) throw error;
     return { code: EXIT.failed, text: `Unknown: ${error.message}`, balance: null };

@@ -47,7 +47,7 @@ export function settingsFor(url: string | undefined): NodeJS.ProcessEnv {
   const env = overriding(readProjectSettings(process.env), process.env);
   const running = readRunningSettings(env);
   const isElsewhere = (url ?? webUrlIn(env)).replace(/\/+$/, '') !== running.BALANCE_URL;
-  return isElsewhere && env.API_TOKEN === running.API_TOKEN ? { ...env, API_TOKEN: undefined } : env;
+  return isElsewhere && env.INGESTION_TOKEN === running.INGESTION_TOKEN ? { ...env, INGESTION_TOKEN: undefined } : env;
 }
 
 const linesOf = (lines: readonly string[]): string => lines.map((line) => `${plain(line)}\n`).join('');

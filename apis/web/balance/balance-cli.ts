@@ -90,12 +90,14 @@ export function verdictOf({ balanced, quiet, sources, queues }: Balance): { code
   }
   if (quiet && hasNothingToCompare(sources)) {
     const text =
-      'Nothing is in flight, but no source counts what it has sent, so there is nothing to compare. ' +
-      'Applications that use a publisher never do. If a source has an API, add it to SOURCE_API_URLS.';
-    return { code: EXIT.failed, text };
+      'Balanced as far as the destination knows: nothing is in flight, and every message that has arrived is accounted for.\n' +
+      'Publishers do not count what they send, so there is nothing to compare with. If a source has an API, add it to SOURCE_API_URLS.';
+    return { code: EXIT.ok, text };
   }
   if (quiet) {
-    const away = sources.filter(({ reachable, has_api: hasApi }) => !reachable && hasApi !== false).map(({ source }) => source);
+    const away = sources
+      .filter(({ reachable, has_api: hasApi }) => !reachable && hasApi !== false)
+      .map(({ source }) => source);
     const text = `Unknown: the web process cannot reach the API of ${away.join(' and ')}. Check SOURCE_API_URLS.`;
     return { code: EXIT.failed, text };
   }
@@ -116,7 +118,7 @@ export function verdictOf({ balanced, quiet, sources, queues }: Balance): { code
 }
 
 /** Whether the books have no side to compare the destination with, as in a project whose messages all come from publishers. */
-export const hasNothingToCompare = (sources: Balance['sources']): boolean =>
+const hasNothingToCompare = (sources: Balance['sources']): boolean =>
   sources.every(({ has_api: hasApi }) => hasApi === false);
 
 function faultsOfReceived({ source, received }: Balance['sources'][number]): string[] {

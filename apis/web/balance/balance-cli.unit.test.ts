@@ -70,7 +70,7 @@ test.each<[string, Balance, keyof typeof EXIT, RegExp]>([
   [
     'a project with only publishers',
     { ...balanced, balanced: null, sources: [{ ...source, has_api: false, reachable: false, difference: null }] },
-    'failed',
+    'ok',
     /nothing to compare/,
   ],
   ['a run', { ...open, sources: [{ ...source, running: true }] }, 'inProgress', /a run of system_1/],
@@ -106,7 +106,7 @@ test('reads the balance from the given storefront and prints a table', async () 
   const asked = await askBalance({}, url);
   expect(asked.code).toBe(0);
   expect(await askBalance({ BALANCE_URL: url })).toEqual(asked);
-  expect(await askBalance({ WEB_URL: url, BALANCE_URL: 'the earlier name' })).toEqual(asked);
+  expect(await askBalance({ INGESTION_URL: url, BALANCE_URL: 'the earlier name' })).toEqual(asked);
   expect(await askBalance({ WEB_PORT: String(port) })).toEqual(asked);
   expect(asked.text.split('\n').slice(0, 2)).toEqual([
     'source     rows   unpublished   in flight   stored   dead   discarded   difference',
@@ -146,7 +146,7 @@ test('logs in with the credentials in the environment if the storefront requires
   expect(refused.text).not.toContain('wrong');
   const without = await askBalance({ BALANCE_URL: url });
   expect(without.code).toBe(EXIT.failed);
-  expect(without.text).toMatch(/requires a login. Set API_TOKEN/);
+  expect(without.text).toMatch(/requires a login. Set INGESTION_TOKEN/);
   server.close();
   server.closeAllConnections();
 });
