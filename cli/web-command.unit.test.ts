@@ -18,7 +18,7 @@ async function folderOf(url: string) {
   const cwd = await mkdtemp(join(tmpdir(), 'terminal-'));
   onTestFinished(() => rm(cwd, { recursive: true }));
   await mkdir(join(cwd, '.local'));
-  await writeFile(join(cwd, '.local/running.env'), `BALANCE_URL='${url}'\nAPI_TOKEN='oit_local'\n`);
+  await writeFile(join(cwd, '.local/running.env'), `BALANCE_URL='${url}'\nINGESTION_TOKEN='oit_local'\n`);
   return async (command: string, ...args: string[]) => {
     const env = withoutSettings(process.env);
     const child = spawn(process.execPath, [...(await nodeProgram(command)), ...args], { cwd, env });

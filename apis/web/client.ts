@@ -113,7 +113,7 @@ export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): 
 function readUrl(text: string): { url: string; proxyLogin: string | undefined } {
   if (!/^https?:\/\//.test(text) || !URL.canParse(text))
     throw new CodedError(
-      'WEB_URL_INVALID',
+      'INGESTION_URL_INVALID',
       'The URL of the web process is not valid. Set --url or INGESTION_URL to a URL such as https://ingestion.example.',
     );
   const { origin, pathname, username, password } = new URL(text);
@@ -126,7 +126,7 @@ function readToken(text = ''): string | undefined {
   const token = text.trim();
   if (/^[!-~]*$/.test(token)) return token || undefined;
   throw new CodedError(
-    'API_TOKEN_INVALID',
+    'INGESTION_TOKEN_INVALID',
     'INGESTION_TOKEN contains a space or another character that no token has. Set it to the token alone.',
   );
 }
