@@ -14,7 +14,7 @@ import type { ConsumerHandle, HostUser, Running } from './runtime/embedded.ts';
 import type { Address, Service } from './runtime/lifecycle.ts';
 
 export { default as Type, type Static } from 'typebox';
-export { type Channel, type ChannelOptions, slack, webhook, type WebhookChannelOptions } from './config/channels.ts';
+export { type Channel, type ChannelOptions, slack, webhook, type WebhookChannelOptions } from './messages/channels.ts';
 export type { Config, ConfigDefinition, Program, Source } from './config/define.ts';
 export { defineConfig } from './released/config.ts';
 export type { SourceTable } from './messages/source-table.ts';

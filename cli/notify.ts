@@ -12,7 +12,7 @@ notify
   .action(async (names: string[]) => {
     const { env, config } = await openProject();
     const [{ faultsOfCredentials }, { post }, { testReport }, { webSettings }] = await Promise.all([
-      import('../config/channels.ts'),
+      import('../messages/channels.ts'),
       import('../apis/web/notifications/post.ts'),
       import('../apis/web/notifications/report.ts'),
       import('../runtime/settings.ts'),

@@ -13,7 +13,7 @@ import { configuredTablesOf, kindsOfPatterns } from '../messages/table-patterns.
 import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import { ignoredOptions, optionsOf, unknownOptions } from '../runtime/options.ts';
 import { overriding } from '../runtime/released-names.ts';
-import { type Channel, configureChannels, type ConfiguredChannel, faultsOfChannels } from './channels.ts';
+import { type Channel, configureChannels, type ConfiguredChannel, faultsOfChannels } from '../messages/channels.ts';
 import { findSetting, KNOWN_SETTINGS, type Settings, unknownSetting } from './settings.ts';
 import { faultsOfTables, warningsOfTables } from './tables.ts';
 import { warningsOfDeletions, warningsOfKind } from './warnings.ts';

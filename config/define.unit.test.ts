@@ -52,7 +52,11 @@ test.each<[string, object, string]>([
     { kinds: [{ ...order, group: () => 'all', ordered: true }] },
     'rows of a table, which have no order',
   ],
-  ['an unknown option', { kinds: [order], database: '' }, 'Use kinds, sources, listeners, settings, programs, compose'],
+  [
+    'an unknown option',
+    { kinds: [order], database: '' },
+    'Use kinds, sources, listeners, notify, keep, settings, programs, compose',
+  ],
   [
     'two kinds with one path',
     { kinds: [kind('a', '/texts'), kind('b', '/texts')] },

@@ -1,6 +1,6 @@
 import type pg from 'pg';
 import { NO_DESK_URL } from '../apis/web/notifications/notifier.ts';
-import { type ConfiguredChannel, faultsOfCredentials } from '../config/channels.ts';
+import { type ConfiguredChannel, faultsOfCredentials } from '../messages/channels.ts';
 import { readChannels } from '../db/destination/notifications/outbox.ts';
 import type { Report } from './finding.ts';
 

@@ -26,7 +26,9 @@ const mail = defineKind({
 
 test('the API, the feed, the logs and the attempt log never show a hidden field, and an edit keeps it', async () => {
   const [database, vhost] = await Promise.all([createDatabase(), createVhost(installedBroker())]);
-  onTestFinished(async () => void (await Promise.all([vhost.delete(), database.drop()])));
+  onTestFinished(async () => {
+    await Promise.all([vhost.delete(), database.drop()]);
+  });
   const shown = { log: '', feed: '', api: '', attempts: '' };
   const env = {
     ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: database.url, ATTEMPT_LOG_URL: database.url },

@@ -1,16 +1,17 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import type { Config } from '../../config/define.ts';
 import { checkStores } from '../../db/check-stores.ts';
 import { openAttemptLog } from '../../db/attempt-log/open.ts';
 import { learnTables } from '../../db/destination/descriptions.ts';
 import { createCountingPool, createWebPool, createVerifyPool } from '../../db/destination/pool.ts';
 import { registerPrefix, WrongPrefixError } from '../../db/destination/prefix.ts';
 import { createUserSessions } from '../../db/destination/user-sessions.ts';
+import type { Channel } from '../../messages/channels.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { checkForBroker, checkForWeb } from '../../messages/plugin.ts';
 import { checkRetention } from '../../messages/retention.ts';
+import type { ConfiguredSource } from '../../messages/source-table.ts';
 import { recordInQueue } from '../../rabbitmq/attempt-records.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
@@ -52,7 +53,11 @@ import { createLineCounter } from './waiting/counts.ts';
 const TIMEOUTS = { statementTimeout: 5_000, queryTimeout: 8_000 };
 
 /** The parts of the config that the web process reads besides the kinds. */
-type WebConfig = Partial<Omit<Config, 'kinds'>>;
+interface WebConfig {
+  warnings?: readonly string[];
+  notify?: readonly Channel[];
+  sources?: Readonly<Record<string, ConfiguredSource>>;
+}
 
 /** Runs a web process for these kinds of messages until it is stopped. Prints invalid settings and sets exit code 1. */
 export async function runWeb(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConfig = {}): Promise<void> {

@@ -1,5 +1,5 @@
 // Delivers the notifications in the outbox of a channel.
-import type { ConfiguredChannel } from '../../../config/channels.ts';
+import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import {
   type Leased,
   leaseNotification,

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers';
 import { pino } from 'pino';
 import { Webhook } from 'standardwebhooks';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { type Channel, configureChannels, slack, webhook } from '../../../config/channels.ts';
+import { type Channel, configureChannels, slack, webhook } from '../../../messages/channels.ts';
 import { leaseNotification, readChannels } from '../../../db/destination/notifications/outbox.ts';
 import { createCountingPool } from '../../../db/destination/pool.ts';
 import { type Pool, type PoolClient, rowsOf, withClient } from '../../../db/pool.ts';

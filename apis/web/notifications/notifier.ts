@@ -1,5 +1,5 @@
 // Runs the notifications of a web process. Each channel has its own loops, so a slow one delays no other.
-import { type ConfiguredChannel, faultsOfCredentials } from '../../../config/channels.ts';
+import { type ConfiguredChannel, faultsOfCredentials } from '../../../messages/channels.ts';
 import { readChannels } from '../../../db/destination/notifications/outbox.ts';
 import { deleteAbandonedChannels } from '../../../db/destination/notifications/troubles.ts';
 import { createCountingPool } from '../../../db/destination/pool.ts';

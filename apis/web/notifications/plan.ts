@@ -1,6 +1,6 @@
 // Compares the troubles with those that a channel knows, and writes the resulting notifications to its outbox.
 import { isDeepStrictEqual } from 'node:util';
-import type { ConfiguredChannel } from '../../../config/channels.ts';
+import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import {
   beginLook,
   type CauseCount,

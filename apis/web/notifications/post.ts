@@ -1,6 +1,6 @@
 // Posts a report to a channel. No result and no error contains its URL, which is a secret.
 import { unescape } from 'node:querystring';
-import type { ConfiguredChannel } from '../../../config/channels.ts';
+import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import { follow } from '../../../runtime/abort.ts';
 import { isSecret, signatureOf, standardKeyOf } from '../../../runtime/signatures.ts';

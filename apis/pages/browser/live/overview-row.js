@@ -29,7 +29,7 @@ const PLACES = {
 const lettersAt = (filter) => `desk?${new URLSearchParams(filter)}#groups`;
 
 /** Says what is wrong, in the language of the page. @param {LivePage} page @param {Problem} problem @param {string} now */
-export function problemNote({ text: { text, count, known }, formats }, problem, now) {
+export function problemNote({ text: { count, known }, formats }, problem, now) {
   const { code, name = '', detail = '', since } = problem;
   const n = problem.count ?? 0;
   const age = formats

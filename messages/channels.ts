@@ -1,5 +1,5 @@
 // The channels in the option `notify`. The web process sends to them (apis/web/notifications/).
-import { fieldsOf } from '../messages/body.ts';
+import { fieldsOf } from './body.ts';
 import { DURATION_PATTERN, faultOfDuration, parseDuration } from '../runtime/configuration.ts';
 import { faultOfOptions, optionsOf } from '../runtime/options.ts';
 import { isSecret, isStandardSecret } from '../runtime/signatures.ts';
