@@ -6,7 +6,7 @@ import { learnTables } from '../../db/destination/descriptions.ts';
 import { createCountingPool, createWebPool, createVerifyPool } from '../../db/destination/pool.ts';
 import { registerPrefix, WrongPrefixError } from '../../db/destination/prefix.ts';
 import { createUserSessions } from '../../db/destination/user-sessions.ts';
-import type { Channel } from '../../messages/channels.ts';
+import type { ConfiguredChannel } from '../../messages/channels.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { checkForBroker, checkForWeb } from '../../messages/plugin.ts';
@@ -55,7 +55,7 @@ const TIMEOUTS = { statementTimeout: 5_000, queryTimeout: 8_000 };
 /** The parts of the config that the web process reads besides the kinds. */
 interface WebConfig {
   warnings?: readonly string[];
-  notify?: readonly Channel[];
+  notify?: readonly ConfiguredChannel[];
   sources?: Readonly<Record<string, ConfiguredSource>>;
 }
 

@@ -36,7 +36,7 @@ export function problemNote({ text: { count, known }, formats }, problem, now) {
     .duration(since ? Math.max(1000, Date.parse(now) - Date.parse(since)) : n * 1000)
     .replace(/\.$/, '');
   // A newer server may report a problem that this page has no text for.
-  const key = /** @type {Parameters<typeof text>[0]} */ (`problem.${code}`);
+  const key = /** @type {Parameters<typeof count>[0]} */ (`problem.${code}`);
   const said = foreignText(known(key, '') === '' ? problem.text : count(key, n, { name, detail, age }));
   const place = PLACES[code];
   const reason =
