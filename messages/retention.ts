@@ -48,11 +48,11 @@ export const retentionHint = (kinds: Kinds, what: 'it' | 'them' = 'it'): string 
   hasRetention(kinds) ? ` Retention may have deleted ${what}.` : '';
 
 /**
- * Milliseconds after which the broker drops the copy of a dead letter, or undefined if it does not. Messages only expire at the head of a
- * queue, so no kind may keep its copies for longer than the project does.
+ * Milliseconds after which the broker drops the copy of a dead letter, or undefined if it does not. A copy must not outlast its message, through
+ * which `erase` finds it. Messages only expire at the head of a queue, so no kind may keep its copies for longer than the project does.
  */
 export function expirationOf(kinds: Kinds, kind: string): number | undefined {
-  const time = Math.min(retentionOf(kinds).discarded, retentionOf(kinds, kinds.get(kind)).discarded);
+  const time = Math.min(...Object.values(retentionOf(kinds)), ...Object.values(retentionOf(kinds, kinds.get(kind))));
   return time === Infinity ? undefined : time;
 }
 

@@ -24,8 +24,8 @@ test('a project keeps everything by default, and a kind overrides the project fi
   ]);
   expect(['mail', 'payment', 'unknown'].map((name) => expirationOf(kinds, name))).toEqual([
     2 * DAY,
-    90 * DAY,
-    90 * DAY,
+    30 * DAY,
+    30 * DAY,
   ]);
   expect([kinds, kindsWith({ stored: '30d' })].map(auditRetentionOf)).toEqual([90 * DAY, Infinity]);
 });

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { createWebClient, type WebClient } from '../apis/web/client.ts';
 import type { Balance } from '../apis/web/balance/schema.ts';
 import type { Erasure } from '../apis/web/erasure/routes.ts';
+import { selectedIds } from '../apis/web/erasure/selection.ts';
 import { openFeed } from '../apis/web/feed/client.fixture.ts';
 import { type EraseOptions, runErase } from '../cli/desk/erase.ts';
 import { createTerminal } from '../cli/desk/terminal.ts';
@@ -316,4 +317,18 @@ test('an erased row continues with its next change, and an erasure is finished o
   await reaches(id, { state: 'stored' });
   await isGone('Turing');
   expect(await rowsOf(pool, `select name from people where email = '4'`)).toEqual([{ name: 'anonymous' }]);
+});
+
+test('a key still selects a message that retention has deleted', async () => {
+  const id = await send('mail', 'gone@example.com', 'work', 'gone');
+  await reaches(id, { state: 'stored' });
+  await system.pool.query('delete from ingestion.messages where message_id = $1', [id]);
+  await system.pool.query(`insert into ingestion.totals_changes (kind, source, state, attempt, messages)
+                           select kind, source, 'stored', 1, 1 from ingestion.messages where kind = 'mail' limit 1`);
+  const select = (keep: 'forever' | { stored: string }) => {
+    const { kinds } = defineConfig({ kinds: [defineKind({ name: 'mail', data, handle: () => undefined })], keep });
+    return selectedIds({ kind: 'mail', key: 'gone' }, { deskPool: system.pool, kinds, sourceApis: [] });
+  };
+  expect(await select({ stored: '30d' })).toContain(id);
+  expect(await select('forever')).toEqual([]);
 });

@@ -108,7 +108,13 @@ function linesOf(report: Report, width: number): string[] {
   const missing =
     'A message that is still in the queue of its lane is only known once it was processed, and retention may have deleted a finished one.';
   if (messages.length === 0 && problems.length === 0)
-    return wrap(`No such message. Check what you have entered. ${missing}`, width);
+    return [
+      ...wrap(`No such message in the destination. Check what you have entered. ${missing}`, width),
+      ...paragraph(
+        report.id !== null,
+        'If the attempt log, the queues, the feed or the log files still had its content, that was erased all the same.',
+      ),
+    ];
   const what = counted(messages.length, 'message');
   const done =
     problems.length > 0 ? ' from the destination' : ' from the destination, the attempt log, the queues and the feed';

@@ -50,14 +50,14 @@ export async function findExisting(pool: Pool, candidates: readonly string[]): P
   return rows.flat().filter((id) => id !== null);
 }
 
-/** Skips through the index from one owner to the next. */
+/** Skips through the index from one owner to the next. Retention may have deleted all messages of a token. */
 async function readOwners(pool: Pool): Promise<string[]> {
   const text = `
     with recursive owners (owner) as (
       select min(owner) from ingestion.messages
       union all select (select min(owner) from ingestion.messages where owner > o.owner) from owners o where o.owner is not null
     )
-    select owner from owners where owner is not null limit ${MOST_OWNERS}`;
+    (select owner from owners where owner is not null limit ${MOST_OWNERS}) union select 'token:' || name from ingestion.api_tokens`;
   return (await rowsOf<[string]>(pool, { rowMode: 'array', text })).flat();
 }
 

@@ -3,6 +3,7 @@ import Type, { type Static } from 'typebox';
 import { findByRowKey, findInGroup, findInvalid } from '../../../db/destination/erasure/find.ts';
 import { findExisting, possibleIdsOf } from '../../../db/destination/keys.ts';
 import { namesOf } from '../../../messages/kind.ts';
+import { hasRetention } from '../../../messages/retention.ts';
 import { reasonOf } from '../../../runtime/logger.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
@@ -65,7 +66,9 @@ async function findSelected(selection: Selection, services: SelectionServices): 
   return onDestination(async () => {
     const possible = values.length === 1 ? await possibleIdsOf(pool, kinds, values.join(), names) : [];
     const sent = await withInvalid(await findExisting(pool, possible), possible);
-    return sent.length > 0 ? sent : findByRowKey(pool, names, values);
+    const found = sent.length > 0 ? sent : await findByRowKey(pool, names, values);
+    // Other stores may still have a message that retention has deleted.
+    return found.length === 0 && hasRetention(kinds) ? possible : found;
   });
 }
 

@@ -38,7 +38,8 @@ export async function eraseDeletedRows(client: PoolClient, rows: readonly KeptMe
       ), superseded as (
         -- A deletion that has been attempted has overwritten these columns itself. A discarded letter stays discarded.
         update ingestion.messages
-           set title = case when state = 'discarded' then kind || ' ' || row_key end, error_stack = null, failures = null, error_message = case when state = 'discarded' then '${ERASED_TEXT}' end,
+           set title = case when state = 'discarded' then kind end, error_stack = null, failures = null,
+               error_message = case when state = 'discarded' then '${ERASED_TEXT}' end,
                cause_key = case when state = 'discarded' then md5(concat_ws(e'\\n', reason, error_kind, '${ERASED_TEXT}'))::uuid end
          where message_id = any ($1::uuid[]) and (state = 'discarded' or attempt = 0)
       )
