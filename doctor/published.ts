@@ -11,24 +11,23 @@ export async function checkPublished(report: Report, open: () => Promise<OpenedT
   if (opened.stopped.some(({ problem }) => problem === 'locked')) opened = await setTimeout(BRIEF_LOCK).then(open);
   const { tables, stopped } = opened;
   for (const { table, reason } of stopped) report.problem('tables', `${table} cannot be published: ${reason}`);
-  if (stopped.length === 0)
-    for (const unused of unusedExceptions(tables))
-      report.warning(
-        'tables',
-        `${unused}, but none of its tables has such a column. If the name is misspelled, the column is published`,
-      );
+  if (stopped.length === 0) for (const warning of warningsOfUnused(tables)) report.warning('tables', warning);
   if (tables.length > 0) report.ok('tables', `can publish ${tables.map(({ shape }) => shape.name).join(', ')}`);
   return stopped.length === 0;
 }
 
-/** A table that a pattern matches may lack a column in `except`, but at least one of them should have it. */
-function unusedExceptions(tables: OpenedTables['tables']): string[] {
+/** A table that a pattern matches may lack a column in `except` or `hide`, but at least one of them should have it. */
+function warningsOfUnused(tables: OpenedTables['tables']): string[] {
   const isUsed = new Map<string, boolean>();
   for (const { shape, targets } of tables)
-    for (const { pattern, except = [] } of targets.flatMap(({ given }) => given ?? []))
-      for (const name of except) {
-        const text = `except of ${pattern ?? shape.name} names ${name}`;
-        isUsed.set(text, isUsed.get(text) === true || shape.columns.some(({ plainName }) => plainName === name));
-      }
+    for (const { kind, pattern, except = [] } of targets.flatMap(({ given }) => given ?? []))
+      for (const [option, names, result] of [
+        ['except', except, 'published'],
+        ['hide', (kind.verbatim && kind.hide) ?? [], 'shown'],
+      ] as const)
+        for (const name of names) {
+          const text = `${option} of ${pattern ?? shape.name} names ${name}, but none of its tables has such a column. If the name is misspelled, the column is ${result}`;
+          isUsed.set(text, isUsed.get(text) === true || shape.columns.some(({ plainName }) => plainName === name));
+        }
   return [...isUsed].flatMap(([text, used]) => (used ? [] : text));
 }

@@ -113,6 +113,7 @@ test('options that do not fit stop the table, and the reason shows no hidden val
   const reasonOf = async (given: SourceTables) => (await open(given)).stopped[0]?.reason;
   for (const [options, reason] of [
     [{ except: ['pasword'] }, 'has no column pasword, which except names'],
+    [{ hide: ['pasword'] }, 'has no column pasword, which hide names'],
     [{ except: ['id'] }, 'Column id belongs to the key'],
     [{ where: 'is_tset' }, 'column "is_tset" does not exist'],
     [{ where: 'id' }, 'is not a valid condition'],

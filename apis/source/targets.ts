@@ -200,7 +200,7 @@ function refuseRenamed(given: AttachedTable, { shape, definition }: Opening, hid
 type Column = TableShape['columns'][number];
 
 /** The columns in the data of a target's messages. Throws a `TableTrouble` if the config does not fit the table. */
-function columnsOf({ columns: wanted, except = [], pattern }: AttachedTable, shape: TableShape): Column[] {
+function columnsOf({ kind, columns: wanted, except = [], pattern }: AttachedTable, shape: TableShape): Column[] {
   const { name, columns, key } = shape;
   const has = (one: string) => columns.some(({ plainName }) => plainName === one);
   const visible = columns.filter(({ plainName }) => !except.includes(plainName));
@@ -217,6 +217,13 @@ function columnsOf({ columns: wanted, except = [], pattern }: AttachedTable, sha
       'column',
       `${name} has no column ${unknown.join(', ')}, which except names. It may be misspelled or renamed, and would then be published. ` +
         `${known}. Correct except in the config, and restart the source`,
+    );
+  const shown = pattern === undefined && kind.verbatim ? (kind.hide ?? []).filter((one) => !has(one)) : [];
+  if (shown.length > 0)
+    throw new TableTrouble(
+      'column',
+      `${name} has no column ${shown.join(', ')}, which hide names. It may be misspelled or renamed, and would then be shown. ` +
+        `${known}. Correct hide in the config, and restart all processes`,
     );
   const ofKey = key.find(({ plainName }) => except.includes(plainName));
   if (ofKey)
