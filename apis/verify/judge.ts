@@ -36,7 +36,8 @@ export function judgeRow(
   const mayBeCurrent = isCurrent || (exists && message?.version === null);
   const type = typeOf(source, destination, { evidence, exists, mayBeCurrent });
   if (type === undefined) return 'equal';
-  if (message?.state === 'discarded' || (message?.isEdited && mayBeCurrent)) return 'overruled';
+  if (message?.state === 'discarded' || (message?.isEdited && mayBeCurrent && message.state !== 'dead'))
+    return 'overruled';
   if (type === 'surplus' && table.deletes === 'keep' && isCurrent) return 'kept';
   if (source?.is_pending && !isCurrent) return 'in_flight';
   const differs = (n: number) => source?.columns && destination.columns && source.columns[n] !== destination.columns[n];

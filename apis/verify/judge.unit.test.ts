@@ -61,6 +61,11 @@ test.each<[string, string, Given]>([
   ['a discarded message', 'overruled', { source: 'a', message: { content: 'a', state: 'discarded' } }],
   ['an edited message', 'overruled', { source: 'a', message: { content: 'a', isEdited: true }, row: 'x' }],
   [
+    'an edit that has failed',
+    'missing, dead',
+    { source: 'a', message: { content: 'a', isEdited: true, state: 'dead' } },
+  ],
+  [
     'a lost change of an edited message',
     'different, unless in flight',
     { source: 'b', message: { content: 'a', isEdited: true }, row: 'x' },
