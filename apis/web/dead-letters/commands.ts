@@ -292,7 +292,7 @@ export function editOf(
   }
   if (kind === undefined) throw refuse(`there is no handler for messages of type "${letter.kind}"`);
   if (claimedMessageId(given) !== messageId) {
-    throw refuse(`message_id has to stay ${messageId}`);
+    throw refuse(`message_id has to stay ${messageId}. An edit replaces the whole body, so begin with the current one`);
   }
   const claimed = claimedMessageId(original);
   const received = claimed === messageId ? receivedOf(original) : undefined;

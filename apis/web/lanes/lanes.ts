@@ -142,7 +142,7 @@ export function registerLanes(app: HttpServer, services: LaneServices): void {
       throw new ApiError(
         404,
         'LANE_UNKNOWN',
-        `There is no lane ${name}. GET /v0/lanes lists all of them. A new lane appears when its first consumer has started.`,
+        `There is no lane ${name}. GET /v0/lanes and "order-ingestion lanes list" show all of them. A new lane appears when its first consumer has started.`,
       );
     });
   }

@@ -119,7 +119,7 @@ function describeOpen(trouble: Notification['troubles'][number], context: Report
 function describeOver(trouble: Trouble, context: ReportContext): string {
   switch (trouble.type) {
     case 'dead_letters':
-      return `Over: no dead letters${ofKinds(trouble, context)} are left with cause ${trouble.cause_key ?? ''}`;
+      return `Over: no dead letters${ofKinds(trouble, context)} are left with cause ${trouble.cause_key?.slice(0, 8) ?? ''}`;
     case 'lane_held':
       return `Over: lane ${trouble.lane} is no longer held`;
     case 'groups_blocked':
