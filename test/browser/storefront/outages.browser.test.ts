@@ -72,7 +72,8 @@ describeStorefront((shop, chromium) => {
     const context = await chromium.newContext();
     try {
       const page = await context.newPage();
-      expect(await loadsDespite(page, `${shop.url}/`, '**/live/state.js')).toBe(2);
+      // The script of the shop does not import this module. Otherwise, it would ask for it once more.
+      expect(await loadsDespite(page, `${shop.url}/`, '**/live/overview.js')).toBe(2);
     } finally {
       await context.close();
     }
