@@ -123,7 +123,7 @@ async function erase(ids: string[], options: EraseOptions = {}) {
   return { code, ...(JSON.parse(output) as Erasure & { problems: string[] }) };
 }
 
-/** Reads every row of every table. Bytes come as text, and whatever looks like Base64 is added in decoded form. */
+/** Reads every row of every table. Bytes come as text, and any text that looks like Base64 is added in decoded form. */
 async function dumpOf(url: string): Promise<Record<string, string>> {
   const tables = await queryOnce<{ name: string }>(
     url,

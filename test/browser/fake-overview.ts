@@ -4,7 +4,7 @@ import { type FoundMessage, FoundPage } from '../../apis/web/messages/search.ts'
 import { type KindOverview, Overview, type TableOverview } from '../../apis/web/overview/schema.ts';
 import { pageAt } from './fake-page.ts';
 
-/** What a fake web process says about its kinds, and the messages that a search can find. */
+/** The overview of a fake web process, and the messages that a search can find. */
 export interface MadeUpOverview extends Omit<Overview, 'as_of'> {
   findable: FoundMessage[];
 }
