@@ -196,7 +196,7 @@ export interface RetryOptions {
 export interface KeepOptions {
   /** For messages that have succeeded. */
   stored?: string | undefined;
-  /** For discarded and canceled messages, and for the copies in `dlq_queue`. */
+  /** For discarded and canceled messages. */
   discarded?: string | undefined;
 }
 
@@ -256,6 +256,12 @@ export const mapKinds = (kinds: Kinds, change: (kind: AnyKind) => AnyKind): Kind
 
 /** All names that the messages of a kind may have. */
 export const namesOf = ({ name, aliases = [] }: AnyKind): string[] => [name, ...aliases];
+
+/** The same for a name or an alias. A kind that the config lacks has only the given name. */
+export function namesFor(name: string, kinds: Kinds): string[] {
+  const known = kinds.get(name);
+  return known ? namesOf(known) : [name];
+}
 
 /** The kind that handles messages without a type. It never comes from a pattern. */
 export function primaryKindOf(kinds: Kinds): AnyKind | undefined {

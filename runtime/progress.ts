@@ -38,8 +38,8 @@ export function createProgress(output: Output = process.stderr, now = () => perf
 }
 
 /** A number with its noun, such as `1,200 rows`. */
-export const counted = (count: number, noun: string): string =>
-  `${count.toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`;
+export const counted = (count: number, one: string, many = `${one}s`): string =>
+  `${count.toLocaleString('en-US')} ${count === 1 ? one : many}`;
 
 /** The bar has 10 to 30 cells, depending on the `room` that the text leaves. */
 function barOf(share: number, room: number): string {

@@ -1,6 +1,6 @@
 // Selects and counts by kind. Stored messages keep the name that their kind had, which may be an alias by now.
 import Type from 'typebox';
-import { type Kinds, namesOf } from '../../messages/kind.ts';
+import { type Kinds, namesFor } from '../../messages/kind.ts';
 
 export const KindAsked = Type.Optional(
   Type.String({ minLength: 1, maxLength: 255, description: 'The name of a kind of message. Its aliases match too.' }),
@@ -8,11 +8,8 @@ export const KindAsked = Type.Optional(
 export const KindQuery = Type.Object({ kind: KindAsked });
 
 /** All names under which the messages of a kind may be stored. Undefined if no kind was asked for. */
-export function namesAsked(kind: string | undefined, kinds: Kinds): string[] | undefined {
-  if (kind === undefined) return undefined;
-  const known = kinds.get(kind);
-  return known ? namesOf(known) : [kind];
-}
+export const namesAsked = (kind: string | undefined, kinds: Kinds): string[] | undefined =>
+  kind === undefined ? undefined : namesFor(kind, kinds);
 
 export const currentName = (kind: string, kinds: Kinds): string => kinds.get(kind)?.name ?? kind;
 

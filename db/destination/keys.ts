@@ -1,6 +1,6 @@
 // Finds messages by their keys. The ID of a message is derived from its key, so this needs no index besides the primary key.
 import { timeOrderedId } from '../../messages/body.ts';
-import { type Kinds, namesOf } from '../../messages/kind.ts';
+import { type Kinds, namesFor } from '../../messages/kind.ts';
 import { HTTP_SOURCE, idOfKey, idOfReceived, idOfRequest, numberOfRow } from '../../messages/outgoing.ts';
 import { type Pool, rowsOf } from '../pool.ts';
 import { TOTALS_NOW } from './totals.ts';
@@ -29,14 +29,13 @@ export async function possibleIdsOf(
     [only],
   );
   const owners = senders.some(({ source }) => source === HTTP_SOURCE) ? await readOwners(pool) : [];
-  const candidates = senders.flatMap(({ kind: stored, source }) => {
-    const known = kinds.get(stored);
-    return (known ? namesOf(known) : [stored]).flatMap((kind) =>
+  const candidates = senders.flatMap(({ kind: stored, source }) =>
+    namesFor(stored, kinds).flatMap((kind) =>
       source === HTTP_SOURCE
         ? [undefined, ...owners].map((owner) => idOfRequest(kind, owner, { key }))
         : [idOfKey({ system: source, kind, key }), idOfReceived(kind, key)],
-    );
-  });
+    ),
+  );
   return [...new Set(candidates)];
 }
 

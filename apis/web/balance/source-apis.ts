@@ -2,7 +2,7 @@ import Type, { type Static, type TSchema } from 'typebox';
 import { Value } from 'typebox/value';
 import { fieldsOf } from '../../../messages/body.ts';
 import { follow } from '../../../runtime/abort.ts';
-import { reasonOf } from '../../../runtime/logger.ts';
+import { type Logger, reasonOf } from '../../../runtime/logger.ts';
 import { ApiError } from '../../http/errors.ts';
 import type { SourceApi } from '../configuration.ts';
 
@@ -52,6 +52,21 @@ export async function readSource(api: SourceApi): Promise<SourceAnswer> {
   const answer = await ask(api, '/v0/process', SourceAnswer);
   if (answer.system !== api.system) throw new Error(`${api.url} is the API of ${answer.system}`);
   return answer;
+}
+
+/** Asks all sources at once. The answer of one that does not respond is undefined. */
+export async function readSources(
+  apis: readonly SourceApi[],
+  logger: Logger,
+): Promise<Map<string, SourceAnswer | undefined>> {
+  const answers = apis.map(async (api) => {
+    const answer = await readSource(api).catch((err: unknown) => {
+      logger.debug({ err, system: api.system }, 'a source API does not respond');
+      return undefined;
+    });
+    return [api.system, answer] as const;
+  });
+  return new Map(await Promise.all(answers));
 }
 
 /** Rejects with an `ApiError` (503) if the API does not respond within `timeout` milliseconds, or if the response does not match the schema. */

@@ -2,7 +2,7 @@
 import Type, { type Static } from 'typebox';
 import { findByRowKey, findInGroup, findInvalid } from '../../../db/destination/erasure/find.ts';
 import { findExisting, possibleIdsOf } from '../../../db/destination/keys.ts';
-import { namesOf } from '../../../messages/kind.ts';
+import { namesFor } from '../../../messages/kind.ts';
 import { hasRetention } from '../../../messages/retention.ts';
 import { reasonOf } from '../../../runtime/logger.ts';
 import { counted } from '../../../runtime/progress.ts';
@@ -55,8 +55,7 @@ async function findSelected(selection: Selection, services: SelectionServices): 
     return onDestination(() => withInvalid(selection.message_ids.map((id) => id.toLowerCase())));
   if ('table' in selection) return idsOfRow(selection, services);
 
-  const known = kinds.get(selection.kind);
-  const names = known ? namesOf(known) : [selection.kind];
+  const names = namesFor(selection.kind, kinds);
   plainText('kind', selection.kind);
   if ('group' in selection) {
     plainText('group', selection.group);

@@ -70,7 +70,7 @@ export async function deliverNext(context: DeliveryContext, channel: ConfiguredC
   });
 }
 
-export function releaseOf(
+function releaseOf(
   posted: Posted,
   { failures, rejections }: Pick<Leased<unknown>, 'failures' | 'rejections'>,
 ): Release {

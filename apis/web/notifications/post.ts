@@ -97,7 +97,7 @@ function failureOf({ status, headers }: Response, explanation: string): Posted {
 }
 
 /** Converts seconds or a date to milliseconds from `now`. */
-export function parseRetryAfter(header: string | null, now: number): number | undefined {
+function parseRetryAfter(header: string | null, now: number): number | undefined {
   const wait = /^\d+(\.\d+)?$/.test(header ?? '') ? Number(header) * 1_000 : Date.parse(header ?? '') - now;
   return Number.isNaN(wait) ? undefined : Math.min(Math.max(0, Math.ceil(wait)), LONGEST_RETRY_AFTER);
 }

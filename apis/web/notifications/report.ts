@@ -1,6 +1,7 @@
 // Puts a notification into words. Texts from messages are kept apart from our own, so that a chat can treat them as untrusted.
 import type { Example } from '../../../db/destination/notifications/troubles.ts';
 import { causeUnder } from '../../../messages/cause.ts';
+import { counted } from '../../../runtime/progress.ts';
 import type { Notification, Trouble } from './trouble.ts';
 
 /** What is read when a notification is sent, by the key of its trouble. */
@@ -45,7 +46,6 @@ const SECTIONS: Record<Trouble['type'], string> = {
 const LONGEST = 500;
 
 const number = (count: number): string => count.toLocaleString('en-US');
-const counted = (count: number, noun: string): string => `${number(count)} ${noun}${count === 1 ? '' : 's'}`;
 export const shorten = (text: string, longest = LONGEST): string =>
   text.length > longest ? `${text.slice(0, longest - 1).toWellFormed()}…` : text;
 

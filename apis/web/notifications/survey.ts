@@ -10,7 +10,7 @@ import { laneQueue } from '../../../rabbitmq/topology.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { isConclusive, type TableResult, unaccountedIn } from '../../verify/result.ts';
-import { readSource, type SourceAnswer } from '../balance/source-apis.ts';
+import { readSources, type SourceAnswer } from '../balance/source-apis.ts';
 import type { SourceApi } from '../configuration.ts';
 import type { QueueDepths } from '../queue-depths.ts';
 import { type LineCounts, linesOf } from '../waiting/counts.ts';
@@ -62,10 +62,7 @@ export function createSurvey(context: SurveyContext): () => Promise<Survey> {
       return { states, served };
     }),
     lines: shared(async () => linesOf(await context.readLines(), context)),
-    answers: shared(async () => {
-      const ask = async (api: SourceApi) => [api.system, await readSource(api).catch(() => undefined)] as const;
-      return new Map(await Promise.all(sourceApis.map(ask)));
-    }),
+    answers: shared(() => readSources(sourceApis, logger)),
     verifications: shared(() => readVerifications<TableResult>(pool)),
   };
   return async () => {

@@ -9,7 +9,7 @@ import { shareReading } from '../../../runtime/abort.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { TableResult } from '../../verify/result.ts';
 import { createReceivedReader } from '../balance/received.ts';
-import { readSource } from '../balance/source-apis.ts';
+import { readSources } from '../balance/source-apis.ts';
 import { currentName } from '../by-kind.ts';
 import type { ReceivingSource } from '../plugin.ts';
 import { onDestination } from '../requests.ts';
@@ -51,19 +51,7 @@ export function registerOverview(
   const named = Object.entries(sources).flatMap(([source, { attached }]) =>
     (attached?.tables ?? []).map((target) => ({ ...target, table: filledIn(target.table, ''), source })),
   );
-  const readAnswers = shareReading(
-    async () => {
-      const answers = sourceApis.map(async (api) => {
-        const answer = await readSource(api).catch((err: unknown) => {
-          logger.debug({ err, system: api.system }, 'a source API does not respond');
-          return undefined;
-        });
-        return [api.system, answer] as const;
-      });
-      return new Map(await Promise.all(answers));
-    },
-    sharedFor(5, 1_500, 10_000),
-  );
+  const readAnswers = shareReading(() => readSources(sourceApis, logger), sharedFor(5, 1_500, 10_000));
   const readReceived = shareReading(createReceivedReader(services, receiving), sharedFor(5, 5_000, 15_000));
   const readDrifts = shareReading(
     () => withClient(pool, (client) => readDrift(client, kinds)),

@@ -1,5 +1,6 @@
 // Decides what is wrong. The pages and the terminal only show the result, so they always agree.
 import type { Drift } from '../../../db/destination/follow/drift.ts';
+import { counted } from '../../../runtime/progress.ts';
 import type { KindOverview, Overview, Problem, TableOverview, Verdict } from './schema.ts';
 
 type Judged = 'verdict' | 'problems';
@@ -61,9 +62,6 @@ export function judge(facts: Facts, now: Date): Overview {
   const overall = worstOf([verdict, ...ofParts.map(({ severity }) => severity)]);
   return { as_of: now.toISOString(), verdict: overall, problems, kinds, tables };
 }
-
-const counted = (count: number, one: string, many = `${one}s`): string =>
-  `${count.toLocaleString('en-US')} ${count === 1 ? one : many}`;
 
 const BROKER_UNAVAILABLE: Problem = {
   code: 'broker_unavailable',

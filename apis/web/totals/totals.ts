@@ -28,7 +28,7 @@ export function registerTotals(app: HttpServer, { pool, kinds }: { pool: Pool; k
 }
 
 /** Rejects with the database error. */
-export async function readShownTotals(pool: Pool, kinds: Kinds, only?: readonly string[]): Promise<Totals> {
+async function readShownTotals(pool: Pool, kinds: Kinds, only?: readonly string[]): Promise<Totals> {
   const withSteps = [...kinds.values()].flatMap((kind) => (kind.steps ? namesOf(kind) : []));
   const [totals, nextDue] = await Promise.all([
     readTotals(pool, withSteps, only),

@@ -1,11 +1,11 @@
 import Type from 'typebox';
 import { cancelMessage, runMessageNow } from '../../../db/destination/line/later.ts';
 import { readScheduled } from '../../../db/destination/waiting/scheduled.ts';
-import { namesOf } from '../../../messages/kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { maxAttemptsOf } from '../../../messages/retries.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { namesAsked } from '../by-kind.ts';
 import { onDestination, pageOf, writeCursor } from '../requests.ts';
 import { After, Limit, MessageParams, named, Next, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -74,9 +74,7 @@ export function registerScheduled(app: HttpServer, services: ScheduledServices):
 
   app.get('/v0/scheduled-messages', { onRequest: guard.reading, schema: listSchema }, async (request) => {
     const { kind, limit } = request.query;
-    const known = kinds.get(kind ?? '');
-    const names = known ? namesOf(known) : kind === undefined ? undefined : [kind];
-    const asked = { kinds: names, limit: limit + 1, after: readTimeCursor(request.query.after) };
+    const asked = { kinds: namesAsked(kind, kinds), limit: limit + 1, after: readTimeCursor(request.query.after) };
     const keyOf = await keysFor(request, services);
     const [rows, { scheduled }] = await onDestination(() => Promise.all([readScheduled(pool, asked), readLines()]));
     const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.due, last.messageId));
