@@ -77,7 +77,10 @@ test('rejects an unknown lane and says what to do', async () => {
   const answer = await post('/v0/lanes/lane_purchase/pause', token);
   expect([answer.statusCode, answer.json()]).toMatchObject([
     404,
-    { code: 'LANE_UNKNOWN', message: expect.stringMatching(/no lane lane_purchase\. GET \/v0\/lanes lists/) as string },
+    {
+      code: 'LANE_UNKNOWN',
+      message: expect.stringMatching(/no lane lane_purchase\. GET \/v0\/lanes .*lanes list/) as string,
+    },
   ]);
   expect((await post('/v0/lanes/a%00b/resume', token)).statusCode).toBe(400);
   expect(await audited()).toEqual([]);
