@@ -89,6 +89,8 @@ test('a port that another program uses is reported with that program', async () 
   const [found] = await complaints({ CONSUMER_HTTP_PORT: String(port) }, 'consumer');
   expect(found).toMatchObject({ status: 'warning' });
   expect(found?.message).toMatch(new RegExp(`port ${port} is in use by .+ set CONSUMER_HTTP_PORT to another port`));
+  const ofStart = await complaints({ CONSUMER_HTTP_PORT: '', CONSUMER_PORT: String(port) }, 'consumer');
+  expect(messagesOf(ofStart)).toMatch(new RegExp(`port ${port} is in use by .+ set CONSUMER_PORT to another port`));
 });
 
 test('web processes need a place for their secrets', async () => {

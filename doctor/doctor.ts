@@ -102,7 +102,8 @@ async function checksOf(
   const consumer = readConsumerConfiguration(env);
   const web = readWebConfiguration(env);
   const { KAFKA_URL, KAFKA_RELAY_HTTP_PORT } = readConfiguration(kafkaRelaySettings, env);
-  const { CONSUMERS: consumers } = readConfiguration(launcherSettings, env);
+  const launcher = readConfiguration(launcherSettings, env);
+  const consumers = launcher.CONSUMERS;
   const ttl = consumer.attemptLogTtl;
   // A valid config has a kind. Without it, we know neither the tables nor the names of our queues.
   const hasConfig = kinds.size > 0;
@@ -205,7 +206,9 @@ async function checksOf(
   const running = (name: string, setting: string, urls: readonly string[], token?: string): Check[] =>
     urls.map((url) => ({ subject: name, run: (report) => checkProcess(report, { name, url, setting, token }) }));
   const webUrl = [env.INGESTION_URL, env.BALANCE_URL].find((url = '') => /^https?:/.test(url) && URL.canParse(url));
-  const webUrls = webUrl ? [webUrl] : at(web.http.port);
+  /** The command start has its own setting for the port of a process. */
+  const runningAt = (name: string, own: string, port: number, ofStart: 'CONSUMER_PORT' | 'WEB_PORT') =>
+    env[ofStart] && !env[own] ? running(name, ofStart, at(launcher[ofStart])) : running(name, own, at(port));
   const sourceToken = env.SOURCE_API_TOKEN ?? '';
   const apis = listSourceApis(env.SOURCE_API_URLS ?? '').flatMap(({ system: name, url }) =>
     running(`source ${name}`, isHere(url) ? 'HTTP_PORT' : 'SOURCE_API_URLS', [url], sourceToken),
@@ -231,10 +234,12 @@ async function checksOf(
       ? [
           ...ofPlugins.flat(),
           ...[destination, attemptLog, desk],
-          ...running('consumer', 'CONSUMER_HTTP_PORT', at(consumer.http.port)),
+          ...runningAt('consumer', 'CONSUMER_HTTP_PORT', consumer.http.port, 'CONSUMER_PORT'),
           ...ofWeb,
           ...(notify.length > 0 ? [notifications] : []),
-          ...running('web', 'WEB_HTTP_PORT', webUrls),
+          ...(webUrl
+            ? running('web', 'WEB_HTTP_PORT', [webUrl])
+            : runningAt('web', 'WEB_HTTP_PORT', web.http.port, 'WEB_PORT')),
           ...running('webhook intake', 'INTAKE_PORT', web.intake ? at(web.intake.port, web.intake.host) : []),
           ...apis,
         ]
