@@ -12,7 +12,7 @@ import {
   withFollowUps,
 } from '../messages/follow-ups.ts';
 import type { Send } from '../messages/send.ts';
-import { groupHoldOf } from '../messages/group-hold.ts';
+import { type GroupHold, groupHoldOf } from '../messages/group-hold.ts';
 import type { AnyKind, Kinds } from '../messages/kind.ts';
 import { MessageLog } from '../messages/log.ts';
 import type { Attempt, Deletion, Message, Outcome } from '../messages/message.ts';
@@ -188,7 +188,11 @@ function leave(run: Run): void {
 }
 
 /** Returns the hold that an error requests for the group of a message. Without a group, the error applies to the lane or the message. */
-export const holdOf = ({ placement }: Message, error: unknown) => (placement?.group ? groupHoldOf(error) : undefined);
+export function holdOf({ placement, content }: Message, error: unknown): GroupHold | undefined {
+  const hold = placement?.group ? groupHoldOf(error) : undefined;
+  const mask = content && 'kind' in content ? content.mask : undefined;
+  return mask && hold?.service !== undefined ? { service: mask(hold.service) } : hold;
+}
 
 export const attemptOf = (message: Message, outcome: Outcome, durationMs?: number, turn?: number): Attempt => ({
   message,

@@ -128,9 +128,8 @@ function collect(value: unknown, found: Set<string>, depth = 0): void {
     for (const part of Object.values(value)) collect(part, found, depth + 1);
 }
 
-/** Lower case, with every character in its place. */
-const folded = (text: string): string =>
-  text.replace(/\p{Lu}/gu, (letter) => (letter.toLowerCase().length === letter.length ? letter.toLowerCase() : letter));
+/** Lower case, with every character in its place. İ would become two characters, and the lower case of Σ depends on its neighbors. */
+const folded = (text: string): string => text.replaceAll('İ', 'I').toLowerCase().replaceAll('ς', 'σ');
 
 /** In characters. A shorter value only counts as a word of its own. */
 const SHORT = 4;

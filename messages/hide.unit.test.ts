@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { holdOf } from '../consumer/handlers.ts';
 import { createDecide } from '../consumer/outcome.ts';
-import { defineConfig, defineKind, kindsOf, Type } from '../index.ts';
+import { defineConfig, defineKind, kindsOf, Type, Unavailable } from '../index.ts';
 import { createEmbeddedLogger } from '../runtime/logger.ts';
 import { contentOf, titleOf } from './content.ts';
 import { failureOf } from './failure.ts';
@@ -67,6 +68,18 @@ test('errors, stacks, titles and records are masked before they are stored', () 
   expect(outcome.error?.stack).toContain(`Caused by: Error: no mailbox ${HIDDEN}`);
   expect(titleOf('mail', body, kinds)).toBe(title);
   expect(recordedAttempt(contentOf(message, kinds), undefined, message)).toEqual({ title });
+});
+
+test('the service that a group waits for is masked', () => {
+  const message = { ...messageOf(JSON.stringify(body)), placement: { lane: 'mail', group: 'a' } };
+  contentOf(message, kinds);
+  const error = new Unavailable(`the mailbox ${EMAIL}`, { scope: 'group' });
+  expect(holdOf(message, error)).toEqual({ service: `the mailbox ${HIDDEN}` });
+});
+
+test('a value is found in another case, also if that changes the form of a letter', () => {
+  const mask = maskOf(['city'], [{ city: 'istanbul' }, { city: 'βολος' }]);
+  expect(mask('İSTANBUL or ΒΟΛΟΣ, ΒΟΛΟΣΑ?')).toBe(`${HIDDEN} or ${HIDDEN}, ${HIDDEN}Α?`);
 });
 
 test('the error of a body that is not JSON quotes nothing of it', () => {
