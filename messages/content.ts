@@ -19,7 +19,7 @@ import { groupOf } from './line.ts';
 import type { Content, Deletion, Message } from './message.ts';
 import { metadataOf, receivedOf } from './received.ts';
 import { titleOfRow } from './source-table.ts';
-import { learnKind } from './table-patterns.ts';
+import { hideOf, learnKind } from './table-patterns.ts';
 
 const UNTRUSTED =
   'it brings a change of a table, but only the RabbitMQ users in SOURCE_USERS, and that of the consumer, can change what is stored. ' +
@@ -159,11 +159,11 @@ export const LONGEST_TITLE = 256;
 /** Undefined if the title cannot be read. Never throws. */
 export function titleOf(kind: string, body: unknown, kinds: Kinds): string | undefined {
   try {
-    const { deleted, key } = fieldsOf(body);
+    const { deleted, key, origin } = fieldsOf(body);
     const isDeletion = typeof deleted === 'string' && key !== undefined;
     const title: unknown = isDeletion ? titleOfRow(kind, fieldsOf(key)) : kinds.get(kind)?.title(body);
     if (typeof title !== 'string') return undefined;
-    const hide = kinds.get(kind)?.hide;
+    const hide = hideOf(kinds, kind, origin);
     return storableText((hide ? maskOf(hide, body)(title) : title).slice(0, LONGEST_TITLE));
   } catch {
     return undefined;

@@ -1,5 +1,6 @@
 // Turns the `tables` of a source in the config into targets: pairs of a table and a kind.
 import { BodyError, fieldsOf } from './body.ts';
+import { type Hide, hideFields } from './hide.ts';
 import type { AnyKind, Kinds } from './kind.ts';
 import type { AttachedTable, ConfiguredTables, SourceTable, SourceTables, TablePattern } from './source-table.ts';
 import { filledIn, identityOf, isPattern, matches, specificityOf } from './table-names.ts';
@@ -114,4 +115,25 @@ export function learnKind(
     return { ...target, kind };
   }
   return undefined;
+}
+
+/** The fields that a kind hides. `origin` names the source and the table, because this process may not have learned the kind of a pattern yet. */
+export function hideOf(kinds: Kinds, name: string, origin: unknown): Hide | undefined {
+  const known = kinds.get(name);
+  const { system, table } = fieldsOf(origin);
+  if (known || typeof system !== 'string' || typeof table !== 'string') return known?.hide;
+  const matching = [...kinds.values()].map(({ standsFor }) => standsFor?.(system, table)?.kind);
+  return matching.find((kind) => kind?.name === name)?.hide;
+}
+
+/** Whether `hideOf` can return fields for this kind, whatever the origin. */
+export function mayHide(kinds: Kinds, name: string): boolean {
+  const known = kinds.get(name);
+  return known ? known.hide !== undefined : [...kinds.values()].some(({ standsFor }) => standsFor);
+}
+
+/** Masks the hidden columns in the key of a source row. */
+export function shownKeyOf<Key>(kinds: Kinds, row: { source: string; table?: string; kind?: string }, key: Key): Key {
+  const hide = hideOf(kinds, row.kind ?? '', { system: row.source, table: row.table });
+  return hide ? (hideFields(hide, key) as Key) : key;
 }

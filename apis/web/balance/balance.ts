@@ -8,7 +8,9 @@ import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import { shareReading } from '../../../runtime/abort.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { type TableResult, unaccountedIn } from '../../verify/result.ts';
+import type { Kinds } from '../../../messages/kind.ts';
 import { HTTP_SOURCE } from '../../../messages/outgoing.ts';
+import { shownKeyOf } from '../../../messages/table-patterns.ts';
 import type { Services } from '../services.ts';
 import type { SourceApi } from '../configuration.ts';
 import type { ReceivingSource } from '../plugin.ts';
@@ -72,7 +74,7 @@ export function registerBalance(app: HttpServer, services: Services, receiving: 
         totals,
         received,
         failedDeletions,
-        verifications,
+        verifications: verifications.map((one) => withShownKeys(kinds, one)),
         lanes,
         drift,
         lines,
@@ -93,6 +95,12 @@ export function registerBalance(app: HttpServer, services: Services, receiving: 
     response: { 200: Balance },
   };
   app.get('/v0/balance', { onRequest: guard.reading, schema: balanceSchema }, () => read());
+}
+
+export function withShownKeys(kinds: Kinds, verification: Verification<TableResult>): Verification<TableResult> {
+  const { result } = verification;
+  const examples = result.examples.map((one) => ({ ...one, key: shownKeyOf(kinds, verification, one.key) }));
+  return { ...verification, result: { ...result, examples } };
 }
 
 interface SourceState {

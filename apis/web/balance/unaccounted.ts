@@ -1,5 +1,6 @@
 import Type, { type Static } from 'typebox';
 import { readUnknownMessages } from '../../../db/destination/totals.ts';
+import { shownKeyOf } from '../../../messages/table-patterns.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { SourceApi } from '../configuration.ts';
@@ -25,7 +26,7 @@ export const UnaccountedPage = named('UnaccountedPage', {
 /** `GET /v0/balance/{source}/unaccounted`: the rows that are missing in the balance. */
 export function registerUnaccounted(
   app: HttpServer,
-  { pool, sourceApis, guard }: Services,
+  { pool, kinds, sourceApis, guard }: Services,
   listings: readonly SourceListing[],
 ): void {
   const schema = {
@@ -69,7 +70,10 @@ export function registerUnaccounted(
         after = last && end < rows.length ? last.position : next;
         if (isEnd) break;
       } while (after !== null && found.length < query.limit && lookedAt < MOST_LOOKED_AT);
-      return { rows: found, next: after, looked_at: lookedAt };
+      const rows = found.map((row) =>
+        row.key ? { ...row, key: shownKeyOf(kinds, { ...row, source }, row.key) } : row,
+      );
+      return { rows, next: after, looked_at: lookedAt };
     },
   );
 }

@@ -9,6 +9,7 @@ import { writeJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { fullTypeOf, type Received, receivedOf } from '../../../messages/received.ts';
+import { hideOf, mayHide } from '../../../messages/table-patterns.ts';
 import { named, nullable } from '../schemas.ts';
 
 /** The number of bytes of an original payload that a response contains. */
@@ -116,8 +117,10 @@ type Named = Pick<KeptMessage, 'messageId' | 'kind'>;
 
 /** Masks the hidden fields in a body of this message. Every body that leaves the API passes through here. */
 export function withoutHidden(kinds: Kinds, { messageId, kind }: Named, body: Buffer): Buffer {
-  const hide = kinds.get(kind)?.hide;
-  return hide ? Buffer.from(writeJson(hideInBody(hide, parsedOfKept(messageId, body)))) : body;
+  if (!mayHide(kinds, kind)) return body;
+  const parsed = parsedOfKept(messageId, body);
+  const hide = hideOf(kinds, kind, fieldsOf(parsed).origin);
+  return hide ? Buffer.from(writeJson(hideInBody(hide, parsed))) : body;
 }
 
 function contentOf(kinds: Kinds, message: Named, body: Buffer | undefined): ShownContent {
@@ -136,7 +139,7 @@ export function createContentReader(pool: Pool, kinds: Kinds): (sized: Sized) =>
     const { messageId, cycle } = message;
     const start = message.body();
     if (size === null || start?.length === size) return contentOf(kinds, message, start);
-    if (start && !isReceived(messageId, start) && !kinds.get(message.kind)?.hide)
+    if (start && !isReceived(messageId, start) && !mayHide(kinds, message.kind))
       return { body: shownBytes(start, MOST_BODY_BYTES, size), received: null };
     // Only an edit changes the body of a received message, and it begins a new cycle.
     const key = `${messageId} ${cycle} ${size}`;
