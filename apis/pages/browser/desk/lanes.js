@@ -15,13 +15,13 @@ const BACKLOG = 100;
 const FEW = 5;
 
 /** `waiting`: for a service that is unavailable. @param {Lane} lane */
-export function laneStateOf({ paused_at: pausedAt, waits_for: service }) {
+function laneStateOf({ paused_at: pausedAt, waits_for: service }) {
   if (pausedAt !== null) return 'paused';
   return service === null ? undefined : 'waiting';
 }
 
 /** A system with a single lane that works as usual has nothing to show. @param {readonly Lane[]} lanes */
-export const isWorthShowing = (lanes) =>
+const isWorthShowing = (lanes) =>
   lanes.length > 1 ||
   lanes.some((lane) => laneStateOf(lane) !== undefined || (lane.ready ?? 0) >= BACKLOG || lane.line !== undefined);
 

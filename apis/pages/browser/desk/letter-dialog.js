@@ -61,14 +61,13 @@ export function createLetterDialog(page, loadLine) {
     `;
   }
 
-  const dialog = createMessageDialog(page, {
+  return createMessageDialog(page, {
     kind: 'letter',
     link: letterLink,
     path: '/v0/dead-letters',
     title: text('state.dead'),
     className: 'is-wide',
     refusals: { 401: text('letter.needs-login'), 404: text('letters.unknown') },
-    logIn: () => page.askLogin(),
     logOf: (/** @type {LetterDetails} */ { log }) => log,
     view: (letter) => html`
       ${facts(page, letter)} ${letter.line && loadLine()?.letterNote(letter, letter.line)} ${actions(letter)}
@@ -83,10 +82,6 @@ export function createLetterDialog(page, loadLine) {
       ${contents(page, letter)}
     `,
   });
-  page.session.onChange(dialog.hurry);
-  window.addEventListener('hashchange', dialog.followAddress);
-  dialog.followAddress();
-  return dialog;
 }
 
 /** @param {Desk} page @param {LetterDetails} letter */

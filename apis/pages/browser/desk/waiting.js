@@ -80,7 +80,6 @@ export function startWaitingDialog(page) {
     path: '/v0/messages',
     title: text('line.message'),
     refusals: { 401: shared('message.needs-login'), 404: shared('message.unknown') },
-    logIn: () => page.askLogin(),
     logOf: (/** @type {MessageDetails} */ { history }) => history,
     view(message) {
       const { state, line, next_attempt_at: due } = message;
@@ -94,9 +93,6 @@ export function startWaitingDialog(page) {
     },
   });
   reloads.add(dialog.hurry);
-  page.session.onChange(dialog.hurry);
-  window.addEventListener('hashchange', dialog.followAddress);
-  dialog.followAddress();
 }
 
 /** Lists the scheduled messages, soonest first. @param {Desk} page */

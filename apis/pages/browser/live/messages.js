@@ -235,7 +235,6 @@ export function startMessageDialog(page) {
     path: '/v0/messages',
     title: text('message.title'),
     refusals: { 401: text('message.needs-login'), 404: text('message.unknown') },
-    logIn: () => page.askLogin(),
     logOf: (/** @type {MessageDetails} */ { history }) => history,
     view: (details) =>
       messageView(page, details, {
@@ -244,9 +243,6 @@ export function startMessageDialog(page) {
         desk: 'desk',
       }),
   });
-  page.session.onChange(dialog.hurry);
-  window.addEventListener('hashchange', dialog.followAddress);
-  dialog.followAddress();
   return (/** @type {ServerFrame} */ frame) => {
     const open = messageLink.named(location.hash);
     if (frame.type === 'delta' && frame.attempts?.list.some(({ message_id: id }) => id === open)) dialog.hurry();

@@ -25,7 +25,7 @@ const hasTrouble = (/** @type {Row} */ { verdict }) => SEVERITY[verdict] >= SEVE
  * One row for each kind with its tables, and one for each table without a kind. Trouble comes first, then whatever is active. The order
  * does not depend on rates, so that rows stay where they are. @param {Overview} overview @returns {Row[]}
  */
-export function rowsOf({ kinds, tables }) {
+function rowsOf({ kinds, tables }) {
   const names = new Set(kinds.map(({ kind }) => kind));
   /** @type {Row[]} */
   const rows = [

@@ -17,6 +17,9 @@ export class RequestFailed extends Error {
 /** Whether repeating the request may succeed. @param {unknown} error */
 export const mayPass = (error) => error instanceof RequestFailed && (error.status === undefined || error.status >= 500);
 
+/** Whether the API responded that a login is required. @param {unknown} error */
+export const needsLogin = (error) => error instanceof RequestFailed && error.status === 401;
+
 /** @typedef {Record<string, string | undefined>} Query */
 /** @typedef {{ method?: string, signal: AbortSignal, headers?: Record<string, string>, body?: string }} Options */
 

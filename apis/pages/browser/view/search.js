@@ -4,7 +4,7 @@ import { searchTexts } from '../text/search-texts.js';
 import { openDialog } from './dialog.js';
 import { foreignText, icon, withValue } from './html.js';
 import { createList, PAUSE } from './list.js';
-import { ask, RequestFailed } from './request.js';
+import { ask, needsLogin } from './request.js';
 import { STATE_SYMBOLS } from './timeline.js';
 
 /** @import { FoundMessage as Found, FoundPage } from '../../../web/messages/search.ts' */
@@ -26,14 +26,14 @@ export function openSearch(page, typed, linkOf) {
   let words = typed;
   let state = '';
   let timer = 0;
-  let needsLogin = false;
+  let isRefused = false;
   /** @type {FoundPage | undefined} */
   let last;
   const isEmpty = () => words.trim() === '' && state === '';
 
   /** @param {{ after: string | undefined }} asked @param {AbortSignal} signal */
   async function read({ after }, signal) {
-    needsLogin = false;
+    isRefused = false;
     if (isEmpty()) return { items: [], next: null };
     try {
       const query = { q: words.trim() || undefined, state: state || undefined };
@@ -46,7 +46,7 @@ export function openSearch(page, typed, linkOf) {
         page.draw();
       }
     } catch (error) {
-      needsLogin = error instanceof RequestFailed && error.status === 401;
+      isRefused = needsLogin(error);
       throw error;
     }
   }
@@ -102,7 +102,7 @@ export function openSearch(page, typed, linkOf) {
     if (isEmpty()) return text('found.start');
     const share = formats.percent(Math.floor((last?.searched ?? 0) * 100) / 100);
     if (list.isBusy) return last ? `${text('searching')} ${share}` : text('searching');
-    if (list.failure !== '') return needsLogin ? text('found.login') : list.failure;
+    if (list.failure !== '') return isRefused ? text('found.login') : list.failure;
     const { length } = list.items;
     const result =
       list.next !== null
@@ -149,8 +149,8 @@ export function openSearch(page, typed, linkOf) {
       <p class="note" role="status">${said()}</p>
       <div class="cluster">
         ${button(text('found.continue'), list.more, list.next !== null)}
-        ${button(text('message.again'), () => search(), list.failure !== '' && !needsLogin && list.next === null)}
-        ${button(text('login.submit'), logIn, needsLogin || last?.keys_searched === false)}
+        ${button(text('message.again'), () => search(), list.failure !== '' && !isRefused && list.next === null)}
+        ${button(text('login.submit'), logIn, isRefused || last?.keys_searched === false)}
       </div>
     `,
     onClose() {

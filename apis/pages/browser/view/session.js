@@ -2,7 +2,7 @@ import { html, nothing } from 'lit-html';
 import { onDemand } from './dialog.js';
 import { byId, draw, foreignText, icon } from './html.js';
 import { recall, remember, storageKey } from './remembered.js';
-import { ask, DESK_TOKEN, post, RequestFailed, whyItFailed } from './request.js';
+import { ask, DESK_TOKEN, needsLogin, post, whyItFailed } from './request.js';
 
 /** @import { Page } from './page.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/login/routes.ts').Session>} Session */
@@ -20,9 +20,6 @@ const LEAST_PAUSE = 10_000;
 /** Whether to renew the session: in the second half of its lifetime, if the page was used. @param {Record<'madeAt' | 'endsAt' | 'usedAt' | 'now', number>} times milliseconds */
 export const isTimeToRenew = ({ madeAt, endsAt, usedAt, now }) =>
   now < endsAt && usedAt > madeAt && now - madeAt > Math.max(LEAST_PAUSE, (endsAt - madeAt) / 2);
-
-/** Whether the API responded that a login is required. @param {unknown} error */
-const needsLogin = (error) => error instanceof RequestFailed && error.status === 401;
 
 /**
  * Tracks who is logged in. Only the API knows whether a token is still valid, because the browser's clock may be wrong.

@@ -9,6 +9,7 @@ import { ask } from './request.js';
 /** @import { Relative, Relatives } from '../../../web/messages/relatives.ts' */
 /** @import { Text } from '../text/language.js' */
 /** @import { Page } from './page.js' */
+/** @import { SessionPage } from './session.js' */
 
 /**
  * `max_attempts` is the limit per cycle, if known.
@@ -36,13 +37,12 @@ const BEGINS_WITHIN = 20_000;
  * A dialog that shows one message and keeps it up to date. The URL fragment contains the message's ID, so that it can be
  * linked to, and the browser's back button closes the dialog.
  * @template {MessageDetails} Details
- * @param {Page} page
+ * @param {SessionPage} page
  * @param {{ kind: 'message' | 'letter', link: typeof import('./hash-link.js').messageLink, path: string, title: string,
  *   className?: string, refusals: Record<number, string>, logOf: (details: Details) => string,
- *   view: (details: Details) => unknown, logIn?: () => unknown }} how `path` of the API, without the ID. `refusals`: texts for error
- *   responses, by status. `logIn` is offered if the message requires a login
+ *   view: (details: Details) => unknown }} how `path` of the API, without the ID. `refusals`: texts for error responses, by status
  */
-export function createMessageDialog(page, { kind, link, path, title, className = '', refusals, logOf, view, logIn }) {
+export function createMessageDialog(page, { kind, link, path, title, className = '', refusals, logOf, view }) {
   const { text } = page.text;
   /** @type {ReturnType<typeof openDialog> | undefined} */
   let dialog;
@@ -89,7 +89,7 @@ export function createMessageDialog(page, { kind, link, path, title, className =
 
   function content() {
     if (details) return html`${failure === '' ? nothing : hint(failure, `${kind}-stale`)} ${view(details)}`;
-    const [label, run] = needsLogin && logIn ? [text('login.submit'), logIn] : [text('message.again'), poll.now];
+    const [label, run] = needsLogin ? [text('login.submit'), () => page.askLogin()] : [text('message.again'), poll.now];
     return failure === ''
       ? html`<p class="unseen" role="status">${text('message.loading')}</p>
           <p class="bone bone-line"></p>
@@ -107,24 +107,28 @@ export function createMessageDialog(page, { kind, link, path, title, className =
   page.everySecond(() => {
     if (details?.state === 'waiting') page.draw();
   });
-  return {
-    /** Shows the message in the URL fragment, if there is one. */
-    followAddress: () => {
-      details = undefined;
-      failure = '';
-      if (link.named(location.hash) === undefined) {
-        dialog?.close();
-        return;
-      }
-      dialog ??= openDialog(page, { id: `${kind}-dialog`, className, title, view: content, onClose });
-      poll.now();
-    },
-    /** Call this when the message may have changed: polls now, and frequently for a while. */
-    hurry: () => {
-      busyUntil = performance.now() + BEGINS_WITHIN;
-      if (dialog) poll.now();
-    },
-  };
+
+  function followAddress() {
+    details = undefined;
+    failure = '';
+    if (link.named(location.hash) === undefined) {
+      dialog?.close();
+      return;
+    }
+    dialog ??= openDialog(page, { id: `${kind}-dialog`, className, title, view: content, onClose });
+    poll.now();
+  }
+
+  /** Call this when the message may have changed: polls now, and frequently for a while. */
+  function hurry() {
+    busyUntil = performance.now() + BEGINS_WITHIN;
+    if (dialog) poll.now();
+  }
+
+  page.session.onChange(hurry);
+  window.addEventListener('hashchange', followAddress);
+  followAddress();
+  return { hurry };
 }
 
 /**
