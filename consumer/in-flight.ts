@@ -22,6 +22,8 @@ interface Entry<Raw> extends Named {
   turn: number;
   /** Later deliveries, which are judged once the message is done. */
   next: Entry<Raw> | undefined;
+  /** True if the message also waits in the destination. */
+  hasRow: boolean;
 }
 
 /**
@@ -51,7 +53,15 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
             unjudged.redelivered ||= redelivered;
             continue;
           }
-          const entry = { messageId, members: [member], redelivered, deliveries: [open], turn, next: undefined };
+          const entry = {
+            messageId,
+            members: [member],
+            redelivered,
+            deliveries: [open],
+            turn,
+            next: undefined,
+            hasRow: false,
+          };
           if (current) current.next = entry;
           else {
             inProgress.set(messageId, entry);
@@ -75,6 +85,19 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
       }
     },
     isRedelivered: (messageId: string): boolean => inProgress.get(messageId)?.redelivered === true,
+    /** Notes that a message in progress also waits in the destination. */
+    noteRow: (messageId: string): void => {
+      const entry = inProgress.get(messageId);
+      if (entry) entry.hasRow = true;
+    },
+    /** Counts the messages of each delivery that are not done and do not wait in the destination. A message counts only for its first delivery. */
+    countWithoutRows: (): Map<Raw, number> => {
+      const counts = new Map<Raw, number>();
+      for (const { deliveries, next, hasRow } of inProgress.values())
+        for (const [index, { raw }] of [...deliveries, ...(next?.deliveries ?? [])].entries())
+          counts.set(raw, (counts.get(raw) ?? 0) + Number(index === 0 && !hasRow));
+      return counts;
+    },
     /** The number of messages that are not done, including duplicates. */
     size: (): number => size,
     /** Notes that messages are done, and returns those that have to be judged again. */

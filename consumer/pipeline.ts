@@ -28,6 +28,8 @@ export interface PipelineContext extends AttemptsContext, PumpContext {
   /** Receives the gate of the lane, through which it can be paused. */
   onGate: (gate: Gate<Message>) => void;
   onHold: (hold: Hold | undefined) => void;
+  /** Receives a function that counts the backlog of each delivery in progress. */
+  onBacklog?: (count: () => ReadonlyMap<unknown, number>) => void;
   /** Called after each batch that was settled, published and acknowledged. */
   onSettled: () => void;
   metrics: ConsumerMetrics;
@@ -70,6 +72,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   });
   const attempts = createAttempts(context, pump.leases);
   given.onGate(gate);
+  given.onBacklog?.(inFlight.countWithoutRows);
   /** Batches are processed one at a time while the load ramps up, and while the broker cannot take their records and tickets. */
   const isCareful = () => isBlocked() || batchSize.isRising();
   const commits = createCommits({
@@ -95,6 +98,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     const isHere = (message: Message) => isLeased(message) || lanes.of(message.kind) === lane.name;
     const [here, elsewhere, blocked]: [Message[], Message[], Message[]] = [[], [], []];
     for (const message of run) (!isHere(message) ? elsewhere : tables.admits(message) ? here : blocked).push(message);
+    for (const { state, messageId } of run) if (state === 'waiting') inFlight.noteRow(messageId);
     if (elsewhere.length > 0) activities.run(sendAgain(elsewhere));
     if (blocked.length > 0)
       activities.run(tables.postpone(blocked, hold).then(() => judgeAndStart(inFlight.again(blocked.map(idOf)))));

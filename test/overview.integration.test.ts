@@ -108,8 +108,16 @@ test('the overview follows kinds and a table through trouble, and the metrics ag
   await pool.query(
     `update ingestion.messages set kind = case kind when 'mail' then 'email' else 'fax' end where state = 'dead'`,
   );
-  await pauseLane(pool, 'primary', { isPaused: true, actor: 'ada' });
-  await eventually(async () => expect(await consumer.metrics()).toContain('consumer_lane_paused{lane="primary"} 1'));
+  await pool.query('alter table people add check (visits >= 0)');
+  await application.query('update people set visits = -1 where id = 1');
+  await shows({ of: { people: { dead: 1 } } });
+  for (const lane of ['primary', 'copies']) {
+    await pauseLane(pool, lane, { isPaused: true, actor: 'ada' });
+    await eventually(async () => expect(await consumer.metrics()).toContain(`consumer_lane_paused{lane="${lane}"} 1`));
+  }
+  // The corrected row waits in the destination while the consumer holds its delivery, and must count once.
+  await application.query('update people set visits = 0 where id = 1');
+  await shows({ of: { people: { dead: 0 } } });
   // The consumer takes this message from the queue, and it has no row yet.
   await send(mail, 'works');
   const paused = {
@@ -117,7 +125,9 @@ test('the overview follows kinds and a table through trouble, and the metrics ag
     oldest_waiting_at: expect.any(String) as unknown,
     problems: codes('dead_letters', 'lane_paused'),
   };
-  await shows({ of: { mail: { ...ofMail, ...paused }, fax: { configured: false, dead: 1, lane: null } } });
+  await shows({
+    of: { mail: { ...ofMail, ...paused }, people: { backlog: 1 }, fax: { configured: false, dead: 1, lane: null } },
+  });
   await eventually(async () => {
     const metrics = await (await fetch(`${web.url}/metrics`)).text();
     expect(metrics).toContain('storefront_kind_messages{kind="mail",state="backlog"} 1');
@@ -129,7 +139,12 @@ test('the overview follows kinds and a table through trouble, and the metrics ag
     problems: codes('source_unavailable'),
     of: { mail: { backlog: 0, last_active_at: expect.any(String) as unknown, lane: { consumers: 0 } } },
     tables: [
-      { table: 'public.people', state: 'unknown', rows: null, problems: codes('source_unavailable', 'no_consumer') },
+      {
+        table: 'public.people',
+        state: 'unknown',
+        rows: null,
+        problems: codes('source_unavailable', 'no_consumer', 'lane_paused'),
+      },
     ],
   });
 });

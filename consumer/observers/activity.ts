@@ -25,7 +25,7 @@ interface Period {
   kinds: Map<string, Outcomes>;
 }
 
-/** An unacknowledged delivery, and the number of its messages. */
+/** An unacknowledged delivery, and the number of its messages that are unfinished and do not wait in the destination. */
 export interface Held {
   delivery: Pick<ConsumeMessage, 'properties'>;
   messages: number;
@@ -72,7 +72,7 @@ export function createActivity(kinds: Kinds, clock = () => performance.now()) {
     for (const { delivery, messages } of held) {
       const type: unknown = delivery.properties.type;
       // The messages of a ticket have rows, which say when they became due.
-      if (type === TICKET_TYPE) continue;
+      if (type === TICKET_TYPE || messages === 0) continue;
       const name = (typeof type === 'string' && type !== '' ? kinds.get(type) : primaryKindOf(kinds))?.name;
       if (name === undefined) continue;
       const others = inFlight.get(name) ?? { messages: 0, oldest: Infinity };
