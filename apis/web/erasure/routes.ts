@@ -123,6 +123,7 @@ const shownErased = ({ messageId, kind, state, isFollowUp, rowExists }: FoundMes
 const OUT_OF_REACH = [
   'your own tables: source rows, their copies, and the results of handlers',
   'the services that handlers have called, and what other programs have taken from our queues, even if they have not acknowledged it',
+  'messages that a consumer has received, until their first attempt has ended',
   'Kafka, if attempts are published to it',
   'log collectors, the logs of containers, traces, and notifications that were already sent',
   'backups, and the files of the servers until they reuse the space: WAL, dead tuples, the logs of quorum queues',
