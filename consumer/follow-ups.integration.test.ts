@@ -3,6 +3,7 @@ import { pino } from 'pino';
 import Type from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
 import { readFollowUps, readParent } from '../db/destination/follow-ups.ts';
+import { takeStep } from '../db/destination/retention/step.ts';
 import { readReceivedBooks } from '../db/destination/totals.ts';
 import { rowsOf } from '../db/pool.ts';
 import { defineKind } from '../messages/define-kind.ts';
@@ -21,6 +22,7 @@ import { recordAttempts } from './after-settling.ts';
 import { createHandlers } from './handlers.ts';
 import { createOutageHold } from './outage/hold.ts';
 import { createDecide } from './outcome.ts';
+import { passOf } from './retention.ts';
 import { settleAttempts } from './settle.ts';
 import { openStores } from './stores.ts';
 
@@ -44,14 +46,13 @@ async function openLane(kind: AnyKind) {
   const openSession = () => expect.unreachable('these handlers send no queries');
   const handle = createHandlers({ ...common, openSession, isAnswering: () => Promise.resolve(true) });
   const run = async (message: Attempt['message']) => (await handle(message)) as Attempt;
-  const messageOf = (n: number) => {
-    const messageId = randomUUID();
+  const messageOf = (n: number, messageId: string = randomUUID()) => {
     const body = Buffer.from(JSON.stringify({ message_id: messageId, data: { n } }));
     return newMessage({ messageId, kind: kind.name, source: 'test', traceparent: undefined, body: () => body });
   };
   return {
-    ...{ kinds, run },
-    runAll: (...numbers: number[]) => Promise.all(numbers.map(messageOf).map(run)),
+    ...{ kinds, run, messageOf },
+    runAll: (...numbers: number[]) => Promise.all(numbers.map((n) => run(messageOf(n)))),
     settle: (attempts: readonly Attempt[]) => settleAttempts(attempts, { ...common, stores }),
   };
 }
@@ -160,4 +161,25 @@ test('each finished step commits its follow-ups, which are linked to its attempt
   const children = await readFollowUps(pool, messageId);
   expect(children).toMatchObject([1, 3].map((number) => ({ kind: 'note', state: 'waiting', attempt: number })));
   expect(await readParent(pool, children[1]?.messageId ?? '')).toMatchObject({ messageId, state: 'stored' });
+});
+
+test('a row that returns after retention has deleted its message sends again, although its earlier follow-up still exists', async () => {
+  const { kinds, run, messageOf, settle } = await openLane(
+    defineKind({
+      ...{ name: 'row', data, keep: { stored: '1d' } },
+      handle: ({ n }, { send }) => void send(note, { text: `version ${n}` }),
+    }),
+  );
+  const messageId = randomUUID();
+  const insertRow = async (number: number) => {
+    const version = { number, digest: 'a'.repeat(32), key: '{"id":"1"}' };
+    await settle([await run({ ...messageOf(number, messageId), version })]);
+  };
+  await insertRow(1);
+  await pool.query(
+    `update ingestion.messages set state = 'deleted', version = 2, content = null, changed_at = now() - interval '2 days' where kind = 'row'`,
+  );
+  expect(await takeStep(pool, passOf(kinds, []))).toMatchObject({ deleted: { part: 'messages', rows: 1 } });
+  await insertRow(3);
+  expect(await accepted()).toEqual(['version 1', 'version 3']);
 });

@@ -120,9 +120,13 @@ function checkOptions(options: unknown): void {
     throw new BodyError('key must be a text that is not empty');
 }
 
-/** With a key, it is the ID that a publisher would give the message if its system were `FOLLOW_UP_SOURCE`. */
-function idOf({ messageId, cycle, progress }: Message, index: number, kind: AnyKind, key: string | undefined): string {
+/**
+ * With a key, it is the ID that a publisher would give the message if its system were `FOLLOW_UP_SOURCE`. Without one, it depends on the version
+ * of a source row, because its cycles begin again if the row returns after retention has deleted its message.
+ */
+function idOf(parent: Message, index: number, kind: AnyKind, key: string | undefined): string {
   if (key !== undefined) return idOfKey({ system: FOLLOW_UP_SOURCE, kind: kind.aliases?.[0] ?? kind.name, key });
+  const { messageId, cycle, progress, version } = parent;
   const step = Object.values(progress?.results ?? {}).filter((result) => result !== undefined).length;
-  return idOfName(JSON.stringify({ parent: messageId, cycle, step, index }));
+  return idOfName(JSON.stringify({ parent: messageId, cycle, step, index, version: version?.number }));
 }
