@@ -12,7 +12,7 @@ describeDesk((desk) => {
     await page.getByText('3 causes, most frequent first').waitFor();
     expect(await page.locator('.group-count').allInnerTexts()).toEqual(['60', '30', '30']);
     const invalid = group(page, 'invalid order: price … is not a positive number');
-    await invalid.getByText('system_1 20 · system_2 10').waitFor();
+    await invalid.getByText('system_1 (20) · system_2 (10)').waitFor();
     await invalid.getByText('Linen shirt: invalid order: price "-1.00"').waitFor();
     await invalid.locator('.entry-name').click();
     await page.getByText('Select all matching (30)').waitFor();

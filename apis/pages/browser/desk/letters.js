@@ -269,7 +269,7 @@ export function createGroups(page, filter) {
           </p>
           <p class="note" title="${formats.dateTime(first)} – ${formats.dateTime(last)}">
             ${known(`reason.${reason}`, reason)}
-            ${sources.map((of) => html`· ${foreignText(page.text.source(of.source))} ${formats.number(of.count)} `)} ·
+            ${sources.map((of) => html`· ${foreignText(page.text.source(of.source))} (${formats.number(of.count)}) `)} ·
             ${timeOf(first)} – ${timeOf(last)}
           </p>
           <p class="note clamp">
