@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
+import { openFeed } from '../apis/web/feed/client.fixture.ts';
 import { Overview } from '../apis/web/overview/schema.ts';
 import { Totals } from '../apis/web/schemas.ts';
 import { get } from '../apis/web/storefront.fixture.ts';
@@ -32,7 +33,7 @@ function handle({ text }: { text: string }): void {
   if (text === 'dies') throw new InvalidMessageError('the provider answered 422');
   if (text === 'retries') throw new RetryLater('1h');
 }
-const mail = defineKind({ name: 'mail', aliases: ['email'], data, handle });
+const mail = defineKind({ name: 'mail', aliases: ['email'], data, handle, retries: { attempts: 3 } });
 const entry = defineKind({ name: 'entry', data, handle, group: () => 'account', ordered: true });
 
 test('the overview follows kinds and a table through trouble, and the metrics agree with it', async () => {
@@ -93,6 +94,8 @@ test('the overview follows kinds and a table through trouble, and the metrics ag
     expect((await read()).of.people?.last_minute?.succeeded).toBeGreaterThan(2);
   });
 
+  const feed = await openFeed(web);
+  await feed.until(() => feed.connections()?.broker.state === 'up');
   for (const text of ['works', 'dies', 'retries']) await send(mail, text);
   await send(mail, 'works', { delay: '1h' });
   for (const text of ['dies', 'works', 'works']) await send(entry, text);
@@ -100,6 +103,11 @@ test('the overview follows kinds and a table through trouble, and the metrics ag
   const ofMail = { stored: 1, dead: 1, retries: 1, scheduled: 1, backlog: 0, oldest_waiting_at: null, top_cause };
   const ofEntry = { dead: 1, blocked: 2, backlog: 0, problems: codes('dead_letters', 'blocked') };
   await shows({ verdict: 'problem', of: { mail: ofMail, entry: ofEntry, people: { verdict: 'ok' } } });
+  await eventually(() => {
+    const shown = feed.frames.flatMap((frame) => (frame.type === 'delta' ? (frame.attempts?.list ?? []) : []));
+    expect(shown).toContainEqual(expect.objectContaining({ kind: 'mail', outcome: 'dead', max_attempts: 3 }));
+  });
+  feed.close();
   expect(await consumer.metrics()).toContain('consumer_kind_attempts_total{kind="mail",outcome="dead"} 1');
   expect((await get(web, '/v0/totals?kind=email', Totals)).body.sources).toMatchObject([
     { stored: 1, dead: 1, waiting: 2 },

@@ -58,6 +58,7 @@ export const AttemptEvent = named('AttemptEvent', {
   ),
   cycle: Type.Integer({ description: 'Starts at 0 and goes up with each redrive.' }),
   attempt: Type.Integer({ description: 'Starts at 1.' }),
+  max_attempts: Type.Optional(Type.Integer({ description: 'Only set if the kind overrides MAX_ATTEMPTS.' })),
   outcome: Type.Enum(['succeeded', 'retrying', 'dead']),
   source: Type.String(),
   title: nullable(Type.String(), 'Truncated to 240 characters. Null if the message could not be parsed.'),

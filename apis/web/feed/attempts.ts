@@ -1,6 +1,7 @@
 import type { ConsumeMessage } from 'amqplib';
 import { endedEarly, stepRecordOf, type AttemptRecord } from '../../../messages/attempt-record.ts';
 import { claimedSource } from '../../../messages/body.ts';
+import type { Kinds } from '../../../messages/kind.ts';
 import { readRecords, readTally, type Tally } from '../../../rabbitmq/attempt-records.ts';
 import { type BrokerAccess, openConnection } from '../../../rabbitmq/connection.ts';
 import { declareTopology } from '../../../rabbitmq/declare.ts';
@@ -22,6 +23,7 @@ const DEPTH_INTERVAL = 1_000;
 
 interface ListenerOptions {
   rabbitmq: BrokerAccess;
+  kinds: Kinds;
   feed: Feed;
   queues: QueueDepths;
   /** If false, failed attempts are only counted, because the feed does not require a login. */
@@ -79,7 +81,7 @@ async function listen(subscription: Subscription, options: ListenerOptions): Pro
   }
 }
 
-function tell({ content, properties }: ConsumeMessage, { feed, showsFailures, metrics }: ListenerOptions): void {
+function tell({ content, properties }: ConsumeMessage, { kinds, feed, showsFailures, metrics }: ListenerOptions): void {
   let records: AttemptRecord[];
   let tally: Tally | undefined;
   try {
@@ -90,7 +92,8 @@ function tell({ content, properties }: ConsumeMessage, { feed, showsFailures, me
     return;
   }
   metrics.attempts.inc(records.length + (tally?.attempts ?? 0));
-  if (tally) feed.successes(sourceOf(tally.example), tally, attemptEventOf({ ...tally.example, outcome: 'succeeded' }));
+  if (tally)
+    feed.successes(sourceOf(tally.example), tally, attemptEventOf({ ...tally.example, outcome: 'succeeded' }, kinds));
   for (const record of records) {
     const { outcome, cycle, processing, step_attempt, step_number = 1 } = record;
     const position = {
@@ -101,7 +104,7 @@ function tell({ content, properties }: ConsumeMessage, { feed, showsFailures, me
     };
     if (outcome !== 'advanced') {
       const isShown = showsFailures || outcome === 'succeeded';
-      const make = () => attemptEventOf({ ...record, outcome });
+      const make = () => attemptEventOf({ ...record, outcome }, kinds);
       feed.attempt(sourceOf(record), outcome, isShown ? make : undefined, position);
     } else if (cycle === 0 && processing.processing_attempts === 1) {
       const { message_id, processed_at: at } = record;
@@ -113,14 +116,16 @@ function tell({ content, properties }: ConsumeMessage, { feed, showsFailures, me
 /** The source of a message, or `unknown` if the message could not be parsed. */
 export const sourceOf = (record: AttemptRecord): string => claimedSource(record) ?? 'unknown';
 
-export function attemptEventOf(record: AttemptRecord & Pick<AttemptEvent, 'outcome'>): AttemptEvent {
+function attemptEventOf(record: AttemptRecord & Pick<AttemptEvent, 'outcome'>, kinds: Kinds): AttemptEvent {
   const { processing, outcome, error } = record;
   const { source_id, price } = orderFieldsOf(record.order);
+  const limit = kinds.get(record.kind ?? '')?.retries?.attempts;
   return {
     message_id: record.message_id,
     ...(record.kind !== undefined && { kind: shortened(record.kind) }),
     cycle: record.cycle,
     attempt: processing.processing_attempts,
+    ...(limit !== undefined && { max_attempts: limit }),
     outcome,
     source: sourceOf(record),
     ...shortTitleOf(record),

@@ -126,14 +126,14 @@ const MOST_MARKS = 8;
 /**
  * One row in a list of messages.
  * @param {LivePage} page
- * @param {Pick<AttemptEvent, 'message_id' | 'title' | 'attempt' | 'cycle' | 'steps' | 'step' | 'step_attempt'>} message
+ * @param {Pick<AttemptEvent, 'message_id' | 'title' | 'attempt' | 'max_attempts' | 'cycle' | 'steps' | 'step' | 'step_attempt'>} message
  * @param {{ outcome: string, label: string, source: string, time: string, title: string }} shown
  */
 export function row({ text: texts, formats, state, openMessage }, message, { outcome, label, source, time, title }) {
   const { text, count } = texts;
   const { title: name, attempt, cycle } = message;
   const amount = extension.amountOf?.({ formats }, message);
-  const of = state.maxAttempts;
+  const of = message.max_attempts ?? state.maxAttempts;
   const marks = of <= MOST_MARKS && attempt <= of ? '●'.repeat(attempt) + '○'.repeat(of - attempt) : '';
   const open = () => openMessage(message.message_id);
   const attempts = () => html`
