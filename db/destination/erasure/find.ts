@@ -27,13 +27,19 @@ export const findByRowKey = (pool: Pool, kinds: readonly string[], key: readonly
 
 /** A message that is invalid when it arrives is stored under the hash of its bytes. This finds those that claim one of these IDs. */
 export function findInvalid(pool: Pool, claimedIds: readonly string[]): Promise<string[]> {
-  const claims = (body: string) =>
-    `substring(encode(substring(${body} for ${ENVELOPE_BYTES}), 'escape') from $2) = any ($1::text[])`;
+  // The pattern takes a hundred times as long as splitting the text, so it only confirms a match. `case` keeps the planner from trying either
+  // on the bodies of other messages.
+  const claims = (body: string) => {
+    const envelope = `encode(substring(${body} for ${ENVELOPE_BYTES}), 'escape')`;
+    return `reason = 'invalid_message' and case when reason = 'invalid_message' and exists (
+              select from string_to_table(${envelope}, '"message_id"') as rest where split_part(rest, '"', 2) = any ($1::text[])
+            ) then substring(${envelope} from $2) = any ($1::text[]) end`;
+  };
   return scan(
     pool,
     `select message_id from ingestion.messages join ingestion.message_bodies b using (message_id)
-      where died_at is not null and reason = 'invalid_message' and ${claims('b.body')}
-     union select message_id from ingestion.acts where reason = 'invalid_message' and ${claims('body_before')}`,
+      where died_at is not null and ${claims('b.body')}
+     union select message_id from ingestion.acts where ${claims('body_before')}`,
     [claimedIds, CLAIMED_ID],
   );
 }
