@@ -36,11 +36,48 @@ const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => s
   message_ids: (value) => `m.message_id = any (${value}::uuid[])`,
 };
 
+export interface LetterCondition {
+  sql: string;
+  values: unknown[];
+  /** The condition without the words of the title. Undefined if it has none. */
+  withoutWords: string | undefined;
+}
+
 /** Returns a condition on `messages m` with its parameter values. Parameter numbers start at `first`. */
-export function conditionOf(asked: Condition, first: number): { sql: string; values: unknown[] } {
+export function conditionOf(asked: Condition, first: number): LetterCondition {
   const fields = (Object.keys(CONDITIONS) as (keyof Condition)[]).filter((field) => (asked[field] ?? null) !== null);
   const conditions = fields.map((field, index) => CONDITIONS[field](`$${first + index}`, asked));
-  return { sql: ['m.died_at is not null', ...conditions].join(' and '), values: fields.map((field) => asked[field]) };
+  const all = (some: string[]) => ['m.died_at is not null', ...some].join(' and ');
+  const words = fields.indexOf('product');
+  return {
+    sql: all(conditions),
+    values: fields.map((field) => asked[field]),
+    withoutWords: words < 0 ? undefined : all(conditions.filter((_, index) => index !== words)),
+  };
+}
+
+/** Words count as common if one in this many letters has them. */
+const COMMON = 20;
+
+/**
+ * Returns a query for `died_at` and `message_id` of the first `limit` letters in the order of death. `range` is a further condition.
+ *
+ * The planner cannot tell common words from rare ones, and would split the titles of all letters in search of a rare one. So the query tries
+ * the nearest letters, and uses the index of words if too few of them match.
+ */
+export function firstLetters(
+  { sql, withoutWords }: LetterCondition,
+  { sort, limit, range = 'true' }: { sort: 'asc' | 'desc'; limit: string; range?: string },
+): string {
+  const sorted = `order by m.died_at ${sort}, m.message_id ${sort}`;
+  const first = (from: string) => `select m.died_at, m.message_id from ${from} ${sorted} limit ${limit}`;
+  const among = (condition: string) => `ingestion.messages m where ${condition} and ${range}`;
+  if (withoutWords === undefined) return first(among(sql));
+  const nearest = `(select * from ${among(withoutWords)} ${sorted} limit ${limit}::bigint * ${COMMON}) m where ${sql}`;
+  const isEnough = `(select count(*) from near) = ${limit}`;
+  return `with near as materialized (${first(nearest)})
+          select * from near where ${isEnough}
+           union all (${first(`(select * from ${among(sql)} offset 0) m where not ${isEnough}`)})`;
 }
 
 /** Returns a filter with the field names of the API. */
@@ -83,20 +120,17 @@ export async function readDeadLetters(
   filter: DeadLetterFilter,
   { order, limit, after }: { order: 'newest' | 'oldest'; limit: number; after: LetterPlace | undefined },
 ): Promise<DeadLetterRow[]> {
-  const { sql, values } = conditionOf(filter, 4);
-  const [beyond, sort] = order === 'newest' ? ['<', 'desc'] : ['>', 'asc'];
+  const condition = conditionOf(filter, 4);
+  const [beyond, sort] = order === 'newest' ? (['<', 'desc'] as const) : (['>', 'asc'] as const);
+  const range = `($1::text is null
+    or (m.died_at, m.message_id) ${beyond} (timestamptz 'epoch' + $1::float8 * interval '1 microsecond', $2::uuid))`;
   // The index covers most filters, so rows that do not match are not read.
   return rowsOf(
     pool,
-    `with page as materialized (
-       select m.died_at, m.message_id from ingestion.messages m
-        where ${sql} and ($1::text is null
-              or (m.died_at, m.message_id) ${beyond} (timestamptz 'epoch' + $1::float8 * interval '1 microsecond', $2::uuid))
-        order by m.died_at ${sort}, m.message_id ${sort} limit $3
-     )
+    `with page as materialized (${firstLetters(condition, { sort, limit: '$3', range })})
      select ${COLUMNS} from page p join ingestion.messages m using (message_id) where m.died_at is not null
       order by p.died_at ${sort}, p.message_id ${sort}`,
-    [after?.died ?? null, after?.messageId ?? null, limit, ...values],
+    [after?.died ?? null, after?.messageId ?? null, limit, ...condition.values],
   );
 }
 
@@ -173,11 +207,11 @@ async function describeGroup(
   group: CountedGroup,
   filter: DeadLetterFilter,
 ): Promise<LetterGroup | undefined> {
-  const { sql, values } = conditionOf({ ...filter, cause_key: group.causeKey }, 1);
-  const end = (sort: 'asc' | 'desc') =>
-    `(select * from ingestion.messages m where ${sql} order by m.died_at ${sort}, m.message_id ${sort} limit 1)`;
-  const text = `select ${COLUMNS}, f.died_at as "firstDiedAt" from ${end('desc')} m, ${end('asc')} f`;
-  const [last] = await rowsOf<DeadLetterRow & { firstDiedAt: Date }>(pool, text, values);
+  const condition = conditionOf({ ...filter, cause_key: group.causeKey }, 1);
+  const end = (sort: 'asc' | 'desc') => `(${firstLetters(condition, { sort, limit: '1' })})`;
+  const text = `select ${COLUMNS}, f.died_at as "firstDiedAt"
+                  from ${end('desc')} l join ingestion.messages m using (message_id), ${end('asc')} f`;
+  const [last] = await rowsOf<DeadLetterRow & { firstDiedAt: Date }>(pool, text, condition.values);
   return (
     last && {
       ...group,

@@ -1,6 +1,6 @@
 import type { KeptMessage, Placement } from '../../messages/message.ts';
 import { inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf, transactionOn } from '../pool.ts';
-import { conditionOf, type DeadLetterFilter, type Death, type LetterState } from './dead-letters.ts';
+import { conditionOf, type DeadLetterFilter, type Death, firstLetters, type LetterState } from './dead-letters.ts';
 import { lookAgain } from './line/arrivals.ts';
 import {
   BEGINS_CYCLE,
@@ -32,8 +32,8 @@ export function conditionOfAct(
   asked: Parameters<typeof conditionOf>[0],
   first: number,
 ): ReturnType<typeof conditionOf> {
-  const { sql, values } = conditionOf({ ...asked, state: TAKES[act] }, first);
-  return { sql: act === 'restore' ? `${sql} and coalesce(m.reason, '') not in ('canceled', 'erased')` : sql, values };
+  const { sql, ...rest } = conditionOf({ ...asked, state: TAKES[act] }, first);
+  return { sql: act === 'restore' ? `${sql} and coalesce(m.reason, '') not in ('canceled', 'erased')` : sql, ...rest };
 }
 
 export const isSentAgain = (act: Act): boolean => act === 'redrive' || act === 'edit';
@@ -208,6 +208,14 @@ export async function finishOperation(client: PoolClient, id: string): Promise<v
 
 export type TakenLetter = KeptMessage & { revision: number; diedAt: string };
 
+const ofOperation = (value: string) => `(select ${value} from ingestion.operations where id = $1)`;
+/**
+ * The letters that operation `$1` has not reached. With a join or an `or`, each step would scan the index from its beginning. Before the first
+ * step, any ID will do.
+ */
+const REMAINING = `m.died_at <= ${ofOperation('until')} and (m.died_at, m.message_id) >
+  (${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
+
 /** Returns the next letters in the order of death: at least one, and no more than fit into `bytes` bytes. Empty at the end. */
 export async function readNextLetters(
   client: PoolClient,
@@ -219,10 +227,7 @@ export async function readNextLetters(
   const { rows } = await client.query<[revision: number, diedAt: string, ...MessageColumns]>({
     rowMode: 'array',
     text: `with next as materialized (
-       select m.died_at, m.message_id from ingestion.messages m, ingestion.operations o
-        where o.id = $1 and ${condition.sql} and m.died_at <= o.until
-          and (o.after_died_at is null or (m.died_at, m.message_id) > (o.after_died_at, o.after_message_id))
-        order by m.died_at, m.message_id limit $2
+       ${firstLetters(condition, { sort: 'asc', limit: '$2', range: REMAINING })}
      ), sized as materialized (
        -- Reads only the bodies of the selected letters.
        select n.message_id, row_number() over oldest as place, sum(octet_length(b.body)) over oldest as size
