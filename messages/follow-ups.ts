@@ -104,7 +104,7 @@ export type Collector = ReturnType<typeof collectFollowUps>;
 
 /** Refuses a call of `send` after its attempt has ended. It also logs the error, because nothing waits for a handler that has timed out. */
 export function refuseLateSend(parent: Message, kind: Named, logger: Logger): never {
-  const text = `the attempt has already ended or timed out, so its message of kind "${nameOf(kind)}" was not sent. Call send before returning`;
+  const text = `the attempt has already ended, so its message of kind "${nameOf(kind)}" was not sent. Unless it timed out or was interrupted, call send before returning`;
   logger.error({ kind: parent.kind, message_id: parent.messageId }, text);
   throw new Error(text);
 }
