@@ -7,7 +7,8 @@ import { readQueue } from './management.ts';
 import { sieveQueue } from './sieve.ts';
 
 const never = new AbortController().signal;
-const numbers = Array.from({ length: 250 }, (_, n) => n);
+/** The last batch has to be large, because a broker may forget a burst of acknowledgments when its channel closes. */
+const numbers = Array.from({ length: 400 }, (_, n) => n);
 const numberOf = ({ content }: Pick<ConsumeMessage, 'content'>) => Number(content.toString());
 const withoutTens = (message: ConsumeMessage) => (numberOf(message) % 10 === 0 ? undefined : message.content);
 const others = numbers.filter((n) => n % 10 !== 0);

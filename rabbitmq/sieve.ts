@@ -69,6 +69,7 @@ async function take(channel: Channel, queue: string, wanted: number): Promise<Co
 }
 
 async function putBack(channel: ConfirmChannel, queue: string, batch: ConsumeMessage[], sieve: Sieve): Promise<void> {
+  const safe: ConsumeMessage[] = [];
   const moves = batch.map(async (message) => {
     const body = sieve(message);
     const isSafe =
@@ -76,10 +77,14 @@ async function putBack(channel: ConfirmChannel, queue: string, batch: ConsumeMes
       (await new Promise<boolean>((resolve) =>
         channel.sendToQueue(queue, body, optionsOf(message), (error: unknown) => resolve(!error)),
       ));
-    if (isSafe) channel.ack(message);
+    if (isSafe) safe.push(message);
     return isSafe;
   });
   const confirms = await inTime(Promise.all(moves), CONFIRM_TIMEOUT);
+  // The broker holds back a burst of acknowledgments for a quorum queue, and forgets them if the channel closes. It passes a single one on at once.
+  const last = batch.at(-1);
+  if (last && safe.length === batch.length) channel.ack(last, true);
+  else for (const message of safe) channel.ack(message);
   if (!confirms) throw new BrokerUnavailableError(`the broker did not confirm within ${CONFIRM_TIMEOUT} ms`);
   if (confirms.includes(false))
     throw new BrokerUnavailableError('the queue rejects messages, probably because it is full');
