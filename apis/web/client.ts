@@ -203,7 +203,7 @@ function foreign({ response: { status, headers } }: Received, url: string): WebE
   const what = headers.get('content-type')?.includes('html') ? 'a web page' : 'something other than the API';
   const advice =
     status >= 500
-      ? 'The proxy in front of the web process probably cannot reach it. Try again, or check that it runs.'
+      ? 'The web process is probably stopping, or the proxy in front of it cannot reach it. Try again, or check that it runs.'
       : `Check --url or INGESTION_URL, including its path. ${atProxy}`;
   return fail(`responds with ${what} (status ${status}).\n${advice}`);
 }
