@@ -21,6 +21,9 @@ export interface PoolOptions {
 /** The default size of a pool. */
 export const CONNECTIONS = 5;
 
+/** Milliseconds that a pool waits for a connection and, by default, for a query. */
+export const TIMEOUTS = { connection: 5_000, query: 30_000 };
+
 /**
  * Queries time out, so a server that hangs is handled like one that refuses connections. A pool that changes settings refuses a pooler that
  * shares sessions, where they would end up on the connections of other applications.
@@ -45,8 +48,8 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
     onConnect: prepare,
     application_name: options.name,
     max: options.max ?? CONNECTIONS,
-    connectionTimeoutMillis: 5_000,
-    query_timeout: options.queryTimeout ?? 30_000,
+    connectionTimeoutMillis: TIMEOUTS.connection,
+    query_timeout: options.queryTimeout ?? TIMEOUTS.query,
     keepAlive: true,
   });
   // Emitted when an idle connection breaks. Without a listener, it would end the process. The error refers to the whole client, including

@@ -30,7 +30,7 @@ import { checkRabbitmq } from './rabbitmq.ts';
 import { checkSettings } from './settings.ts';
 import { checkExpiry, checkPrefix, checkTables } from './tables.ts';
 
-/** Milliseconds for all checks of one server. Each request also has a shorter limit. */
+/** Milliseconds for all checks of one server. Each request also has a limit, so that the command ends. */
 const TIMEOUT = 30_000;
 
 /** The most connections that each process opens to its databases, see docs/operations.md. */

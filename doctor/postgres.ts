@@ -2,7 +2,7 @@ import type pg from 'pg';
 import { Client } from '../db/client.ts';
 import { grantFor } from '../db/grants.ts';
 import { namesOf, requireColumns, type Steps, type Store } from '../db/migrate.ts';
-import { rowsOf } from '../db/pool.ts';
+import { rowsOf, TIMEOUTS } from '../db/pool.ts';
 import { closeClient, requireSession } from '../db/pooler.ts';
 import { CodedError, reasonOf } from '../runtime/logger.ts';
 import { checkClock } from './clock.ts';
@@ -10,8 +10,6 @@ import { explainConnectionError, type Target, targetOf } from './connection-erro
 import type { Report } from './finding.ts';
 import { findMissingGrants } from './grants.ts';
 
-/** Milliseconds for a connection, and for a statement. */
-const PATIENCE = 5_000;
 /** Share of the allowed connections from which on a server is almost full. */
 const ALMOST_ALL = 0.9;
 
@@ -36,7 +34,8 @@ export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, data
   const target = targetOf(env, setting, url, 5432);
   const client = new Client({
     ...{ connectionString: url, application_name: 'doctor' },
-    ...{ connectionTimeoutMillis: PATIENCE, query_timeout: PATIENCE },
+    // The limits of our processes, so that a slow server which they can use is checked, too.
+    ...{ connectionTimeoutMillis: TIMEOUTS.connection, query_timeout: TIMEOUTS.query },
   });
   try {
     await client.connect();

@@ -5,7 +5,8 @@ import { runPlan } from '../db/attached/steps.ts';
 import { Client } from '../db/client.ts';
 import { copyOf } from '../messages/source-table.ts';
 import { createDatabase, queryOnce } from '../test/harness/databases.ts';
-import { NOWHERE } from './complaints.fixture.ts';
+import { eventually } from '../test/harness/eventually.ts';
+import { messagesOf, NOWHERE } from './complaints.fixture.ts';
 import { runDoctor } from './doctor.ts';
 
 test('each table that a source cannot publish is a problem of its own', async () => {
@@ -26,4 +27,21 @@ test('each table that a source cannot publish is a problem of its own', async ()
     expect.stringMatching(/^problem: public.forgotten .* order-ingestion attach/),
     'ok: can publish public.works',
   ]);
+});
+
+test('a statement that takes several seconds does not hide what is wrong with a table', async () => {
+  const { url, drop } = await createDatabase();
+  const client = new Client({ connectionString: url });
+  onTestFinished(() => client.end().then(drop));
+  await client.connect();
+  await client.query('create table forgotten (id int primary key, v int)');
+  await runPlan(client, await planAttach(client, []));
+  await client.query('begin; lock table ingestion.attached_tables');
+  const tables = { forgotten: { kind: copyOf({ columns: ['v'] }) } };
+  const examining = runDoctor(NOWHERE, defineConfig({ sources: { shop: { port: 8010, url, tables } } }));
+  const waiting = `select from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'
+                      and query_start < now() - interval '6 s'`;
+  await eventually(async () => expect(await queryOnce(url, waiting)).toHaveLength(1));
+  await client.query('commit');
+  expect(messagesOf(await examining)).toContain('public.forgotten is not attached');
 });
