@@ -6,7 +6,7 @@ import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
 import { CodedError, type Logger, reasonOf } from '../runtime/logger.ts';
 import { Client } from './client.ts';
 import { dependentsOf, isDatabaseError } from './errors.ts';
-import { hasRow, rowsOf, transactionOn } from './pool.ts';
+import { hasRow, rowsOf, transactionOn, TIMEOUTS } from './pool.ts';
 import { closeClient, requireSession } from './pooler.ts';
 
 /** Something that a database still lacks, such as `migration 0002_format`. */
@@ -78,7 +78,7 @@ export async function withMigrationClient<T>(
 ): Promise<T> {
   const client = new Client({
     connectionString: url,
-    connectionTimeoutMillis: 5_000,
+    connectionTimeoutMillis: TIMEOUTS.connection,
     application_name: 'migrations',
     // Detects a broken network during a step. By default, the first probe is sent after two hours.
     keepAlive: true,

@@ -21,7 +21,7 @@ export interface PoolOptions {
 /** The default size of a pool. */
 export const CONNECTIONS = 5;
 
-/** Milliseconds that a pool waits for a connection and, by default, for a query. */
+/** Milliseconds that we wait for a connection and, by default, for a query of a pool. */
 export const TIMEOUTS = { connection: 5_000, query: 30_000 };
 
 /**

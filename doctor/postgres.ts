@@ -16,7 +16,7 @@ const ALMOST_ALL = 0.9;
 export interface Database {
   setting: string;
   url: string;
-  /** Undefined for the database of another application, which has no migrations of ours. */
+  /** Undefined for the database of another application, which we do not migrate. */
   store?: Store;
   /** The oldest version of PostgreSQL that its statements work with. */
   oldest: number;

@@ -9,7 +9,7 @@ import { eventually } from '../test/harness/eventually.ts';
 import { messagesOf, NOWHERE } from './complaints.fixture.ts';
 import { runDoctor } from './doctor.ts';
 
-test('each table that a source cannot publish is a problem of its own', async () => {
+test('each table that a source cannot publish is a separate problem', async () => {
   const { url, drop } = await createDatabase();
   onTestFinished(drop);
   const names = ['narrowed', 'disabled', 'works', 'forgotten'];
