@@ -58,7 +58,7 @@ ENTRYPOINT ["order-ingestion"]
 # The packages of the demonstration's invoices.
 FROM base AS invoice-packages
 COPY package.json package-lock.json* .npmrc* ./
-COPY demo/kinds/purchase/invoice/package.json ./kinds/purchase/invoice/
+COPY demo/kinds/purchase/invoice/package.json ./demo/kinds/purchase/invoice/
 RUN --mount=type=cache,target=/root/.npm \
   npm ci --workspace=demo/kinds/purchase/invoice --omit=dev --omit=optional --ignore-scripts
 

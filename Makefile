@@ -1,5 +1,5 @@
 .DEFAULT_GOAL := help
-.PHONY: help start_with_logs stop clean logs sample balance check test test-more servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy bench-sizing bench-retention soak faults screenshots
+.PHONY: help start_with_logs stop clean logs sample balance package check test test-more test-docker servers servers-stop lint format bench bench-scale bench-pages bench-peers bench-groups bench-intake bench-copy bench-sizing bench-retention soak faults screenshots
 LOCAL := @node local/bootstrap.js
 
 help: ## lists all commands
@@ -23,6 +23,10 @@ sample: ## inserts 200 orders into each source and publishes them
 balance: ## checks that every row is accounted for; exit code 0: yes, 1: no, 2: orders are still in progress, 3: unknown
 	@npm run --silent balance
 
+package: ## builds order-ingestion-VERSION.tgz, which your own project installs
+	$(LOCAL) packages
+	@npm pack --silent
+
 check: ## checks the format, style and types of what has changed, and runs the unit tests
 	@npm run --silent check
 
@@ -31,6 +35,9 @@ test: ## installs missing requirements, then runs the checks and most tests, 10 
 
 test-more: ## runs the remaining tests, 20 minutes or more: other brokers, another Node, faults, a cluster, the launcher, every page
 	@npm run --silent test-more
+
+test-docker: ## builds and runs the demonstration and a new project in Docker; needs an engine
+	@npm run --silent test-docker
 
 servers: ## starts test servers that stay up, so that single test files start at once
 	@npm run --silent servers

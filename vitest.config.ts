@@ -46,6 +46,7 @@ export default defineConfig({
         maxWorkers: process.env.FAULTS === 'whole' ? 1 : AT_ONCE - 1,
         sequence: { groupOrder: 2 },
       }),
+      project('docker', 'test/docker/*.docker.test.ts', {}),
     ],
   },
 });

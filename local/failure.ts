@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { reasonOf } from '../runtime/logger.ts';
+import { withoutRowValues } from './log-files.ts';
 import { ProcessError } from './services/process.ts';
 import { logFolder } from './settings.ts';
 
@@ -25,6 +26,9 @@ const CAUSES: [pattern: RegExp, cause: string, remedy: string][] = [
 
 const REASON = /(?<=(?:FATAL|PANIC|failed to solve|Error response from daemon): +)\S.*|(?<=# )Fatal error .+/;
 
+/** The error of a Docker build names only the command that failed. The command's own output comes before it, between two rules. */
+const FAILED_STEP = /^ > \[.*:\n([^]*?)^------$/m;
+
 /** Explains why the system did not start or stop. The full output of a server or process stays in its log file. */
 export function explainFailure(error: unknown, folder: string): string {
   if (!(error instanceof ProcessError)) return reasonOf(error);
@@ -36,8 +40,19 @@ export function explainFailure(error: unknown, folder: string): string {
   const [, cause, remedy] = CAUSES.find(([pattern]) => pattern.test(output)) ?? [];
   if (cause !== undefined) return `${name} did not start, because ${cause}. ${remedy}.\n${log}`;
   const reason = findReason(output);
-  if (reason !== undefined) return `${process} ${how}: ${reason.replace(/\.$/, '')}.\n${log}`;
-  return `${process} ${how}.\nLook for the reason in ${file}, then run the command again.`;
+  if (reason !== undefined) {
+    const step = FAILED_STEP.exec(output)?.[1] ?? '';
+    return [`${process} ${how}: ${reason.replace(/\.$/, '')}.`, ...quoteEnd(step), log].join('\n');
+  }
+  const end = quoteEnd(output);
+  if (end.length === 0) return `${process} ${how}, without any output.`;
+  return [`${process} ${how}. Its output ends with:`, ...end, log].join('\n');
+}
+
+/** Returns the last lines of an output, indented and shortened. */
+function quoteEnd(output: string): string[] {
+  const lines = output.split('\n').filter((line) => line.trim() !== '');
+  return lines.slice(-10).map((line) => `  ${withoutRowValues(line).slice(0, 300)}`);
 }
 
 /** Returns the reason that our processes, PostgreSQL, Redis or Docker give for a fatal error. */

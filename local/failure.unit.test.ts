@@ -40,7 +40,8 @@ test('otherwise the fatal error of PostgreSQL or of our process is quoted, if th
     `redis ended with exit code 1: Fatal error loading the DB, check server logs. Exiting.${log('redis')}`,
   );
   expect(explain('rabbitmq', '{error,{badmatch,\n  {stack')).toBe(
-    'rabbitmq ended with exit code 1.\nLook for the reason in /data/logs/rabbitmq.log, then run the command again.',
+    `rabbitmq ended with exit code 1. Its output ends with:\n  {error,{badmatch,\n    {stack${log('rabbitmq')}`,
   );
+  expect(explain('rabbitmq', '')).toBe('rabbitmq ended with exit code 1, without any output.');
   expect(explainFailure(new Error('something else'), '/data')).toBe('something else');
 });

@@ -87,12 +87,15 @@ export async function start(given: NodeJS.ProcessEnv, config: Config, options: S
   // Processes that a killed launcher left behind still use the ports and the data.
   const run = stopLeftovers(folder, screen.say).then(() => system.run());
   await Promise.race([stopped, run]).then((why) => screen.stopping(`Stopping (${why}) ...`), fail);
+  const hasFailedInDocker = form === 'docker' && exitCode !== 0;
   const began = Date.now();
   removeRunning(folder);
   await system.stop().then((data) => {
     const seconds = ((Date.now() - began) / 1000).toFixed(1);
     if (data !== undefined) screen.say(`Everything has stopped (${seconds} s). ${data}`);
   }, fail);
+  if (hasFailedInDocker)
+    screen.say(`To run without Docker, with separate data: RUN_WITH=local ${commandLine(env, 'start')}`);
   return exitCode;
 }
 

@@ -12,6 +12,7 @@ import { withoutSettings } from '../local/settings.ts';
 export const PROJECTS = {
   test: ['unit', 'integration', 'e2e', 'broker'],
   'test-more': ['other-brokers', 'launcher', 'checker', 'browser', 'faults'],
+  'test-docker': ['docker'],
 } as const;
 
 /** With `files`, only the test files whose paths contain one of these texts. */
@@ -51,7 +52,7 @@ if (import.meta.filename === process.argv[1]) process.exit(await runTests(proces
  * next to it.
  */
 async function runTests(form: Form): Promise<number> {
-  if (form !== 'check') await installBrowser();
+  if (form === 'test' || form === 'test-more') await installBrowser();
   // Settings for a running system must not affect the tests.
   const env = withoutSettings(process.env);
   // These two are meant for the tests: they name a server, and plugins for another one.

@@ -135,12 +135,14 @@ test('if a port is in use, the message names the program, and Docker gets anothe
 test.each([
   ['is unhealthy', 'unhealthy'],
   ['keeps restarting', 'restarting'],
-])('if a container %s, the start fails with its name and its log file, and everything is stopped', async (_, how) => {
+])('if a container %s, the start fails with its name and its last lines, and everything is stopped', async (_, how) => {
   const launcher = say('start', { FAKE_DOCKER_TROUBLE: how });
   expect(await launcher.exited).toBe(FAILURE);
   expect(launcher.output()).toContain(how === 'unhealthy' ? 'db1 is unhealthy' : 'db1 ended with exit code 1');
-  expect(launcher.output()).toContain(`Look for the reason in ${join(folder, 'data', 'logs', 'db1.log')}, then`);
-  expect(launcher.output()).not.toContain('the last words of db1');
+  expect(launcher.output()).toContain(
+    `the last words of db1\nIts full output is in ${join(folder, 'data', 'logs', 'db1.log')}.`,
+  );
+  expect(launcher.output()).toMatch(/RUN_WITH=local make start_with_logs$/);
   expect(existsSync(join(folder, 'up'))).toBe(false);
   expect(existsSync(join(folder, 'volumes'))).toBe(true);
 });
