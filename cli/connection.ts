@@ -1,4 +1,5 @@
 import type pg from 'pg';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 
 /** Connects to the database that a user has named, and closes the connection afterwards. `what` is its name in errors. */
 export async function onDatabase<T>(
@@ -17,7 +18,7 @@ export async function onDatabase<T>(
   if (fault !== undefined) throw new ConfigurationError(`The URL of ${what} ${fault}`);
   const client = new Client({
     connectionString: url,
-    connectionTimeoutMillis: 10_000,
+    connectionTimeoutMillis: responseTimeout(10_000),
     application_name: 'order-ingestion',
   });
   await client.connect().catch((error: unknown) => {

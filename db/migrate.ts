@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import type pg from 'pg';
 import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
 import { CodedError, type Logger, reasonOf } from '../runtime/logger.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 import { Client } from './client.ts';
 import { dependentsOf, isDatabaseError } from './errors.ts';
 import { hasRow, rowsOf, transactionOn, TIMEOUTS } from './pool.ts';
@@ -78,7 +79,7 @@ export async function withMigrationClient<T>(
 ): Promise<T> {
   const client = new Client({
     connectionString: url,
-    connectionTimeoutMillis: TIMEOUTS.connection,
+    connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection),
     application_name: 'migrations',
     // Detects a broken network during a step. By default, the first probe is sent after two hours.
     keepAlive: true,

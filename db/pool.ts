@@ -1,5 +1,6 @@
 import pg from 'pg';
 import type { Logger } from '../runtime/logger.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 import { Client } from './client.ts';
 import { requireSession } from './pooler.ts';
 
@@ -48,7 +49,7 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
     onConnect: prepare,
     application_name: options.name,
     max: options.max ?? CONNECTIONS,
-    connectionTimeoutMillis: TIMEOUTS.connection,
+    connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection),
     query_timeout: options.queryTimeout ?? TIMEOUTS.query,
     keepAlive: true,
   });

@@ -1,6 +1,7 @@
 import type pg from 'pg';
 import { inTime } from '../runtime/abort.ts';
 import { CodedError } from '../runtime/logger.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 import { Client } from './client.ts';
 
 const REFUSED =
@@ -12,7 +13,7 @@ const LOCK = `hashtextextended('ingestion.session', 0)`;
 /** Each round repeats the test, in case other clients of the pooler interfered. */
 const ROUNDS = 20;
 /** Milliseconds for each step of the second connection, and for closing a connection. */
-const PATIENCE = 5_000;
+const TIMEOUT = 5_000;
 
 /**
  * Rejects if a pooler such as PgBouncer shares the server session of this connection. Resolves with true if there is a pooler that does
@@ -25,7 +26,11 @@ export async function requireSession(client: pg.ClientBase, url: string): Promis
   // The server reports this process ID when a connection is opened. Poolers report a number that they made up.
   if (own === (client as unknown as { processID: number | null }).processID) return false;
 
-  const other = new Client({ connectionString: url, connectionTimeoutMillis: PATIENCE, query_timeout: PATIENCE });
+  const other = new Client({
+    connectionString: url,
+    connectionTimeoutMillis: responseTimeout(TIMEOUT),
+    query_timeout: responseTimeout(TIMEOUT),
+  });
   other.on('error', () => undefined);
   try {
     await other.connect();
@@ -42,7 +47,7 @@ export async function requireSession(client: pg.ClientBase, url: string): Promis
 
 /** Closes a connection, even if a pooler or a broken network never closes the other end. Never rejects. */
 export async function closeClient(client: pg.Client): Promise<void> {
-  await inTime(client.end(), PATIENCE).catch(() => undefined);
+  await inTime(client.end(), responseTimeout(TIMEOUT)).catch(() => undefined);
   client.connection.stream.destroy();
 }
 

@@ -1,11 +1,12 @@
 import { type Db, MongoClient, MongoServerError } from 'mongodb';
 import { COLLECTION, createMongodbAttemptLog, databaseIn } from '../db/attempt-log/mongodb.ts';
 import { CodedError, type Logger } from '../runtime/logger.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 import { checkClock } from './clock.ts';
 import { explainConnectionError, type Target, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
 
-const PATIENCE = { serverSelectionTimeoutMS: 5_000, connectTimeoutMS: 5_000, socketTimeoutMS: 5_000 };
+const TIMEOUT = 5_000;
 
 /** Checks an attempt log in MongoDB. `ttl` is in milliseconds. */
 export async function checkMongodb(
@@ -14,7 +15,13 @@ export async function checkMongodb(
   { url, ttl, logger }: { url: string; ttl: number; logger: Logger },
 ): Promise<void> {
   const target = targetOf(env, 'ATTEMPT_LOG_URL', url, 27017);
-  const client = new MongoClient(url, { appName: 'doctor', ...PATIENCE });
+  const timeout = responseTimeout(TIMEOUT);
+  const client = new MongoClient(url, {
+    appName: 'doctor',
+    serverSelectionTimeoutMS: timeout,
+    connectTimeoutMS: timeout,
+    socketTimeoutMS: timeout,
+  });
   const log = createMongodbAttemptLog(url, ttl, logger);
   try {
     const db = client.db(databaseIn(url));

@@ -5,6 +5,7 @@ import { namesOf, requireColumns, type Steps, type Store } from '../db/migrate.t
 import { rowsOf, TIMEOUTS } from '../db/pool.ts';
 import { closeClient, requireSession } from '../db/pooler.ts';
 import { CodedError, reasonOf } from '../runtime/logger.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 import { checkClock } from './clock.ts';
 import { explainConnectionError, type Target, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
@@ -35,7 +36,7 @@ export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, data
   const client = new Client({
     ...{ connectionString: url, application_name: 'doctor' },
     // The limits of our processes, so that a slow server which they can use is checked, too.
-    ...{ connectionTimeoutMillis: TIMEOUTS.connection, query_timeout: TIMEOUTS.query },
+    ...{ connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection), query_timeout: TIMEOUTS.query },
   });
   try {
     await client.connect();

@@ -1,10 +1,11 @@
 import { findPortHolder } from '../local/services/ports.ts';
 import { reasonOf } from '../runtime/logger.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 import { explainConnectionError, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
 
 /** Milliseconds that a process may take to say how it is. */
-const PATIENCE = 5_000;
+const TIMEOUT = 5_000;
 
 /** One of our processes, which may not be running. */
 export interface OurProcess {
@@ -25,7 +26,7 @@ export async function checkProcess(report: Report, { name, url, setting, token }
   const { port } = new URL(url);
   let answer: { status?: string; reason?: string; message?: string } | undefined;
   try {
-    const response = await fetch(`${url}/health/ready`, { signal: AbortSignal.timeout(PATIENCE) });
+    const response = await fetch(`${url}/health/ready`, { signal: AbortSignal.timeout(responseTimeout(TIMEOUT)) });
     answer = (await response.json().catch(() => undefined)) as typeof answer;
   } catch (error) {
     const target = targetOf({ [setting]: 'set' }, setting, url, 80);
@@ -54,7 +55,7 @@ async function isRefused(url: string, token: string): Promise<boolean> {
   const request = {
     method: 'HEAD',
     headers: { authorization: `Bearer ${token}` },
-    signal: AbortSignal.timeout(PATIENCE),
+    signal: AbortSignal.timeout(responseTimeout(TIMEOUT)),
   };
   return (await fetch(`${url}/docs/json`, request).catch(() => undefined))?.status === 401;
 }

@@ -17,6 +17,7 @@ import { findMissingToRead, mayPublish } from '../rabbitmq/permissions.ts';
 import { laneQueue, realName } from '../rabbitmq/topology.ts';
 import { inTime } from '../runtime/abort.ts';
 import { readConfiguration, splitUrls } from '../runtime/configuration.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../runtime/settings.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
 import { connectTo } from './reader.ts';
@@ -54,7 +55,7 @@ async function checkQueue(
     const name = realName(connection, queue.name);
     const user = target.user || 'guest';
     const missing = await findMissingToRead(connection, name, queue.binding?.exchange);
-    if (kind.sendsBack && (await inTime(mayPublish(connection, ''), PUBLISH_TIMEOUT)) === false)
+    if (kind.sendsBack && (await inTime(mayPublish(connection, ''), responseTimeout(PUBLISH_TIMEOUT))) === false)
       missing.push('write exchange amq.default, to send dead letters back');
     if (missing.length > 0) {
       const advice = `add them with rabbitmqctl set_permissions -p ${target.name || '/'} ${user}`;

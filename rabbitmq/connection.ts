@@ -3,6 +3,7 @@ import { type Channel, type ChannelModel, connect } from 'amqplib';
 import { inTime, pause } from '../runtime/abort.ts';
 import { splitUrls } from '../runtime/configuration.ts';
 import { reasonOf, withoutPassword } from '../runtime/logger.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 import { ORDER_ROUTING_KEY, ORDERS_EXCHANGE, PRIMARY_QUEUE, realName } from './topology.ts';
 
 /** The broker does not respond, or closed a connection or channel. A later attempt may succeed. */
@@ -76,7 +77,7 @@ export async function openConnection(urls: string, options: ConnectionOptions): 
   const failures: unknown[] = [];
   for (const url of nodes) {
     try {
-      return await openNode(url, timeout, options);
+      return await openNode(url, responseTimeout(timeout), options);
     } catch (error) {
       failures.push(error);
     }
@@ -112,7 +113,7 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
   };
   const { prefix, isForeign } = options;
   const check = () =>
-    checkNode({ model, prefix }, FIRST_LIMIT).catch((error: unknown) => {
+    checkNode({ model, prefix }, responseTimeout(FIRST_LIMIT)).catch((error: unknown) => {
       void close();
       throw lastError ?? error;
     });
@@ -195,7 +196,7 @@ async function watchNode(node: Node, isBlocked: () => boolean): Promise<void> {
   model.once('close', () => closed.abort());
   while (!closed.signal.aborted) {
     await pause(INTERVAL, closed.signal);
-    await checkNode(node, LIMIT).catch((error: unknown) => {
+    await checkNode(node, responseTimeout(LIMIT)).catch((error: unknown) => {
       // During an alarm the broker reads nothing from connections that publish.
       if (!closed.signal.aborted && !isBlocked()) breakOff(model, error);
     });

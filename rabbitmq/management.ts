@@ -1,5 +1,6 @@
 import { splitUrls } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/logger.ts';
+import { responseTimeout } from '../runtime/response-timeout.ts';
 import { type BrokerConnection, onChannel } from './connection.ts';
 import { type Name, realName } from './topology.ts';
 
@@ -83,7 +84,7 @@ async function request(
   try {
     const response = await fetch(`${base}/api${path}`, {
       headers: { authorization },
-      signal: AbortSignal.timeout(TIMEOUT),
+      signal: AbortSignal.timeout(responseTimeout(TIMEOUT)),
     });
     status = response.status;
     text = await response.text();

@@ -6,6 +6,7 @@ import type { Pool } from '../../db/pool.ts';
 import { inTime, pause, shareReading } from '../../runtime/abort.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { createMeters } from '../../runtime/meters.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 import type { OpenedTables } from './tables.ts';
 import { attachedOf, concernsTable, lasting } from './trouble.ts';
 
@@ -77,7 +78,7 @@ export async function watchBacklog({
     new Gauge({
       ...{ name, help, labelNames: ['table'], registers: [registry] },
       async collect() {
-        await inTime(read(), SCRAPE_TIMEOUT);
+        await inTime(read(), responseTimeout(SCRAPE_TIMEOUT));
         this.reset();
         for (const [table, state] of tables) {
           const value = valueOf(state);

@@ -8,6 +8,7 @@ import type { Kinds } from '../../messages/kind.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { type HostUser, startService } from '../../runtime/embedded.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { withoutBase } from '../http/base-path.ts';
 import { ApiError, errorAnswer } from '../http/errors.ts';
 import { routeUpgrades } from '../http/upgrades.ts';
@@ -56,7 +57,7 @@ export function mountWeb(host: FastifyInstance, { env, config, authorize }: Moun
   const sockets = new Set<Socket>();
 
   async function handOver(request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
-    if (!isRunning) await inTime(starting, START_WAIT);
+    if (!isRunning) await inTime(starting, responseTimeout(START_WAIT));
     const { raw } = request;
     if (!isRunning || !desk) return refuse(reply.header('retry-after', 5), NOT_RUNNING);
     if (raw.readableDidRead) return refuse(reply, BODY_READ);

@@ -25,6 +25,7 @@ import {
   type Service,
 } from '../../runtime/lifecycle.ts';
 import { createMetricsRegistry } from '../../runtime/meters.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { openTracing } from '../../runtime/tracing.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import { exposureOfWeb } from '../http/exposure.ts';
@@ -49,8 +50,8 @@ import { createDeskBroker, startWorker } from './dead-letters/worker.ts';
 import { refreshTotals } from './totals/totals.ts';
 import { createLineCounter } from './waiting/counts.ts';
 
-/** Limits for a statement that a request waits for, in milliseconds. */
-const TIMEOUTS = { statementTimeout: 5_000, queryTimeout: 8_000 };
+/** Milliseconds for a statement that a request waits for. */
+const STATEMENT_TIMEOUT = 5_000;
 
 /** The parts of the config that the web process reads besides the kinds. */
 interface WebConfig {
@@ -106,8 +107,10 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       ? randomUUID()
       : (configuration.signingSecret ?? (await readSigningSecret(secretsFolder)));
 
+    const statementTimeout = responseTimeout(STATEMENT_TIMEOUT);
+    const timeouts = { statementTimeout, queryTimeout: statementTimeout + 3_000 };
     // Requests and background counting have separate pools, so that neither waits for the other.
-    const pool = createWebPool(destinationUrl, { name: 'web', logger, ...TIMEOUTS });
+    const pool = createWebPool(destinationUrl, { name: 'web', logger, ...timeouts });
     closers.push('the database pool of requests', () => pool.end());
     const countingPool = createWebPool(destinationUrl, { name: 'web: totals', logger, max: 2 });
     closers.push('the database pool of totals', () => countingPool.end());
@@ -117,7 +120,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     closers.push('the database pool of desk commands', () => deskPool.end());
     const verifyPool = createVerifyPool(destinationUrl, { name: 'web: verify', logger, max: 2 });
     closers.push('the database pool of comparisons', () => verifyPool.end());
-    const userSessions = createUserSessions(destinationUrl, { name: 'web: kinds', logger, ...TIMEOUTS });
+    const userSessions = createUserSessions(destinationUrl, { name: 'web: kinds', logger, ...timeouts });
     closers.push('the database pool of kinds', userSessions.close);
     const attemptLog = await openAttemptLog(attemptLogUrl, attemptLogTtl, logger);
     closers.push('the attempt log', () => attemptLog.close());

@@ -12,9 +12,10 @@ import {
   realName,
 } from '../../rabbitmq/topology.ts';
 import { inTime } from '../../runtime/abort.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 
 /** Milliseconds to wait for a response of a server. */
-const PATIENCE = 3_000;
+const TIMEOUT = 3_000;
 
 /**
  * Reads how many messages are in the queues, over the connection of `listenToAttempts` and the management API. No method rejects. The
@@ -26,7 +27,7 @@ export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
   let consumed = [PRIMARY_QUEUE];
   const findConsumed = async (): Promise<Name[]> => {
     // During an outage of the destination database, the last known queues are used.
-    const lanes = await inTime(readLanes(pool), PATIENCE).catch(() => undefined);
+    const lanes = await inTime(readLanes(pool), responseTimeout(TIMEOUT)).catch(() => undefined);
     if (lanes && lanes.length > 0)
       consumed = lanes.flatMap(({ name, hasIntake }) => [
         ...(hasIntake ? [intakeQueue(name)] : []),
@@ -35,7 +36,8 @@ export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
       ]);
     return consumed;
   };
-  const readyIn = async (queue: Name) => connection && inTime(readQueueDepth(connection, queue), PATIENCE);
+  const readyIn = async (queue: Name) =>
+    connection && inTime(readQueueDepth(connection, queue), responseTimeout(TIMEOUT));
   const inHandOf = (queue: Name) => readInHand(rabbitmq.replication.management, realName(rabbitmq, queue));
   const sumOf = async (read: (queue: Name) => Promise<number | undefined>): Promise<number | undefined> => {
     const depths = await Promise.all((await findConsumed()).map(read));
@@ -49,7 +51,7 @@ export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
     readyIn,
     /** Reads a queue. Unlike the other methods, it rejects if the broker does not respond. */
     async readQueue(queue: Name) {
-      const state = connection && (await inTime(readQueue(connection, queue), PATIENCE));
+      const state = connection && (await inTime(readQueue(connection, queue), responseTimeout(TIMEOUT)));
       if (!state) throw new BrokerUnavailableError('the broker does not respond');
       return state;
     },

@@ -12,6 +12,7 @@ import { attemptKey, type AttemptRecord, instantOf } from '../../messages/attemp
 import { isDeeperThan } from '../../messages/body.ts';
 import { FORMAT, requireKnownFormat, type StoreFormat } from '../../runtime/format.ts';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { isolateRefused } from '../pool.ts';
 import {
   type AttemptLog,
@@ -37,8 +38,8 @@ export function createMongodbAttemptLog(url: string, ttl: number, logger: Logger
   const client = new MongoClient(url, {
     appName: 'attempt-log',
     maxPoolSize: 5,
-    serverSelectionTimeoutMS: 3_000,
-    connectTimeoutMS: 5_000,
+    serverSelectionTimeoutMS: responseTimeout(3_000),
+    connectTimeoutMS: responseTimeout(5_000),
     // Handles a server that hangs like one that refuses connections.
     socketTimeoutMS: 30_000,
     // Omits undefined fields, as JSON does.

@@ -4,6 +4,7 @@ import Type, { type Static } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { ServerUnavailableError } from '../../apis/source/inlet.ts';
 import { CodedError, type Logger, reasonOf } from '../../runtime/logger.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 
 /** Stored in Redis under the name of the source: its cursor and the last run that moved it. */
 export const CursorDocument = Type.Object({
@@ -84,8 +85,8 @@ export function connectToRedis(url: string, system: string, logger: Logger): Red
   const redis = new Redis(url, {
     connectionName: system,
     maxRetriesPerRequest: 2,
-    connectTimeout: 3_000,
-    commandTimeout: 5_000,
+    connectTimeout: responseTimeout(3_000),
+    commandTimeout: responseTimeout(5_000),
     retryStrategy: (times) => Math.min(times * 100, 1_000),
     reconnectOnError: isReplica,
   });

@@ -6,6 +6,7 @@ import { withClient } from '../../../db/pool.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import { shareReading } from '../../../runtime/abort.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { type TableResult, unaccountedIn } from '../../verify/result.ts';
 import type { Kinds } from '../../../messages/kind.ts';
@@ -33,7 +34,7 @@ export function registerBalance(app: HttpServer, services: Services, receiving: 
   const { pool, kinds, queues, readLines, sourceApis, guard, metrics, logger } = services;
   const readReceived = createReceivedReader(services, receiving);
   // Without such sources in the config, there can only be imported queues, whose books may lag by one scrape.
-  exportReceived(metrics, readReceived, receiving.length > 0 ? SCRAPE_TIMEOUT : 0);
+  exportReceived(metrics, readReceived, receiving.length > 0 ? responseTimeout(SCRAPE_TIMEOUT) : 0);
   const hasSettled = createStillness();
   const driftOfCopies = shareReading(
     () => withClient(pool, (client) => readDrift(client, kinds)),

@@ -4,6 +4,7 @@ import Type, { type Static } from 'typebox';
 import { readReceivedBooks, type ReceivedBook } from '../../../db/destination/totals.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { WebMetrics } from '../metrics.ts';
 import type { ReceivingSource } from '../plugin.ts';
 import { named, nullable } from '../schemas.ts';
@@ -76,7 +77,7 @@ function queueReader(queue: NonNullable<ReceivingSource['queue']>, env: NodeJS.P
     () => 0,
   );
   return async (): Promise<QueueState> => {
-    const backlog = await inTime(read(), BROKER_TIMEOUT);
+    const backlog = await inTime(read(), responseTimeout(BROKER_TIMEOUT));
     return typeof backlog === 'number'
       ? { name, state: 'readable', backlog }
       : { name, state: backlog ?? 'unreachable', backlog: null };

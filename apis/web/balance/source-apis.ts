@@ -3,6 +3,7 @@ import { Value } from 'typebox/value';
 import { fieldsOf } from '../../../messages/body.ts';
 import { follow } from '../../../runtime/abort.ts';
 import { type Logger, reasonOf } from '../../../runtime/logger.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError } from '../../http/errors.ts';
 import type { SourceApi } from '../configuration.ts';
 
@@ -78,7 +79,7 @@ export async function ask<S extends TSchema>(
 ): Promise<Static<S>> {
   let why: string;
   let isRefused = false;
-  const either = follow(AbortSignal.timeout(timeout), ...(stop ? [stop] : []));
+  const either = follow(AbortSignal.timeout(responseTimeout(timeout)), ...(stop ? [stop] : []));
   try {
     const headers = {
       ...(body && { 'content-type': 'application/json' }),

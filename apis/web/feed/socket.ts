@@ -1,6 +1,7 @@
 import websocket, { type WebSocket } from '@fastify/websocket';
 import { Compile } from 'typebox/compile';
 import type { Logger } from '../../../runtime/logger.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Guard } from '../login/guard.ts';
@@ -73,7 +74,10 @@ function closeUnless(socket: WebSocket, isAllowed: () => Promise<boolean>): void
 function serve(socket: WebSocket, { feed, clients, metrics }: FeedServices): void {
   clients.connect(socket);
   let wasAnswered = false;
-  const timer = setTimeout(() => socket.close(CLOSE_CODES.no_hello, 'no hello received in time'), HELLO_TIMEOUT);
+  const timer = setTimeout(
+    () => socket.close(CLOSE_CODES.no_hello, 'no hello received in time'),
+    responseTimeout(HELLO_TIMEOUT),
+  );
   socket.on('pong', () => clients.sawPong(socket));
   socket.on('error', () => metrics.refused.inc({ why: 'bad_frame' }));
   socket.on('close', () => {

@@ -9,6 +9,7 @@ import { identityOf } from '../../../messages/table-names.ts';
 import { laneQueue } from '../../../rabbitmq/topology.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { isConclusive, type TableResult, unaccountedIn } from '../../verify/result.ts';
 import { readSources, type SourceAnswer } from '../balance/source-apis.ts';
 import type { SourceApi } from '../configuration.ts';
@@ -44,7 +45,7 @@ export function createSurvey(context: SurveyContext): () => Promise<Survey> {
   const shared = <T>(read: () => Promise<T>) => {
     const reading = shareReading(read, () => SHARED_FOR);
     return () =>
-      inTime(reading(), TIMEOUT).catch((err: unknown) => {
+      inTime(reading(), responseTimeout(TIMEOUT)).catch((err: unknown) => {
         logger.warn({ err }, 'a state could not be read for notifications');
         return undefined;
       });

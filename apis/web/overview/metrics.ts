@@ -1,6 +1,7 @@
 import type { Registry } from 'prom-client';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import { createMeters, UNKNOWN_KIND } from '../../../runtime/meters.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { Services } from '../services.ts';
 import { factsOfKinds, type KindReads } from './kinds.ts';
 
@@ -53,5 +54,6 @@ export function exportKinds(
     },
     () => 0,
   );
-  for (const one of Object.values(gauges)) Object.assign(one, { collect: () => inTime(update(), SCRAPE_TIMEOUT) });
+  for (const one of Object.values(gauges))
+    Object.assign(one, { collect: () => inTime(update(), responseTimeout(SCRAPE_TIMEOUT)) });
 }

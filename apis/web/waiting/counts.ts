@@ -7,6 +7,7 @@ import type { Kinds } from '../../../messages/kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
 import { usesLine } from '../../../messages/line.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { WebMetrics } from '../metrics.ts';
 
 export interface LineCounts {
@@ -121,5 +122,6 @@ export function exportLines(services: {
     },
     () => 0,
   );
-  for (const gauge of Object.values(line)) Object.assign(gauge, { collect: () => inTime(update(), SCRAPE_TIMEOUT) });
+  for (const gauge of Object.values(line))
+    Object.assign(gauge, { collect: () => inTime(update(), responseTimeout(SCRAPE_TIMEOUT)) });
 }
