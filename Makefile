@@ -30,10 +30,10 @@ package: ## builds order-ingestion-VERSION.tgz, which your own project installs
 check: ## checks the format, style and types of what has changed, and runs the unit tests
 	@npm run --silent check
 
-test: ## installs missing requirements, then runs the checks and most tests, 10 minutes or more
+test: ## installs missing requirements, then runs the unit tests, the integration tests and the main job
 	@npm run --silent test
 
-test-more: ## runs the remaining tests, 20 minutes or more: other brokers, another Node, faults, a cluster, the launcher, every page
+test-more: ## runs the slower tests: processes, the installed package, old releases, other brokers, another Node, faults, every page
 	@npm run --silent test-more
 
 test-docker: ## builds and runs the demonstration and a new project in Docker; needs an engine
@@ -45,7 +45,7 @@ servers: ## starts test servers that stay up, so that single test files start at
 servers-stop: ## stops the test servers and deletes their data
 	@npm run --silent servers-stop
 
-lint: ## runs the linter
+lint: ## checks the format, style and types of all files
 	@npm run --silent lint
 
 format: ## formats every file

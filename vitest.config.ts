@@ -1,52 +1,60 @@
 import { defineConfig } from 'vitest/config';
+import { MIN_TIMEOUT_VARIABLE } from './runtime/response-timeout.ts';
 import { AT_ONCE } from './test/harness/at-once.ts';
 
 const ANYWHERE =
   '{runtime,messages,config,orders,queues,webhooks,demo,released,testing,rabbitmq,db,consumer,apis,kafka-relay,doctor,cli,local,build,bench,examples,test}/**/*';
 const CHECKER = 'test/faults/checker/**';
-const SERVERS = { globalSetup: ['test/harness/global-setup.ts'] };
+/** These files start processes or servers of their own, whatever their names say. */
+const ALSO_E2E = ['test/releases/*.integration.test.ts', 'test/e2e/*.broker.test.ts'];
 
-const project = (name: string, include: string, more: object = SERVERS) => ({
+const SERVERS = { globalSetup: ['test/harness/global-setup.ts'], env: { [MIN_TIMEOUT_VARIABLE]: '30000' } };
+/** Here, a wait can include several starts of a process, with a backoff between them. */
+const PROCESSES = { ...SERVERS, env: { ...SERVERS.env, TEST_LONGEST_WAIT: '120000' } };
+
+const project = (name: string, include: string[], more: object) => ({
   test: {
     name,
-    include: [include],
+    include,
     // Tests wait for events and have no time limits. These timeouts only end tests that hang, even on the slowest machine.
     ...{ testTimeout: 600_000, hookTimeout: 600_000, maxWorkers: AT_ONCE },
     // The files of a worker share its modules: loading them again for each file would take longer than many tests.
     isolate: false,
-    setupFiles: ['test/harness/seed.ts'],
+    // Node loads the built package itself, as it does for users.
+    server: { deps: { external: [/\/dist\/.*\.js$/] } },
+    setupFiles: ['test/harness/each-file.ts'],
     ...more,
   },
 });
 
-/** A test file belongs to one project. `test/run-tests.ts` says which of them `make test` runs, and which `make test-more`. */
+/** A test file belongs to one project. `test/run-tests.ts` says which command runs which projects. */
 export default defineConfig({
   test: {
     projects: [
-      project('unit', `${ANYWHERE}.unit.test.ts`, { exclude: [CHECKER] }),
-      project('integration', `${ANYWHERE}.integration.test.ts`, { ...SERVERS, exclude: [CHECKER, 'local/**'] }),
-      project('e2e', 'test/{e2e,package}/*.e2e.test.ts'),
-      // The same files on the installed broker, and on the others.
-      project('broker', `${ANYWHERE}.broker.test.ts`),
-      project('other-brokers', `${ANYWHERE}.broker.test.ts`, { ...SERVERS, provide: { onOtherBrokers: true } }),
-      project('launcher', 'local/**/*.integration.test.ts'),
-      project('checker', `${CHECKER}/*.test.ts`),
-      // Most of them run against a fake system.
-      project('browser', 'test/browser/**/*.browser.test.ts', {
+      project('unit', [`${ANYWHERE}.unit.test.ts`], { exclude: [CHECKER] }),
+      project('integration', [`${ANYWHERE}.{integration,broker}.test.ts`], {
         ...SERVERS,
-        // One page keeps a core busy, and pages give up on a server that is silent for too long.
-        maxWorkers: AT_ONCE - 2,
-        sequence: { groupOrder: 1 },
+        exclude: [CHECKER, ...ALSO_E2E],
       }),
-      project('faults', 'test/faults/*.faults.test.ts', {
+      project('e2e', [`${ANYWHERE}.e2e.test.ts`, ...ALSO_E2E, `${CHECKER}/*.test.ts`], PROCESSES),
+      project('other-brokers', [`${ANYWHERE}.broker.test.ts`], { ...PROCESSES, provide: { onOtherBrokers: true } }),
+      // Most of them run against a fake system.
+      project('browser', ['test/browser/**/*.browser.test.ts'], { ...PROCESSES, sequence: { groupOrder: 1 } }),
+      // These tests kill servers and have the timeouts of production, so each file has the machine to itself.
+      project('faults', ['test/faults/*.faults.test.ts'], {
         ...SERVERS,
+        env: { TEST_LONGEST_WAIT: '300000' },
         // One of the faults lasts ten minutes.
         testTimeout: 1_800_000,
-        // Each file runs several servers. The complete run also measures times, so each test has the machine to itself.
-        maxWorkers: process.env.FAULTS === 'whole' ? 1 : AT_ONCE - 1,
+        maxWorkers: 1,
         sequence: { groupOrder: 2 },
       }),
-      project('docker', 'test/docker/*.docker.test.ts', {}),
+      // The first run downloads and builds all images.
+      project('docker', ['test/docker/*.docker.test.ts'], {
+        env: { TEST_LONGEST_WAIT: PROCESSES.env.TEST_LONGEST_WAIT },
+        testTimeout: 1_800_000,
+        hookTimeout: 1_800_000,
+      }),
     ],
   },
 });

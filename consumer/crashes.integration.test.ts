@@ -17,7 +17,6 @@ import { openEndput } from '../test/harness/databases.ts';
 import { deliveryOf, orderMessage, ticketOf } from '../test/harness/deliveries.ts';
 import { createFakeBroker, MAX_ATTEMPTS, TRUST } from '../test/harness/fake-broker.ts';
 import { spareFromSuspicion } from './quarantine/suspects.ts';
-import { eventually } from '../test/harness/eventually.ts';
 
 const logger = pino({ level: 'silent' });
 const { pool } = await openEndput();
@@ -149,14 +148,9 @@ test('every attempt of every cycle is recorded when operators redrive messages w
     await Promise.all([broker.consume({ killedAt: 20 + ((round * 37) % 150) }), broker.consume({ isForgetful: true })]);
     await sleep(20);
   }
-  await eventually(
-    async () => {
-      await Promise.all([broker.consume(), broker.consume({ from: 'quarantine' })]);
-      expect(await isOver()).toBe(true);
-    },
-    undefined,
-    20,
-  );
+  // From here on, the consumers no longer crash.
+  do await Promise.all([broker.consume(), broker.consume({ from: 'quarantine' }), sleep(20)]);
+  while (!(await isOver()));
   stop.abort();
   await working;
 

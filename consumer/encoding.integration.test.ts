@@ -11,7 +11,6 @@ import { recordOf } from '../messages/record.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { postgresUrl } from '../test/harness/context.ts';
 import { queryOnce } from '../test/harness/databases.ts';
-import { eventually } from '../test/harness/eventually.ts';
 import { dead, NO_STORES, stored } from '../test/harness/settlements.ts';
 import { createPostgresAttemptLog } from '../db/attempt-log/postgres.ts';
 import { expectCrash } from '../db/destination/crashes.ts';
@@ -30,7 +29,7 @@ await prepareDestination(url, kinds, logger);
 const pool = createDestinationPool(url, { name: 'test', logger });
 afterAll(async () => {
   await pool.end();
-  await eventually(() => queryOnce(postgresUrl(), `drop database ${name} with (force)`));
+  await queryOnce(postgresUrl(), `drop database ${name} with (force)`);
 });
 
 const decide = createDecide(kinds, () => retryPolicyOf(5, '10s'));

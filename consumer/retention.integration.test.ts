@@ -84,11 +84,12 @@ async function addOperation(act: string, days: number, messageId: string): Promi
 async function runPass(): Promise<void> {
   const before = await readTotals(pool);
   await pool.query('delete from ingestion.retention');
-  await eventually(async () => {
-    const step = await takeStep(pool, passOf(kinds, attached));
+  let step;
+  do {
+    await pool.query('update ingestion.retention set due_at = now()');
+    step = await takeStep(pool, passOf(kinds, attached));
     expect(await readTotals(pool)).toEqual(before);
-    expect(step?.endedAt).toBeInstanceOf(Date);
-  });
+  } while (!step?.endedAt);
 }
 
 test('finished messages go when their time is over, unless something still needs them', async () => {

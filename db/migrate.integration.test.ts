@@ -1,4 +1,5 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -106,10 +107,12 @@ test('a database that accepts the connection and then stops responding does not 
 });
 
 test('a step may take longer than other statements', async () => {
-  const url = await newDatabase();
-  const store: Store = {
-    ...destinationStore(noKinds),
-    findSteps: (client) => Promise.resolve([[{ name: 'slow', run: () => client.query('select pg_sleep(11)') }]]),
+  const timeouts: unknown[] = [];
+  const findSteps: Store['findSteps'] = (client) => {
+    const noteTimeout = () => Promise.resolve(timeouts.push((client.connection.stream as Socket).timeout));
+    return noteTimeout().then(() => [[{ name: 'slow', run: noteTimeout }]]);
   };
-  expect(await runSteps(url, store, { logger, patience: 10_000 })).toEqual(['slow']);
+  const store = { ...destinationStore(noKinds), findSteps };
+  expect(await runSteps(await newDatabase(), store, { logger, patience: 40_000 })).toEqual(['slow']);
+  expect([timeouts[0], timeouts.at(-1)]).toEqual([40_000, 0]);
 });

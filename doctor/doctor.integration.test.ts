@@ -10,12 +10,12 @@ import { createDatabase, createEndput, queryOnce } from '../test/harness/databas
 import { pgbouncer, startPgbouncer } from '../test/harness/pgbouncer.ts';
 import { PASSWORD } from '../test/harness/secret.ts';
 import { createSharedSystem } from '../test/harness/system.ts';
-import { installedBroker, withChannel } from '../test/harness/vhosts.ts';
+import { withChannel } from '../test/harness/vhosts.ts';
 import { complaints, config, messagesOf, NOWHERE } from './complaints.fixture.ts';
 import { runDoctor } from './doctor.ts';
 
 test('a new and a running system have no problems, and looking at them changes nothing', async () => {
-  const system = await createSharedSystem(installedBroker());
+  const system = await createSharedSystem({ sources: 1 });
   onTestFinished(() => system.stop());
   const { rabbitmq, management, redis, endput, attemptLog, sources } = system.urls;
   const env = {
@@ -25,11 +25,12 @@ test('a new and a running system have no problems, and looking at them changes n
   };
   expect(await complaints(env)).toEqual([]);
   const relations = `select from pg_class where relnamespace::regnamespace::text !~ '^(pg_|information_schema)'`;
-  for (const url of [attemptLog, sources[0] ?? '']) expect(await queryOnce(url, relations)).toEqual([]);
+  expect(await queryOnce(sources[0] ?? '', relations)).toEqual([]);
+  expect(await queryOnce(attemptLog, `select from pg_namespace where nspname = 'ingestion_log'`)).toEqual([]);
   await expect(withChannel(rabbitmq, (channel) => channel.checkQueue('primary_queue'))).rejects.toThrow('NOT_FOUND');
 
-  const source = await system.startSource(0);
-  const [consumer, storefront] = await Promise.all([system.startConsumer(), system.startStorefront()]);
+  const source = await system.embedSource(0);
+  const [consumer, storefront] = await Promise.all([system.embedConsumer(), system.embedStorefront()]);
   const findings = await runDoctor(
     {
       ...{ ...NOWHERE, ...env, SOURCE_API_URLS: `system_1=${source.url}` },

@@ -1,6 +1,7 @@
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { newOrder } from '../demo/kinds/new-order/kind.ts';
 import { order } from '../orders/kind.ts';
+import * as pauses from '../runtime/abort.ts';
 import { eventually, LONGEST_WAIT } from '../test/harness/eventually.ts';
 import { call, createSharedSystem } from '../test/harness/system.ts';
 import { startTcpProxy, through } from '../test/harness/tcp-proxy.ts';
@@ -17,10 +18,10 @@ function publisherFor(url: string, options?: PublisherOptions) {
 }
 
 test('a message is stored once for each application and key, and takes part in the balance', async () => {
-  const system = await createSharedSystem(installedBroker());
+  const system = await createSharedSystem();
   onTestFinished(() => system.stop());
-  await system.startConsumer();
-  const storefront = await system.startStorefront();
+  await system.embedConsumer();
+  const storefront = await system.embedStorefront();
   const ids = [];
   for (const name of ['clinic', 'clinic', 'pharmacy']) {
     const publisher = publisherFor(system.urls.rabbitmq, { system: name });
@@ -132,22 +133,25 @@ test('sending survives outages, and close waits for it', async () => {
 
 test('sending gives up after the timeout, and says why and what to do', async () => {
   const fails = async (url: string, reason: RegExp) => {
-    const begun = performance.now();
-    const publisher = publisherFor(url, { timeout: 1_500 });
-    // A busy broker may not give its reason in time.
-    const error = await eventually(async () => {
-      const thrown: unknown = await publisher.send('reading', {}, { key: '1' }).catch((thrown: unknown) => thrown);
-      expect(String(thrown)).toMatch(reason);
-      return thrown;
+    // The time runs out after the first failure, however long the broker takes to report it.
+    const deadline = new AbortController();
+    const timer = vi.spyOn(AbortSignal, 'timeout').mockReturnValueOnce(deadline.signal);
+    vi.spyOn(pauses, 'backoffDelay').mockImplementation(() => {
+      deadline.abort();
+      return 0;
     });
+    const publisher = publisherFor(url, { timeout: 90_000 });
+    const error: unknown = await publisher.send('reading', {}, { key: '1' }).catch((thrown: unknown) => thrown);
+    vi.restoreAllMocks();
+    expect(timer).toHaveBeenCalledWith(90_000);
+    expect(String(error)).toMatch(reason);
     expect(error).toMatchObject({ code: 'TRANSIENT' });
     const { message } = error as Error;
     expect(message).toMatch(
-      /^the broker has not confirmed the message within 1.5 s\. Send it again with the same key\./,
+      /^the broker has not confirmed the message within 90 s\. Send it again with the same key\./,
     );
 
     expect(message).not.toContain(new URL(vhost.url).password);
-    expect(performance.now() - begun).toBeGreaterThan(1_400);
   };
   const unreachable = new URL(vhost.url);
   unreachable.port = '1';

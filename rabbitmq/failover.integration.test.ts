@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo, type Server } from 'node:net';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { recordingLogger } from '../test/harness/recording-logger.ts';
+import { useRealTimeouts } from '../test/harness/timeouts.ts';
 import { installedBroker } from '../test/harness/vhosts.ts';
 import { openConnection } from './connection.ts';
 import { managementOf } from './management.ts';
@@ -22,6 +23,7 @@ const DEAD = 'amqp://user:secret@127.0.0.1:1';
 const options = { heartbeat: 5, prefix: '', name: 'test' };
 
 test('an available node is found although others are down or do not respond', async () => {
+  useRealTimeouts();
   const { url } = installedBroker();
   // The nodes are tried in random order.
   for (const urls of [`${DEAD},${silentUrl},${url}`, `${url},${DEAD}`, `${DEAD},${url}`, `${url}, ${DEAD}`]) {
@@ -32,6 +34,7 @@ test('an available node is found although others are down or do not respond', as
 });
 
 test('if no node is available, the error gives a reason for each and no password', async () => {
+  useRealTimeouts();
   const opening = openConnection(`${DEAD},${silentUrl}`, options);
   await expect(opening).rejects.toThrow(/127\.0\.0\.1:1: .*ECONNREFUSED/);
   await expect(opening).rejects.toThrow(/: connect ETIMEDOUT/);

@@ -1,5 +1,5 @@
 import { setImmediate as turn } from 'node:timers/promises';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { keepRunning, retry } from './keep-running.ts';
 
 const SOON = { shortest: 1, longest: 1 };
@@ -51,11 +51,9 @@ describe('a session that is kept running', () => {
   });
 
   test('does not start if it is already stopped', async () => {
-    const session = () => Promise.reject(new Error('started'));
-    const onFailure = (error: unknown) => {
-      throw error;
-    };
-    await keepRunning(session, { stop: AbortSignal.abort(), onFailure });
+    const session = vi.fn(() => Promise.resolve());
+    await keepRunning(session, { stop: AbortSignal.abort(), onFailure: () => undefined });
+    expect(session).not.toHaveBeenCalled();
   });
 
   test('ends with the error that onFailure throws', async () => {

@@ -20,7 +20,6 @@ import { logIn } from './harness/desk-login.ts';
 import { eventually } from './harness/eventually.ts';
 import { OPERATOR, SIGNING_SECRET } from './harness/secret.ts';
 import { call, createSharedSystem } from './harness/system.ts';
-import { installedBroker } from './harness/vhosts.ts';
 
 const note = defineKind({
   ...{ name: 'note', data: v.object({ text: v.string() }), http: { path: '/notes' } },
@@ -45,7 +44,7 @@ const payment = defineKind({
 });
 
 test('a kind is renamed, reordered and given another schema while its messages wait', async () => {
-  const system = await createSharedSystem(installedBroker(), {}, createDatabase);
+  const system = await createSharedSystem({ createDestination: createDatabase });
   onTestFinished(() => system.stop());
   const { urls } = system;
   const env = {

@@ -16,7 +16,7 @@ const PAGE_TYPES: Check = [
 ];
 
 /**
- * The checks of `make test`. Rows run in parallel, and the checks of a row one after the other. The linter has no cache, because the
+ * The checks of `make lint`. Rows run in parallel, and the checks of a row one after the other. The linter has no cache, because the
  * result for one file may depend on the types of another.
  */
 export const ALL_CHECKS: Check[][] = [
@@ -55,9 +55,9 @@ export function changedFiles(cwd = ROOT): string[] {
   return files.filter((file) => file !== '' && existsSync(join(cwd, file)));
 }
 
-/** Reports a failure immediately, and resolves with the output of all checks that failed. */
-export async function runChecks(rows: Check[][], env: NodeJS.ProcessEnv): Promise<{ title: string; found: string }[]> {
-  const failed: { title: string; found: string }[] = [];
+/** Prints the output of each check that fails. Resolves with true if all have passed. */
+export async function runChecks(rows: Check[][], env: NodeJS.ProcessEnv): Promise<boolean> {
+  let hasPassed = true;
   const runRow = async (row: Check[]) => {
     for (const [title, name, ...args] of row) {
       const lines: string[] = [];
@@ -65,10 +65,10 @@ export async function runChecks(rows: Check[][], env: NodeJS.ProcessEnv): Promis
       const file = join(ROOT, 'node_modules', '.bin', name);
       const how = await startProcess({ name: title, file, args, cwd: ROOT, env, onLine }).exited;
       if (how === SUCCESS) continue;
-      console.log(`\n${title} ${how}. Its output is shown after the tests.\n`);
-      failed.push({ title, found: lines.join('\n') });
+      console.log(`\n${title} ${how}:\n${lines.join('\n')}`);
+      hasPassed = false;
     }
   };
   await Promise.all(rows.map(runRow));
-  return failed;
+  return hasPassed;
 }

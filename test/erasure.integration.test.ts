@@ -78,11 +78,7 @@ async function start() {
   const consumer = await startConsumer(config, { env, logger });
   const sourceApi = await startSource(config, 'app', { env, logger });
   const server = await startWeb(config, { env: { ...env, SOURCE_API_URLS: `app=${sourceApi.url}` }, logger });
-  const token = await eventually(async () => {
-    const login = await logIn(server);
-    expect(login.status).toBe(200);
-    return login.token;
-  });
+  const { token } = await logIn(server);
   const feed = await openFeed(server);
   await feed.until(() => feed.connections()?.broker.state === 'up');
   feed.close();
@@ -266,9 +262,7 @@ test('after an erasure, no store has the data of a person, while those of others
     actor: OPERATOR.name,
     detail: { comment: 'ticket 12', total: 1, message_ids: [row] },
   });
-  await eventually(async () =>
-    expect(await erase([], { table: 'public.people', key: [ada] })).toMatchObject({ code: 0 }),
-  );
+  expect(await erase([], { table: 'public.people', key: [ada] })).toMatchObject({ code: 0 });
   expect(await erase([], { kind: 'mail', key: ['never sent'] })).toMatchObject({ code: 1 });
   await expect(erase([], { kind: 'mial', key: ['dead'] })).rejects.toThrow('no kind "mial"');
   await balances();

@@ -48,17 +48,16 @@ test('the API, the feed, the logs and the attempt log never show a hidden field,
   feed.send(JSON.stringify({ type: 'hello' }));
 
   const headers: Record<string, string> = { 'content-type': 'application/json' };
-  const ask = <Answer>(path: string, body?: object) =>
-    eventually(async () => {
-      const response = await fetch(web.url + path, {
-        headers,
-        ...(body && { method: 'POST', body: JSON.stringify(body) }),
-      });
-      const text = await response.text();
-      shown.api += text;
-      expect(response.ok, text).toBe(true);
-      return JSON.parse(text) as Answer;
+  const ask = async <Answer>(path: string, body?: object): Promise<Answer> => {
+    const response = await fetch(web.url + path, {
+      headers,
+      ...(body && { method: 'POST', body: JSON.stringify(body) }),
     });
+    const text = await response.text();
+    shown.api += text;
+    expect(response.ok, text).toBe(true);
+    return JSON.parse(text) as Answer;
+  };
   headers.authorization = `Bearer ${(await ask<{ token: string }>('/v0/login', OPERATOR)).token}`;
   const { message_id: id } = await ask<{ message_id: string }>('/mails', { email: EMAIL, template: 'missing' });
   await ask('/mails', { email: EMAIL, template: 'second' });

@@ -157,7 +157,9 @@ test('in an ordered group, a running message is too late to cancel, and run now 
 
   open();
   await reaches(first, { state: 'waiting', attempt: 1 });
-  await eventually(async () => expect(await publisher.cancel(event, { key: '1' })).toBe('canceled'));
+  const leased = 'select from ingestion.line where message_id = $1 and lease is not null';
+  await eventually(async () => expect(await rowsOf(pool, leased, [first])).toEqual([]));
+  expect(await publisher.cancel(event, { key: '1' })).toBe('canceled');
   await reaches(last, { state: 'stored' });
   expect(ranOf('group')).toEqual(['fails group 1', 'group 4', 'group 0']);
   expect(await rowOf(moved)).toMatchObject({ state: 'waiting', is_later: true });

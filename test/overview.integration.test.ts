@@ -89,10 +89,8 @@ test('the overview follows kinds and a table through trouble, and the metrics ag
   });
 
   // Updates leave the totals as they are, and these have no attempt records.
-  await eventually(async () => {
-    await application.query('update people set visits = visits + 1');
-    expect((await read()).of.people?.last_minute?.succeeded).toBeGreaterThan(2);
-  });
+  await application.query('update people set visits = visits + 1');
+  await eventually(async () => expect((await read()).of.people?.last_minute?.succeeded).toBeGreaterThan(2));
 
   const feed = await openFeed(web);
   await feed.until(() => feed.connections()?.broker.state === 'up');

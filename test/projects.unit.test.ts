@@ -39,7 +39,7 @@ const filesThatEndWith = (...ends: string[]) =>
     readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((file) => join(folder, file)),
   ).filter((file) => ends.some((end) => file.endsWith(end)) && !file.includes('node_modules'));
 
-test('each test file belongs to one project, and each project to either make test or make test-more', () => {
+test('each test file belongs to one project, and each project to one command', () => {
   const projects = (config.test?.projects ?? []) as Project[];
   expect(projects.map((project) => project.test.name).sort()).toEqual(Object.values(PROJECTS).flat().sort());
 

@@ -10,8 +10,8 @@ import { withoutSettings } from '../local/settings.ts';
 
 /** The projects of `vitest.config.ts` that each command runs. Each project belongs to exactly one command. */
 export const PROJECTS = {
-  test: ['unit', 'integration', 'e2e', 'broker'],
-  'test-more': ['other-brokers', 'launcher', 'checker', 'browser', 'faults'],
+  test: ['unit', 'integration'],
+  'test-more': ['e2e', 'other-brokers', 'browser', 'faults'],
   'test-docker': ['docker'],
 } as const;
 
@@ -26,39 +26,38 @@ interface Selection {
  * of users, install the package, or follow the main path.
  */
 export const ON_OTHER_NODE: Selection = {
-  projects: ['unit', 'integration', 'e2e', 'broker'],
+  projects: ['unit', 'integration', 'e2e'],
   files: [
     '.unit.test.ts',
     'config/',
     'test/package/',
     'test/e2e/edited-clone.',
     'test/e2e/examples.',
-    'test/e2e/main-job.',
+    'test/journeys/main-job.',
   ],
 };
 /** Node 24, which the containers use, or the oldest supported version. */
 const OTHER_NODE = process.version.startsWith('v24.') ? '20.19' : '24';
 
-type Form = keyof typeof PROJECTS | 'check';
+type Form = keyof typeof PROJECTS | 'check' | 'lint';
 
 const VITEST = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
 
-/** `make check`, `make test` and `make test-more` run this file after installing the requirements. */
+/** The Makefile's commands for checks and tests run this file after installing the requirements. */
 if (import.meta.filename === process.argv[1]) process.exit(await runTests(process.argv[2] as Form));
 
 /**
- * Runs the tests of a command, and its checks in parallel. Resolves with the exit code, which is 1 if anything failed. If
+ * Runs the checks of a command, and then its tests. Resolves with the exit code, which is 1 if anything failed. If
  * TEST_RESULT_FILE is set, vitest also writes its results there as JSON, and those of the other version of Node to a file
  * next to it.
  */
 async function runTests(form: Form): Promise<number> {
-  if (form === 'test' || form === 'test-more') await installBrowser();
+  if (form === 'test-more') await installBrowser();
   // Settings for a running system must not affect the tests.
   const env = withoutSettings(process.env);
   // These two are meant for the tests: they name a server, and plugins for another one.
   for (const name of ['KAFKA_URL', 'RABBITMQ_PLUGINS_DIR']) if (process.env[name]) env[name] = process.env[name];
   const withOneBroker = { ...env, TEST_RABBITMQ_DIRS: undefined };
-  const checking = runChecks(form === 'check' ? checksOf(changedFiles()) : form === 'test' ? ALL_CHECKS : [], env);
   const otherNode = form === 'test-more' ? findOtherNode(env) : undefined;
 
   let vitest: ChildProcess | undefined;
@@ -66,15 +65,20 @@ async function runTests(form: Form): Promise<number> {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.on(signal, () => {
       stoppedBy = signal;
+      // Running checks end with this process.
+      if (!vitest) process.exit(130);
       // The terminal sends Ctrl-C to vitest too.
       if (signal !== 'SIGINT') vitest?.kill(signal);
     });
   }
+  if (form === 'lint') return (await runChecks(ALL_CHECKS, env)) ? 0 : 1;
+  if (form === 'check' && !(await runChecks(checksOf(changedFiles()), env))) return 1;
   const passes = async (node: string, { projects, files = [] }: Selection, env: NodeJS.ProcessEnv, file?: string) => {
     const result = file ? ['--reporter=json', `--outputFile.json=${file}`] : [];
     const args = [
       'run',
       '--reporter=default',
+      '--reporter=./test/times-reporter.ts',
       ...projects.map((project) => `--project=${project}`),
       ...result,
       ...files,
@@ -94,12 +98,8 @@ async function runTests(form: Form): Promise<number> {
     const there = { ...withOneBroker, PATH: `${dirname(node)}${delimiter}${env.PATH ?? ''}` };
     hasPassed = (await passes(node, ON_OTHER_NODE, there, file && `${file}.other-node`)) && hasPassed;
   }
-  // Unfinished checks are stopped when this process exits.
   if (stoppedBy) return 130;
-  const failed = await checking;
-  for (const { title, found } of failed) console.log(`\n${title} failed:\n${found}`);
-  if (failed.length > 0) console.log(`\nFailed: ${failed.map(({ title }) => title).join(', ')}.`);
-  return hasPassed && failed.length === 0 ? 0 : 1;
+  return hasPassed ? 0 : 1;
 }
 
 /** Returns the path of the other version of Node, which npm downloads, or an empty string if that fails. */

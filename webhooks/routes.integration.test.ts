@@ -95,15 +95,9 @@ test("each of GitHub's examples, and a push of 5 MB, is handled once if it is se
   for (let from = 0; from < events.length; from += 20) {
     const sending = events.slice(from, from + 20).map(async ({ name, data }) => {
       const request = await fromGithub(JSON.stringify(data), { event: name });
-      // On a slow machine, the statement may time out. Senders repeat the request then.
-      const send = () =>
-        eventually(async () => {
-          const answer = await post('/hooks/github', request);
-          expect(answer.code).toBe(200);
-          return answer;
-        });
-      const [first, second] = await Promise.all([send(), send()]);
-      expect([first.status, second.status]).toContain('duplicate');
+      const [first, second] = await Promise.all([post('/hooks/github', request), post('/hooks/github', request)]);
+      expect([first.code, second.code]).toEqual([200, 200]);
+      expect([first.status, second.status].sort()).toEqual(['accepted', 'duplicate']);
       return first.message_id;
     });
     ids.push(...(await Promise.all(sending)));

@@ -13,7 +13,6 @@ import { configuredTablesOf, kindsOfPatterns } from '../../messages/table-patter
 import { brokerOf } from '../../rabbitmq/declare.ts';
 import { postgresUrl } from '../../test/harness/context.ts';
 import { queryOnce } from '../../test/harness/databases.ts';
-import { eventually } from '../../test/harness/eventually.ts';
 import { createVhost, drain, installedBroker } from '../../test/harness/vhosts.ts';
 import { createApp } from './app.ts';
 import { attachedSource } from './attached.ts';
@@ -52,7 +51,7 @@ export async function createAttached(sql: string, tables: Record<string, string[
   onTestFinished(async () => {
     for (const stop of stops) await stop();
     await Promise.all([application.end(), vhost.delete()]);
-    await eventually(() => queryOnce(postgresUrl(), `drop database ${name} with (force)`));
+    await queryOnce(postgresUrl(), `drop database ${name} with (force)`);
   });
   await application.query(sql);
   const attach = (...names: string[]) =>

@@ -58,21 +58,18 @@ test('the messages of a matched table belong to its name when it is dropped, ren
   await shop.sql(`
     drop table dropped; alter table swapped rename to archived; ${table('swapped', '(1, 7)')}
     alter table rekeyed drop constraint rekeyed_pkey, add primary key (v); alter table masked rename to exposed`);
-  // The source gives up on a lock at once, so it may need several runs.
-  await eventually(async () => {
-    await source.run();
-    expect((await shop.sql(`select from pg_tables where tablename = 'changes_public_dropped'`)).rows).toEqual([]);
-    expect(await shop.rowsOf('archived')).toHaveProperty('1');
-    expect((await shop.rowsOf('swapped'))[1]?.data?.v).toBe('7');
-    expect(await source.state()).toMatchObject({
-      rows: 2,
-      dropped: [{ table: 'public.dropped', kinds: ['dropped'] }],
-      stopped: [
-        { table: 'masked', reason: containing('has been renamed to public.exposed') },
-        { table: 'public.exposed', reason: containing('Rename its entry in the config') },
-        { table: 'public.rekeyed', reason: containing('order-ingestion retire shop public.rekeyed') },
-      ],
-    });
+  await source.run();
+  expect((await shop.sql(`select from pg_tables where tablename = 'changes_public_dropped'`)).rows).toEqual([]);
+  expect(await shop.rowsOf('archived')).toHaveProperty('1');
+  expect((await shop.rowsOf('swapped'))[1]?.data?.v).toBe('7');
+  expect(await source.state()).toMatchObject({
+    rows: 2,
+    dropped: [{ table: 'public.dropped', kinds: ['dropped'] }],
+    stopped: [
+      { table: 'masked', reason: containing('has been renamed to public.exposed') },
+      { table: 'public.exposed', reason: containing('Rename its entry in the config') },
+      { table: 'public.rekeyed', reason: containing('order-ingestion retire shop public.rekeyed') },
+    ],
   });
   expect(await shop.rowsOf('swapped')).toMatchObject({ 1: { message_id: id } });
   expect(await shop.rowsOf('archived')).toMatchObject({ 1: { type: 'archived', data: { v: '1' } } });

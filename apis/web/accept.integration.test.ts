@@ -1,10 +1,12 @@
 import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { freePort } from '../../local/services/ports.ts';
 import { idOfName } from '../../messages/body.ts';
+import { createEndput } from '../../test/harness/databases.ts';
 import { logIn } from '../../test/harness/desk-login.ts';
 import { eventually } from '../../test/harness/eventually.ts';
-import { privatePostgres } from '../../test/harness/private-services.ts';
 import { call, createSharedSystem } from '../../test/harness/system.ts';
-import { drain, installedBroker } from '../../test/harness/vhosts.ts';
+import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
+import { drain } from '../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../http/errors.ts';
 import { Balance } from './balance/schema.ts';
 import { OrderDetails } from './released/routes.ts';
@@ -23,14 +25,14 @@ async function post({ url }: { url: string }, body: unknown, headers: Record<str
   return { status: response.status, headers: response.headers, answer };
 }
 
-const system = await createSharedSystem(installedBroker());
+const system = await createSharedSystem();
 afterAll(() => system.stop());
-const storefront = await system.startStorefront();
+const storefront = await system.embedStorefront();
 const messages = () =>
   system.endput(`select message_id, kind, source, owner, state, cycle, attempt from messages order by first_seen_at`);
 
 test('an order is stored before the response, and a repeated request does not store it again', async () => {
-  await eventually(async () => expect((await post(storefront, ORDER)).status).toBe(202));
+  expect((await post(storefront, ORDER)).status).toBe(202);
   const { status, headers, answer } = await post(storefront, ORDER);
   expect({ status, message: answer.message }).toEqual({ status: 202, message: 'Order queued successfully' });
   const row = { kind: 'new-order', source: 'storefront', owner: null, state: 'waiting', cycle: 0, attempt: 0 };
@@ -89,7 +91,7 @@ test('a repeated request is answered as such until its key expires, and a failed
 
   // Several equal requests at two storefronts store one further message, and later ones repeat that one.
   await change(message_id, `first_seen_at = now() - interval '6 minutes'`);
-  const other = await system.startStorefront();
+  const other = await system.embedStorefront();
   const later = await Promise.all([storefront, other, storefront, other].map((one) => post(one, body)));
   expect(later.map(replayed).sort()).toEqual([null, 'true', 'true', 'true']);
   const ids = new Set(later.map(({ answer }) => answer.message_id));
@@ -136,12 +138,12 @@ test.each<[string, unknown, string]>([
 });
 
 test('a consumer processes every accepted order, even if its ticket was lost, and the books balance', async () => {
-  const withoutBroker = await system.startStorefront({ RABBITMQ_URL: 'amqp://127.0.0.1:1' });
+  const withoutBroker = await system.embedStorefront({ RABBITMQ_URL: 'amqp://127.0.0.1:1' });
   const { status, answer } = await post(withoutBroker, { medicationId: 'lost', sender_userId: 'u-18' });
   expect(status).toBe(202);
   // The sweeper replaces a ticket once its message is overdue.
   await system.endput(`update messages set due_at = due_at - interval '1 hour'`);
-  await system.startConsumer({ SWEEP_INTERVAL: '100ms' });
+  await system.embedConsumer({ SWEEP_INTERVAL: '100ms' });
   await eventually(async () =>
     expect(await messages()).toEqual((await messages()).map((one) => ({ ...one, state: 'stored', attempt: 1 }))),
   );
@@ -164,17 +166,19 @@ test('a consumer processes every accepted order, even if its ticket was lost, an
 });
 
 test('during an outage of the destination an order is refused with Retry-After', async () => {
-  const server = await privatePostgres(['endput']);
-  onTestFinished(() => server.remove());
-  const alone = await startAlone({}, server.url('endput'));
+  const { url, drop } = await createEndput();
+  onTestFinished(drop);
+  const port = Number(new URL(url).port);
+  const proxy = await startTcpProxy(port);
+  onTestFinished(() => proxy.close());
+  const alone = await startAlone({}, through(proxy, url));
   expect((await post(alone.storefront, ORDER)).status).toBe(202);
   await eventually(async () => expect(await drain(alone.vhost.url, 'lane_new-order')).toHaveLength(1));
-  await server.kill();
+  proxy.redirect(await freePort());
+  proxy.reset();
   const { status, headers } = await post(alone.storefront, ORDER);
   expect({ status, after: headers.get('retry-after') }).toEqual({ status: 503, after: '5' });
   expect(await get(alone.storefront, '/v0/totals', ErrorAnswer)).toMatchObject({ status: 503 });
-  await server.start();
-  await eventually(async () =>
-    expect((await call(alone.storefront, 'POST', '/queue/neworder', ORDER)).status).toBe(202),
-  );
+  proxy.redirect(port);
+  expect((await call(alone.storefront, 'POST', '/queue/neworder', ORDER)).status).toBe(202);
 });

@@ -51,7 +51,8 @@ async function startHost(prepare: (app: FastifyInstance) => Promise<void>) {
     return { status: response.statusCode, headers: response.headers, body: await text(response) };
   };
   await eventually(async () => expect((await call('GET', '/ops/v0/totals', VIEWER)).status).toBe(200));
-  const connect = (path: string, headers: Record<string, string>) =>
+  /** Resolves with the first frame, or with the error of the handshake. */
+  const firstFrame = (path: string, headers: Record<string, string> = {}) =>
     new Promise<string>((resolve, reject) => {
       const socket = new WebSocket(url.replace('http', 'ws') + path, { headers });
       socket.on('open', () => socket.send('{"type":"hello"}'));
@@ -59,8 +60,6 @@ async function startHost(prepare: (app: FastifyInstance) => Promise<void>) {
       socket.on('error', ({ message }) => resolve(message));
       socket.on('close', () => reject(new Error('the hello came too late')));
     });
-  /** Resolves with the first frame, or with the error of the handshake. */
-  const firstFrame = (path: string, headers: Record<string, string> = {}) => eventually(() => connect(path, headers));
   return { app, call, firstFrame, sql: (query: string) => queryOnce(database.url, query) };
 }
 

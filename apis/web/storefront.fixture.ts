@@ -3,7 +3,8 @@ import { Compile } from 'typebox/compile';
 import { expect, onTestFinished } from 'vitest';
 import { timeOrderedId } from '../../messages/body.ts';
 import { createEndput, queryOnce } from '../../test/harness/databases.ts';
-import { startStorefront, type OurProcess } from '../../test/harness/processes.ts';
+import { embedStorefront } from '../../test/harness/embedded.ts';
+import { type OurService } from '../../test/harness/processes.ts';
 import { call } from '../../test/harness/system.ts';
 import { createVhost, installedBroker } from '../../test/harness/vhosts.ts';
 import type { Totals } from './schemas.ts';
@@ -21,13 +22,13 @@ export async function startAlone(env: Record<string, string> = {}, destinationUr
   const vhost = await createVhost(broker);
   const database = destinationUrl === undefined ? await createEndput() : undefined;
   const endput = destinationUrl ?? database?.url ?? '';
-  const started: OurProcess[] = [];
+  const started: OurService[] = [];
   onTestFinished(async () => {
     await Promise.all(started.map((one) => one.stop()));
     await vhost.delete().catch(() => undefined);
     await database?.drop();
   });
-  const storefront = await startStorefront({
+  const storefront = await embedStorefront({
     DESTINATION_DATABASE_URL: endput,
     RABBITMQ_URL: vhost.url,
     RABBITMQ_HEARTBEAT: '60',

@@ -172,11 +172,10 @@ test('after a lapse the last attempt is recorded, and after two a message runs i
   const { pool } = system;
   await (await system.start()).stop();
   /** Takes back the leases that have lapsed, and takes others like a consumer that crashes at once. */
-  const crash = (leases: number) =>
-    eventually(async () => {
-      const request = { lane: 'primary', room: leases, leaseTime: 0, countsLapsesUntil: new Date('2100-01-01') };
-      expect((await takeTurn(pool, request)).granted).toHaveLength(leases);
-    });
+  const crash = async (leases: number) => {
+    const request = { lane: 'primary', room: leases, leaseTime: 0, countsLapsesUntil: new Date('2100-01-01') };
+    expect((await takeTurn(pool, request)).granted).toHaveLength(leases);
+  };
   const twice = (name: string) => [1, 2].map((n) => ({ group: name, n }));
   const suspects = await system.accept('event', [...twice('poison'), ...twice('innocent')]);
   await crash(2);

@@ -114,7 +114,7 @@ test('records go directly to the log, wait in the queue while it is unavailable,
   void run();
   await expectAllKept();
   for (const state of ['away', 'hanging'] as const) {
-    await eventually(async () => expect(await record()).toBe(false));
+    expect(await record()).toBe(false);
     become(state);
     expect([await record(), await record()]).toEqual([true, true]);
     become('there');

@@ -3,6 +3,7 @@ import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
+import { useRealTimeouts } from '../../test/harness/timeouts.ts';
 import { AttemptLogUnavailableError, type AttemptLog } from './attempt-log.ts';
 import { openAttemptLog } from './open.ts';
 import type { AttemptRecord } from '../../messages/attempt-record.ts';
@@ -197,6 +198,7 @@ for (const { title, skipped, createDatabase, refusedPart } of [postgres, mongo])
 
     test('reports an outage of its server, and recovers afterwards', async () => {
       const line = await createLine(database.url);
+      useRealTimeouts();
       const far = await open(line.url);
       await line.cut();
       await expectUnavailable(far.prepare());
@@ -213,7 +215,8 @@ for (const { title, skipped, createDatabase, refusedPart } of [postgres, mongo])
 
       await line.mend();
       const later = attempt();
-      await eventually(() => far.write([record, later]));
+      await eventually(() => far.attemptsOf(record.message_id));
+      await far.write([record, later]);
       expect(await far.attemptsOf(record.message_id)).toEqual([record]);
       expect(await far.attemptsOf(later.message_id)).toEqual([later]);
       await closeAll();

@@ -3,7 +3,6 @@ import { readFile } from 'node:fs/promises';
 import { pino } from 'pino';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openEndput } from '../../test/harness/databases.ts';
-import { eventually } from '../../test/harness/eventually.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';
 import { createPool } from '../pool.ts';
 import type { Attempt, KeptMessage } from '../../messages/message.ts';
@@ -114,7 +113,7 @@ describe.each([
     const other = createPool(japanese.href, { name: 'test', logger });
     onTestFinished(async () => {
       await other.end();
-      await eventually(() => pool.query(`drop database ${name}`));
+      await pool.query(`drop database ${name} with (force)`);
     });
     const schema = await readFile(new URL('schema.sql', import.meta.url), 'utf8');
     // Functions come before the tables that they use.

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { parse } from 'csv-parse/sync';
 import { describe, expect, it } from 'vitest';
 import { eventually } from '../../test/harness/eventually.ts';
-import { send, startSourceUnderTest, type Answer } from '../source/source.fixture.ts';
+import { type Answer, send, startSourceProcess, startSourceUnderTest } from '../source/source.fixture.ts';
 import { closeGate } from '../../test/harness/gate.ts';
 
 const REAL_FILE = fileURLToPath(new URL('../../../shared/data/online_retail_first4days.csv', import.meta.url));
@@ -173,7 +173,7 @@ describe('an import', () => {
   ])(
     'of %s MB of %s takes constant memory, shows its progress, and lists the first rejected rows',
     async (megabytes, _, type, header, line) => {
-      const source = await startSourceUnderTest();
+      const source = await startSourceProcess();
       // The first import fills pools and caches that stay.
       await importCsv(source.api, `${header}${line(1).repeat(20_000)}`, '', type);
       const before = await residentMemory(source.api.pid);
@@ -260,7 +260,7 @@ describe('an import', () => {
   });
 
   it('continues where its process was killed, and stores each row once', async () => {
-    const source = await startSourceUnderTest();
+    const source = await startSourceProcess();
     const file = `${rowsFile(16_000)}bad\n`;
     const gate = await closeGate(source.databaseUrl, 'insert on orders', 'exists (select from public.orders)');
     void importWithKey(source.api, 'killed', file).catch(() => undefined);

@@ -2,7 +2,7 @@ import { connect } from 'node:net';
 import { once } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { eventually } from '../../test/harness/eventually.ts';
-import { send, startSourceUnderTest } from './source.fixture.ts';
+import { send, startSourceProcess, startSourceUnderTest } from './source.fixture.ts';
 
 /** Sends a body without a `content-length`. */
 async function sendChunked(api: { url: string }, path: string, bytes: number): Promise<{ status: number }> {
@@ -126,7 +126,7 @@ describe('a source API', () => {
 
   it('starts without its servers, reports what it is waiting for, and keeps running', async () => {
     const nowhere = 'postgres://postgres:secret@127.0.0.1:1/none';
-    const source = await startSourceUnderTest();
+    const source = await startSourceProcess();
     const alone = await source.startAnother({ SOURCE_DATABASE_URL: nowhere, REDIS_URL: 'redis://127.0.0.1:1' }, false);
     await eventually(async () => {
       const { status, body } = await send(alone, 'GET', '/health/ready');
@@ -139,11 +139,11 @@ describe('a source API', () => {
       body: { code: 'DATABASE_UNAVAILABLE' },
     });
     const noRedis = await source.startAnother({ REDIS_URL: 'redis://127.0.0.1:1' }, false);
-    await eventually(async () => {
-      const answer = await send(noRedis, 'POST', '/v0/process/run');
-      expect(answer).toMatchObject({ status: 503, body: { code: 'REDIS_UNAVAILABLE' } });
-    });
+    await eventually(async () =>
+      expect((await send(noRedis, 'GET', '/health/ready')).body.reason).toMatch('Redis does not answer'),
+    );
+    const answer = await send(noRedis, 'POST', '/v0/process/run');
+    expect(answer).toMatchObject({ status: 503, body: { code: 'REDIS_UNAVAILABLE' } });
     expect((await send(noRedis, 'GET', '/v0/process')).body.message).toMatch(/^Redis is unavailable/);
-    expect((await send(noRedis, 'GET', '/health/ready')).body.reason).toMatch('Redis does not answer');
   });
 });

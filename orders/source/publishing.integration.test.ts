@@ -6,7 +6,7 @@ import { eventually, LONGEST_WAIT } from '../../test/harness/eventually.ts';
 import { startTcpProxy, through } from '../../test/harness/tcp-proxy.ts';
 import { withChannel } from '../../test/harness/vhosts.ts';
 import { createRunLease, LeaseLostError } from './lease.ts';
-import { send, startSourceUnderTest } from './source.fixture.ts';
+import { send, startSourceProcess, startSourceUnderTest } from './source.fixture.ts';
 
 describe('a run of a source', () => {
   it('publishes every row once, and after clear everything again under the same ids', async () => {
@@ -81,15 +81,15 @@ describe('a run of a source', () => {
 
   it('starts automatically when rows arrive, with PUBLISH=continuously', async () => {
     const source = await startSourceUnderTest({ env: { PUBLISH: 'continuously' } });
-    await source.startAnother();
+    const other = await source.startAnother();
     for (const queued of [30, 60]) {
       await source.insert(30);
       await eventually(async () => expect(await source.queued()).toBe(queued));
     }
+    await other.stop();
+    await eventually(async () => expect(await source.state()).toMatchObject({ state: 'finished', unpublished: 0 }));
     // Publishes everything again after POST /v0/process/clear.
-    await eventually(async () =>
-      expect(await send(source.api, 'POST', '/v0/process/clear')).toMatchObject({ status: 200 }),
-    );
+    expect(await send(source.api, 'POST', '/v0/process/clear')).toMatchObject({ status: 200 });
     await eventually(async () => expect(await source.queued()).toBe(120));
   });
 
@@ -168,7 +168,7 @@ describe('a run of a source', () => {
   });
 
   it('is shown as interrupted after a kill, and the next run continues from there', async () => {
-    const source = await startSourceUnderTest({ env: { PUBLISH_PAGE_SIZE: '2', RUN_LEASE: '1s' } });
+    const source = await startSourceProcess({ env: { PUBLISH_PAGE_SIZE: '2', RUN_LEASE: '1s' } });
     await source.insert(20);
     const gate = await source.startHeldRun();
     await source.api.kill();
@@ -188,7 +188,7 @@ describe('a run of a source', () => {
   });
 
   it('ends after the current page when its process stops, and releases its lease', async () => {
-    const source = await startSourceUnderTest({ env: { PUBLISH_PAGE_SIZE: '5', STOP_TIMEOUT: '2m' } });
+    const source = await startSourceProcess({ env: { PUBLISH_PAGE_SIZE: '5', STOP_TIMEOUT: '2m' } });
     await source.insert(20_000);
     await send(source.api, 'POST', '/v0/process/run');
     await eventually(async () => expect((await source.state()).published).toBeGreaterThan(0));

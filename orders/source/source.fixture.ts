@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished } from 'vitest';
+import { embedSource } from '../../test/harness/embedded.ts';
 import type { OrderMessage } from '../message.ts';
 import { redisUrl } from '../../test/harness/context.ts';
 import { createDatabase, queryOnce } from '../../test/harness/databases.ts';
 import { callManagement } from '../../test/harness/management.ts';
-import { type OurProcess, startSource } from '../../test/harness/processes.ts';
+import { type OurService, startSource } from '../../test/harness/processes.ts';
 import { allowVhost } from '../../test/harness/secret.ts';
 import { createVhost, drain, installedBroker } from '../../test/harness/vhosts.ts';
 import { closeGate } from '../../test/harness/gate.ts';
@@ -31,17 +32,30 @@ export async function send(
   return { status: response.status, body: (await response.json()) as Record<string, unknown> };
 }
 
-/** Starts a source API as users do, with its own database, virtual host and name. Everything is removed after the test. */
-export async function startSourceUnderTest(options: { databaseUrl?: string; env?: Record<string, string> } = {}) {
+interface SourceOptions {
+  databaseUrl?: string;
+  env?: Record<string, string>;
+}
+
+/** Starts a source API inside the test worker, with its own database, virtual host and name. Everything is removed after the test. */
+export const startSourceUnderTest = (options: SourceOptions = {}) => openSource(embedSource, options);
+
+/** Does the same with a process, which a test can kill or measure. */
+export const startSourceProcess = (options: SourceOptions = {}) => openSource(startSource, options);
+
+async function openSource<Service extends OurService>(
+  startService: (env: Record<string, string>, waits: boolean) => Promise<Service>,
+  options: SourceOptions,
+) {
   const system = `system_${randomUUID().replaceAll('-', '').slice(0, 12)}`;
   const broker = installedBroker();
   const vhost = await createVhost(broker);
   const database = options.databaseUrl === undefined ? await createDatabase() : undefined;
   const databaseUrl = options.databaseUrl ?? database?.url ?? '';
   const redis = new Redis(redisUrl());
-  const processes: OurProcess[] = [];
+  const services: OurService[] = [];
   const start = async (env: Record<string, string> = {}, waits = true) => {
-    const started = await startSource(
+    const started = await startService(
       {
         SYSTEM: system,
         SOURCE_DATABASE_URL: databaseUrl,
@@ -55,11 +69,11 @@ export async function startSourceUnderTest(options: { databaseUrl?: string; env?
       },
       waits,
     );
-    processes.push(started);
+    services.push(started);
     return started;
   };
   onTestFinished(async () => {
-    await Promise.all(processes.map((one) => one.stop()));
+    await Promise.all(services.map((one) => one.stop()));
     redis.disconnect();
     await vhost.delete();
     await database?.drop();

@@ -24,11 +24,11 @@ const ROWS = DEAD + 2 * POSITIVE;
 
 describeInChromium('with a system behind it, the desk', (chromium) => {
   test('groups dead letters, redrives them with a canary, edits, discards and restores them, and stays balanced', async () => {
-    const system = await createSharedSystem(installedBroker(), { RETRY_DELAYS: '50ms' });
+    const system = await createSharedSystem({ sources: 2, env: { RETRY_DELAYS: '50ms' } });
     onTestFinished(() => system.stop());
-    const apis = await Promise.all([system.startSource(0), system.startSource(1)]);
-    await system.startConsumer();
-    const storefront = await system.startStorefront();
+    const apis = await Promise.all([system.embedSource(0), system.embedSource(1)]);
+    await system.embedConsumer();
+    const storefront = await system.embedStorefront();
     for (const [index, api] of apis.entries()) {
       await call(api, 'POST', '/v0/insert-data', { positive_inserts: POSITIVE, negative_inserts: NEGATIVE });
       await queryOnce(
@@ -158,33 +158,30 @@ async function logInAt(page: Page): Promise<void> {
 const untilBalanced = (page: Page, source: string) =>
   page.locator('.book', { hasText: source }).getByText('Balanced').waitFor();
 
-/** Fixes product and price of every invalid letter until none is left. */
+/** Fixes product and price of every invalid letter. */
 async function fixAll(storefront: { url: string }, token: string): Promise<void> {
-  await eventually(async () => {
-    const { groups } = (await call(storefront, 'GET', '/v0/dead-letters/groups?state=dead')).body as Static<
-      typeof LetterGroupPage
-    >;
-    const broken = groups.filter(({ reason }) => reason !== 'attempts_exhausted');
-    for (const { cause_key } of broken) {
-      const { body } = await call(storefront, 'GET', `/v0/dead-letters?state=dead&limit=200&cause_key=${cause_key}`);
-      for (const { message_id } of (body as Static<typeof LetterPage>).dead_letters) {
-        const found = await call(storefront, 'GET', `/v0/dead-letters/${message_id}`);
-        const { state, cycle, body: kept } = found.body as Static<typeof LetterDetails>;
-        if (state !== 'dead' || kept === null) continue;
-        const message = JSON.parse(kept.text) as { order: object };
-        const fixed = { ...message, order: { ...message.order, product: 'Found again', price: '19.90' } };
-        const { status } = await call(
-          storefront,
-          'POST',
-          `/v0/dead-letters/${message_id}/edit`,
-          { body: fixed, cycle },
-          token,
-        );
-        expect(status).toBe(202);
-      }
+  const { groups } = (await call(storefront, 'GET', '/v0/dead-letters/groups?state=dead')).body as Static<
+    typeof LetterGroupPage
+  >;
+  const broken = groups.filter(({ reason }) => reason !== 'attempts_exhausted');
+  for (const { cause_key } of broken) {
+    const { body } = await call(storefront, 'GET', `/v0/dead-letters?state=dead&limit=200&cause_key=${cause_key}`);
+    for (const { message_id } of (body as Static<typeof LetterPage>).dead_letters) {
+      const found = await call(storefront, 'GET', `/v0/dead-letters/${message_id}`);
+      const { state, cycle, body: kept } = found.body as Static<typeof LetterDetails>;
+      if (state !== 'dead' || kept === null) continue;
+      const message = JSON.parse(kept.text) as { order: object };
+      const fixed = { ...message, order: { ...message.order, product: 'Found again', price: '19.90' } };
+      const { status } = await call(
+        storefront,
+        'POST',
+        `/v0/dead-letters/${message_id}/edit`,
+        { body: fixed, cycle },
+        token,
+      );
+      expect(status).toBe(202);
     }
-    expect(broken).toEqual([]);
-  });
+  }
 }
 
 /**

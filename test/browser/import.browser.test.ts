@@ -4,7 +4,6 @@ import { expectAccessible, expectNoTextOverAnother } from './browser.ts';
 import { describeInChromium } from './in-chromium.ts';
 import { queryOnce } from '../harness/databases.ts';
 import { createSharedSystem } from '../harness/system.ts';
-import { installedBroker } from '../harness/vhosts.ts';
 
 /** Chooses a file whose rows are `lines`, as a user would in the file dialog. */
 const chooseFile = (page: Page, name: string, bytes: Buffer | string) =>
@@ -18,12 +17,12 @@ const GERMAN = Buffer.from(
 
 describeInChromium('the import page', (chromium) => {
   test('previews a file, lets the user correct the columns, imports it and publishes its orders', async () => {
-    const system = await createSharedSystem(installedBroker());
+    const system = await createSharedSystem({ sources: 1 });
     onTestFinished(async () => {
       await chromium.closePages();
       await system.stop();
     });
-    const { url } = await system.startSource(0);
+    const { url } = await system.embedSource(0);
     const stored = () =>
       queryOnce<{ product: string; price: string }>(
         system.urls.sources[0] ?? '',
@@ -56,12 +55,12 @@ describeInChromium('the import page', (chromium) => {
   });
 
   test('asks what it cannot know, on a phone and in Portuguese', async () => {
-    const system = await createSharedSystem(installedBroker());
+    const system = await createSharedSystem({ sources: 1 });
     onTestFinished(async () => {
       await chromium.closePages();
       await system.stop();
     });
-    const { url } = await system.startSource(0);
+    const { url } = await system.embedSource(0);
     const phone = { locale: 'pt-BR', colorScheme: 'dark', viewport: { width: 390, height: 844 } } as const;
     const { page, errors } = await chromium.visit(`${url}/import`, phone);
     await chooseFile(page, 'pedidos.csv', 'product,price\nCaneca,1.234\nBule,2.500\n');

@@ -5,7 +5,6 @@ import { describeInChromium } from './in-chromium.ts';
 import { eventually } from '../harness/eventually.ts';
 import { startPaymentProvider } from '../harness/payment-provider.ts';
 import { createSharedSystem } from '../harness/system.ts';
-import { installedBroker } from '../harness/vhosts.ts';
 
 const LAST_PIECE = 'Bule de porcelana';
 
@@ -25,14 +24,14 @@ async function signUp(page: Page, name: string, [ask, change, done]: [ask: strin
 
 describeInChromium('the shop', (chromium) => {
   test('when two customers buy the last piece at the same moment, one gets it and the other is notified and not charged', async () => {
-    const [system, provider] = await Promise.all([createSharedSystem(installedBroker()), startPaymentProvider()]);
+    const [system, provider] = await Promise.all([createSharedSystem(), startPaymentProvider()]);
     onTestFinished(async () => {
       await chromium.closePages();
       await provider.stop();
       await system.stop();
     });
-    await system.startConsumer({ PAYMENT_URL: provider.url });
-    const { url } = await system.startStorefront();
+    await system.embedConsumer({ PAYMENT_URL: provider.url });
+    const { url } = await system.embedStorefront();
     const ana = await chromium.visit(`${url}/shop`);
     const phone = { locale: 'pt-BR', colorScheme: 'dark', viewport: { width: 390, height: 844 } } as const;
     const rui = await chromium.visit(`${url}/shop`, phone);

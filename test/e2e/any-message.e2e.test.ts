@@ -4,9 +4,9 @@ import { parseJson, writeJson } from '../../messages/json.ts';
 import { anyMessage, type AnyMessage } from '../harness/any-message.ts';
 import { eventually } from '../harness/eventually.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
-import { installedBroker, messagesIn, withChannel } from '../harness/vhosts.ts';
+import { messagesIn, withChannel } from '../harness/vhosts.ts';
 
-const system = await createSharedSystem(installedBroker(), { RETRY_DELAYS: '1ms' });
+const system = await createSharedSystem({ env: { RETRY_DELAYS: '1ms' } });
 afterAll(() => system.stop());
 const consumer = await system.startConsumer();
 

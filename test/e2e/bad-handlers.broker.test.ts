@@ -9,7 +9,7 @@ for (const { title, broker } of eachBroker()) {
   describe.skipIf(broker === undefined)(`${title}, a handler that`, () => {
     beforeEach(async () => {
       if (!broker) throw new Error('skipped above');
-      system = await createSharedSystem(broker);
+      system = await createSharedSystem({ broker });
     });
     afterEach(() => system.stop());
 
@@ -48,12 +48,12 @@ const deadLetters = () =>
 async function expectItAloneToDie(product: string): Promise<void> {
   let consumer = await system.startTreacherousConsumer();
   await publishAround(product, 300);
-  let deaths = 0;
+  // It takes two crashes until the message is suspected. Then it crashes the quarantine's process three times, and the consumer goes on.
+  for (let crashes = 0; crashes < 2; crashes += 1) {
+    await eventually(() => expect(consumer.hasExited()).toBe(true));
+    consumer = await system.startTreacherousConsumer({}, false);
+  }
   await eventually(async () => {
-    if (consumer.hasExited()) {
-      deaths += 1;
-      consumer = await system.startTreacherousConsumer({}, false);
-    }
     expect(await deadLetters()).toEqual([
       {
         message_id: idOf(150),
@@ -64,14 +64,15 @@ async function expectItAloneToDie(product: string): Promise<void> {
     ]);
     expect(await stored()).toBe(299);
   });
-  // Two crashes until the message is suspected. Then it crashes the quarantine's process three times, and the consumer goes on.
-  expect(deaths).toBe(2);
+  expect(consumer.hasExited()).toBe(false);
   expect(await system.endput('select from messages where deaths > 0')).toEqual([]);
   await eventually(async () => {
     expect(await system.wrongAttempts()).toEqual([]);
-    const records = await queryOnce(system.urls.attemptLog, 'select document from attempts where message_id = $1', [
-      idOf(150),
-    ]);
+    const records = await queryOnce(
+      system.urls.attemptLog,
+      'select document from ingestion_log.attempts where message_id = $1',
+      [idOf(150)],
+    );
     expect(records).toMatchObject([{ document: { outcome: 'dead', order: { product } } }]);
   });
 }

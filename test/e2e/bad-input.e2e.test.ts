@@ -4,7 +4,7 @@ import { logIn } from '../harness/desk-login.ts';
 import { orderMessage } from '../harness/deliveries.ts';
 import { eventually } from '../harness/eventually.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
-import { drain, installedBroker, messagesIn, publishByHand, withChannel } from '../harness/vhosts.ts';
+import { drain, messagesIn, publishByHand, withChannel } from '../harness/vhosts.ts';
 
 const BODY = orderMessage({ system: 'by_hand' });
 let counter = 0;
@@ -15,7 +15,7 @@ const body = (more: object = {}) => {
 };
 const order = (more: object) => ({ order: { ...BODY.order, ...more } });
 
-const system = await createSharedSystem(installedBroker());
+const system = await createSharedSystem();
 afterAll(() => system.stop());
 const consumer = await system.startConsumer();
 

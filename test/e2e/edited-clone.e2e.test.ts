@@ -7,7 +7,6 @@ import { ROOT } from '../../runtime/data-folder.ts';
 import { eventually } from '../harness/eventually.ts';
 import { publishByExample } from '../harness/publish-example.ts';
 import { createSharedSystem } from '../harness/system.ts';
-import { installedBroker } from '../harness/vhosts.ts';
 
 /** The edits that the documents of 0.1.0 and 1.0.0 described. */
 const EDITS = {
@@ -53,7 +52,7 @@ beforeAll(async () => {
     await mkdir(dirname(join(clone, name)), { recursive: true });
     await writeFile(join(clone, name), text);
   }
-  system = await createSharedSystem(installedBroker());
+  system = await createSharedSystem();
 });
 afterAll(async () => {
   await system.stop();
@@ -77,17 +76,12 @@ test('the command runs the handler in consumer/main.ts, also in the quarantine',
 
   await publish(3, 'Crash');
   let consumer = first;
-  let hasExited = false;
-  const watch = () => void consumer.exited.then(() => (hasExited = true));
-  watch();
-  await eventually(async () => {
-    if (hasExited) {
-      hasExited = false;
-      consumer = await startConsumer(false);
-      watch();
-    }
-    expect(await states()).toEqual([REFUSED, REFUSED, STORED]);
-  });
+  // It takes two crashes until the message is suspected.
+  for (let crashes = 0; crashes < 2; crashes += 1) {
+    await consumer.exited;
+    consumer = await startConsumer(false);
+  }
+  await eventually(async () => expect(await states()).toEqual([REFUSED, REFUSED, STORED]));
   expect(await system.endput('select product from orders')).toEqual([{ product: 'Tea' }]);
 });
 

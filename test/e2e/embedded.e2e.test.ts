@@ -8,11 +8,10 @@ import { eventually } from '../harness/eventually.ts';
 import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
 import { createSharedSystem } from '../harness/system.ts';
 import { startTraceCollector } from '../harness/trace-collector.ts';
-import { installedBroker } from '../harness/vhosts.ts';
 
 /** Creates empty servers, and returns a function that starts an application on them. */
 async function openSystem() {
-  const system = await createSharedSystem(installedBroker(), {}, createDatabase);
+  const system = await createSharedSystem({ sources: 1, createDestination: createDatabase });
   onTestFinished(() => system.stop());
   const { urls } = system;
   const start = (program: string, more: Record<string, string> = {}) => {
@@ -78,13 +77,14 @@ test('a message that crashes the application becomes a dead letter, and one that
 
   let crashes = 0;
   const ends = "select kind, state, reason from ingestion.messages where state <> 'waiting' order by kind";
-  await eventually(async () => {
-    if (application.child.signalCode === 'SIGKILL') {
-      crashes += 1;
-      application = start('crashing-application');
-    }
-    expect(await system.endput(ends), application.output.stderr).toHaveLength(2);
-  }, 500_000);
+  const hasCrashed = () => application.child.signalCode === 'SIGKILL';
+  for (; crashes <= 5; crashes += 1) {
+    await eventually(async () => {
+      if (!hasCrashed()) expect(await system.endput(ends), application.output.stderr).toHaveLength(2);
+    });
+    if (!hasCrashed()) break;
+    application = start('crashing-application');
+  }
   expect(await system.endput(ends)).toEqual([
     { kind: 'deadly', state: 'dead', reason: 'consumer_crashed' },
     { kind: 'innocent', state: 'stored', reason: null },

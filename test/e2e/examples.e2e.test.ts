@@ -8,11 +8,11 @@ import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { eventually, LONGEST_WAIT } from '../harness/eventually.ts';
 import { publishByExample } from '../harness/publish-example.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
-import { installedBroker, messagesIn } from '../harness/vhosts.ts';
+import { messagesIn } from '../harness/vhosts.ts';
 
 let system: Awaited<ReturnType<typeof createSharedSystem>>;
 beforeEach(async () => {
-  system = await createSharedSystem(installedBroker());
+  system = await createSharedSystem({ sources: 1 });
 });
 afterEach(() => system.stop());
 
@@ -156,7 +156,7 @@ describe('examples/own-handler', () => {
   test('uses the default handler for orders of other systems', async () => {
     const service = await startSecurityCheck();
     await start(service.url);
-    const source = await system.startSource(0);
+    const source = await system.embedSource(0);
     await call(source, 'POST', '/v0/insert-data', { positive_inserts: 14, negative_inserts: 6 });
     await call(source, 'POST', '/v0/process/run?wait=true');
     await eventually(async () => expect(await system.books(0)).toEqual({ rows: 20, stored: 14, dead: 6, waiting: 0 }));
@@ -204,7 +204,7 @@ test('another source system can be added with a new name and database', async ()
   onTestFinished(() => database.drop());
   const name = system.systemName(0).replace('system_1', 'warehouse');
   await system.startConsumer();
-  const source = await system.startSource(0, { SYSTEM: name, SOURCE_DATABASE_URL: database.url });
+  const source = await system.embedSource(0, { SYSTEM: name, SOURCE_DATABASE_URL: database.url });
   await call(source, 'POST', '/v0/insert-data', { positive_inserts: 7, negative_inserts: 3 });
   await call(source, 'POST', '/v0/process/run?wait=true');
   await eventually(async () => {

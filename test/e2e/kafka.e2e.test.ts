@@ -57,13 +57,13 @@ async function startKafkaProxy() {
 
 describe.skipIf(kafkaUrl === undefined)(title, () => {
   test('include every attempt, in order for each message, despite an outage of Kafka and killed relays', async () => {
-    const system = await createSharedSystem(installedBroker());
+    const system = await createSharedSystem({ sources: 2 });
     onTestFinished(() => system.stop());
     const proxy = await startKafkaProxy();
     const throughProxy = `kafka://127.0.0.1:${proxy.port}`;
     const first = await system.startRelay(throughProxy);
     const events = await listen();
-    const [source] = await Promise.all([system.startSource(0), system.startSource(1), system.startConsumer()]);
+    const [source] = await Promise.all([system.embedSource(0), system.embedSource(1), system.startConsumer()]);
     const order = async () => {
       await call(source, 'POST', '/v0/insert-data', { positive_inserts: 140, negative_inserts: 60 });
       await call(source, 'POST', '/v0/process/run');
@@ -93,7 +93,7 @@ describe.skipIf(kafkaUrl === undefined)(title, () => {
       expect(await system.recordedMessages()).toBe(400);
       const rows = await queryOnce<{ document: AttemptRecord }>(
         system.urls.attemptLog,
-        'select document from attempts',
+        'select document from ingestion_log.attempts',
       );
       return new Map(rows.map(({ document }) => [attemptKey(document), document]));
     });

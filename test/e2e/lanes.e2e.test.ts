@@ -10,7 +10,7 @@ import { orderMessage } from '../harness/deliveries.ts';
 import { eventually, LONGEST_WAIT } from '../harness/eventually.ts';
 import { startConsumer } from '../harness/processes.ts';
 import { createSharedSystem } from '../harness/system.ts';
-import { installedBroker, messagesIn, publishByHand, withChannel } from '../harness/vhosts.ts';
+import { messagesIn, publishByHand, withChannel } from '../harness/vhosts.ts';
 
 const MAIN = 'test/harness/calling-consumer.ts';
 /** The behavior of the mock service, and the times of its calls. */
@@ -30,7 +30,7 @@ let system: Awaited<ReturnType<typeof createSharedSystem>>;
 let pool: Pool;
 let consumer: Awaited<ReturnType<typeof startConsumer>>;
 beforeAll(async () => {
-  system = await createSharedSystem(installedBroker());
+  system = await createSharedSystem();
   pool = createPool(system.urls.endput, { name: 'test', logger: pino({ level: 'silent' }) });
   consumer = await startCaller();
 });

@@ -39,26 +39,26 @@ for (const { title, broker } of eachBroker()) {
   describe.skipIf(broker === undefined)(`${title}, messages do not become suspect`, () => {
     beforeEach(async () => {
       if (!broker) throw new Error('skipped above');
-      system = await createSharedSystem(broker);
+      system = await createSharedSystem({ broker });
     });
     afterEach(() => system.stop());
 
     test('if two consumers return them at a shutdown', async () => {
-      await (await system.startConsumer()).stop();
+      await (await system.embedConsumer()).stop();
       await system.endput('update lanes set paused_at = now()');
       await publishTwo();
       for (let restarts = 0; restarts < 2; restarts += 1) {
         await untilReady(2);
-        const consumer = await system.startConsumer();
+        const consumer = await system.embedConsumer();
         await untilReady(0);
         await consumer.stop();
       }
       await system.endput('update lanes set paused_at = null');
-      await expectStoredWithoutQuarantine(await system.startConsumer());
+      await expectStoredWithoutQuarantine(await system.embedConsumer());
     });
 
     test('if they are returned for the second time during an outage of the destination database', async () => {
-      await (await system.startConsumer()).stop();
+      await (await system.embedConsumer()).stop();
       await publishTwo();
       const port = Number(new URL(system.urls.endput).port);
       const proxy = await startTcpProxy(port);
@@ -68,7 +68,7 @@ for (const { title, broker } of eachBroker()) {
         await channel.consume('primary_queue', () => undefined);
         await untilReady(0);
         const url = through(proxy, system.urls.endput);
-        const started = await system.startConsumer({ DESTINATION_DATABASE_URL: url, OUTAGE_HOLD: '1s' });
+        const started = await system.embedConsumer({ DESTINATION_DATABASE_URL: url, OUTAGE_HOLD: '1s' });
         proxy.redirect(await freePort());
         proxy.reset();
         return started;

@@ -4,7 +4,6 @@ import { eventually } from '../harness/eventually.ts';
 import { startConsumer, startSource, startStorefront, type OurProcess } from '../harness/processes.ts';
 import { createSharedSystem } from '../harness/system.ts';
 import { tellsSecret, withSecret } from '../harness/secret.ts';
-import { installedBroker } from '../harness/vhosts.ts';
 
 /** Settings for all processes. Each URL contains a password. */
 const nowhere = (port: number) => ({
@@ -44,7 +43,7 @@ test('a process that cannot reach its servers reports no password in logs, metri
 });
 
 test('a process that its servers refuse does not log the refused password', async () => {
-  const system = await createSharedSystem(installedBroker());
+  const system = await createSharedSystem({ sources: 1 });
   onTestFinished(() => system.stop());
   const { sources, redis, rabbitmq, endput, attemptLog } = system.urls;
   const asNobody = (url = '') => url.replace(`//${USER}:`, '//nobody:').replace('//:', '//nobody:');

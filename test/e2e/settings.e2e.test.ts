@@ -9,7 +9,7 @@ afterEach(async () => {
 });
 
 async function startWith(env: Record<string, string>) {
-  const system = await createSharedSystem(installedBroker());
+  const system = await createSharedSystem();
   stop = () => system.stop();
   const consumer = await system.startConsumer(env, false);
   return { ending: await consumer.exited, said: consumer.lastLines() };

@@ -4,12 +4,11 @@ import { describeInChromium } from '../browser/in-chromium.ts';
 import { NEGATIVE, openLivePage, POSITIVE } from '../browser/live-page.ts';
 import { eventually } from '../harness/eventually.ts';
 import { createSharedSystem } from '../harness/system.ts';
-import { installedBroker } from '../harness/vhosts.ts';
 
 describeInChromium('with a system behind it, the page', (chromium) => {
   let system: Awaited<ReturnType<typeof createSharedSystem>>;
   beforeEach(async () => {
-    system = await createSharedSystem(installedBroker(), { RETRY_DELAYS: '500ms' });
+    system = await createSharedSystem({ sources: 2, env: { RETRY_DELAYS: '500ms' } });
   });
   afterEach(async () => {
     await chromium.closePages();

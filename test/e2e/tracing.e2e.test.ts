@@ -4,7 +4,6 @@ import { startPaymentProvider } from '../harness/payment-provider.ts';
 import type { OurProcess } from '../harness/processes.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
 import { type ReceivedSpan, startTraceCollector } from '../harness/trace-collector.ts';
-import { installedBroker } from '../harness/vhosts.ts';
 
 const PAGE = 50;
 
@@ -16,9 +15,9 @@ let source: OurProcess;
 beforeAll(async () => {
   collector = await startTraceCollector();
   [system, provider] = await Promise.all([
-    createSharedSystem(installedBroker(), {
-      OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
-      OTEL_EXPORTER_OTLP_HEADERS: 'api-key=secret',
+    createSharedSystem({
+      sources: 2,
+      env: { OTEL_EXPORTER_OTLP_ENDPOINT: collector.url, OTEL_EXPORTER_OTLP_HEADERS: 'api-key=secret' },
     }),
     startPaymentProvider(),
   ]);
@@ -146,10 +145,8 @@ test('while the collector is unavailable, messages are processed and a single wa
     await call(source, 'POST', '/v0/process/run?wait=true');
   };
   collector.refuse(true);
-  await eventually(async () => {
-    await send();
-    expect(linesWith('traces cannot be sent')).toBe(1);
-  });
+  await send();
+  await eventually(() => expect(linesWith('traces cannot be sent')).toBe(1));
   await eventually(async () => {
     const [{ waiting } = {}] = await system.endput<{ waiting: number }>(
       `select count(*)::int as waiting from messages where state = 'waiting'`,
@@ -157,16 +154,15 @@ test('while the collector is unavailable, messages are processed and a single wa
     expect(waiting).toBe(0);
   });
   collector.refuse(false);
-  await eventually(async () => {
-    await send();
-    expect(linesWith('traces are sent again')).toBe(1);
-  });
+  await send();
+  await eventually(() => expect(linesWith('traces are sent again')).toBe(1));
   expect(linesWith('traces cannot be sent')).toBe(1);
 });
 
 test('without OTEL_EXPORTER_OTLP_ENDPOINT, no process loads the packages for traces', async () => {
-  const untraced = await createSharedSystem(installedBroker(), {
-    NODE_OPTIONS: '--import ./test/harness/loaded-packages.js',
+  const untraced = await createSharedSystem({
+    sources: 2,
+    env: { NODE_OPTIONS: '--import ./test/harness/loaded-packages.js' },
   });
   onTestFinished(() => untraced.stop());
   const loadedBy = async (started: OurProcess) => {

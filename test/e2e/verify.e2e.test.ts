@@ -12,7 +12,7 @@ import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { type OurProcess, startSource, startStorefront } from '../harness/processes.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
-import { installedBroker, messagesIn, withChannel } from '../harness/vhosts.ts';
+import { messagesIn, withChannel } from '../harness/vhosts.ts';
 import project from './verified/ingestion.config.ts';
 
 const PROJECT = 'test/e2e/verified';
@@ -67,7 +67,7 @@ describe('attached tables', () => {
   const expectEqualItems = async () => expect(await system.endput(ITEMS)).toEqual(await inSource(ITEMS));
 
   beforeAll(async () => {
-    system = await createSharedSystem(installedBroker(), {}, createDatabase);
+    system = await createSharedSystem({ sources: 1, createDestination: createDatabase });
     const { rabbitmq, management, endput, attemptLog, sources } = system.urls;
     env = {
       ...{ RABBITMQ_URL: rabbitmq, RABBITMQ_MANAGEMENT_URL: management },
@@ -149,12 +149,9 @@ describe('attached tables', () => {
     ]);
     expect(code).toBe(1);
     await untilBalance(false);
-    // A source that is slow to answer makes the balance unknown.
-    await eventually(async () => {
-      const books = await command('balance');
-      expect(books.text).toContain('2 missing, 2 different, 2 surplus');
-      expect(books.code).toBe(1);
-    });
+    const books = await command('balance');
+    expect(books.text).toContain('2 missing, 2 different, 2 surplus');
+    expect(books.code).toBe(1);
 
     // No source row can have this key, so no message can delete it.
     expect(await verify({ repair: true, tables: ['shop:items'] })).toMatchObject({
@@ -356,9 +353,9 @@ describe('attached tables', () => {
 
   test('a dead letter is a difference that the books account for', async () => {
     await inSource(`update items set name = 'refused' where id = 50`);
-    await eventually(async () =>
-      expect((await verify({ tables: ['items'] })).found).toEqual(['public.items different 50 name (dead)']),
-    );
+    const dead = `select from ingestion.messages where state = 'dead' and kind = 'items'`;
+    await eventually(async () => expect(await system.endput(dead)).toHaveLength(1));
+    expect((await verify({ tables: ['items'] })).found).toEqual(['public.items different 50 name (dead)']);
     await untilBalance(true);
     await system.endput('alter table items drop constraint items_name_check');
     expect(await verify({ repair: true })).toMatchObject({ code: 0 });
@@ -388,9 +385,8 @@ describe('attached tables', () => {
     const waiting = { in_flight: 1, waited_for: 'source shop is not publishing' };
     expect(await verify({ tables: ['notes'] })).toMatchObject({ code: 0, found: [], tables: [waiting] });
     source = await startSource({ ...env, SYSTEM: 'shop', HTTP_PORT: String(source.port) }, true, PROJECT);
-    await eventually(async () =>
-      expect(await verify({ tables: ['items', 'notes'] })).toMatchObject({ code: 0, tables: [{}, { in_flight: 0 }] }),
-    );
+    await eventually(async () => expect(await system.endput(`select from notes where body = 'later'`)).toHaveLength(1));
+    expect(await verify({ tables: ['items', 'notes'] })).toMatchObject({ code: 0, tables: [{}, { in_flight: 0 }] });
     await untilBalance(true);
   });
 
@@ -439,10 +435,10 @@ describe('attached tables', () => {
 test('a restored destination gets the current prices of orders from before 1.2.0, and loses those that were deleted', async ({
   onTestFinished,
 }) => {
-  const system = await createSharedSystem(installedBroker(), { PUBLISH: 'continuously' });
+  const system = await createSharedSystem({ sources: 1, env: { PUBLISH: 'continuously' } });
   onTestFinished(() => system.stop());
-  const [source] = await Promise.all([system.startSource(0), system.startConsumer()]);
-  const storefront = await system.startStorefront();
+  const [source] = await Promise.all([system.embedSource(0), system.embedConsumer()]);
+  const storefront = await system.embedStorefront();
   const inSource = (text: string) => queryOnce(system.urls.sources[0] ?? '', text);
   await inSource(
     `insert into orders (product, price, created_at) select 'tea', price, '2026-01-16 17:51:41.88+00' from unnest(array[1, 2, 3, 0, 0, 0]) price`,

@@ -3,6 +3,7 @@ import { eventually } from '../harness/eventually.ts';
 import type { OurProcess } from '../harness/processes.ts';
 import { call, type System } from '../harness/system.ts';
 import { isWhole } from './form.ts';
+import { despiteOutage } from './outage.ts';
 
 /** Orders that are inserted into a source at a time. The negative ones never succeed. */
 const POSITIVE = 80;
@@ -29,7 +30,7 @@ export function keepFlowing(apis: readonly OurProcess[]) {
     async stop(): Promise<void> {
       stop.abort();
       await Promise.all(feeding);
-      for (const api of apis) await eventually(() => publishRest(api), undefined, 500);
+      for (const api of apis) await despiteOutage(() => publishRest(api));
       if (runs === 0) throw new Error('no run was ever started');
     },
   };

@@ -4,6 +4,7 @@ import { eventually } from '../harness/eventually.ts';
 import { startPaymentProvider } from '../harness/payment-provider.ts';
 import { call, createSystem } from '../harness/system.ts';
 import { isWhole } from './form.ts';
+import { despiteOutage } from './outage.ts';
 import { createRig } from './rig.ts';
 import { groundsHere } from './transports.ts';
 
@@ -29,7 +30,7 @@ test('after any kill, purchases are paid at most once, and stock, invoices and t
     /** Places an order and, like the page, repeats the request during an outage. */
     const buy = (n: number): Promise<string> => {
       const order = { cliente: `Customer ${n}`, itens: [MUG], valorTotal: '9.90', data: '2026-12-20T10:00:00Z' };
-      return eventually(async () => {
+      return despiteOutage(async () => {
         const { status, body } = await call(storefront, 'POST', '/pedido', order);
         expect(status).toBe(202);
         return (body as { message_id: string }).message_id;

@@ -12,7 +12,7 @@ import { order as orderKind } from '../../orders/kind.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { eventually } from '../harness/eventually.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
-import { drain, installedBroker, messagesIn, withChannel } from '../harness/vhosts.ts';
+import { drain, messagesIn, withChannel } from '../harness/vhosts.ts';
 import { printedBy } from './checker/program.fixture.ts';
 import { SETTLED_ONCE, whereabouts } from './checker/system.fixture.ts';
 
@@ -21,7 +21,7 @@ const MESSAGES = Number(process.env.REDRIVE_MESSAGES ?? 2_000);
 const KILLS = Number(process.env.REDRIVE_KILLS ?? 4);
 
 async function setUp(env: Record<string, string> = {}) {
-  const system = await createSharedSystem(installedBroker(), env);
+  const system = await createSharedSystem({ sources: 1, env });
   const pool = createCountingPool(system.urls.endput, { name: 'test', logger: pino({ level: 'silent' }) });
   onTestFinished(async ({ task }) => {
     if (task.result?.state === 'fail') process.stderr.write(`${system.logs()}\n`);

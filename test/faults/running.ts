@@ -8,6 +8,7 @@ import { call, createSystem } from '../harness/system.ts';
 import { startTcpProxy, through } from '../harness/tcp-proxy.ts';
 import { DEAD_LETTER_QUEUE, readQueues } from './checker/queues.ts';
 import { isWhole, ORDERS } from './form.ts';
+import { despiteOutage } from './outage.ts';
 import { watchProgress } from './progress.ts';
 import type { Random } from './random.ts';
 import type { Rig } from './rig.ts';
@@ -127,26 +128,22 @@ export async function startRunning(rig: Rig, fault: Scene, transport: TransportN
     },
     /** Starts a run. If an interrupted run still holds the lease, waits until it expires. */
     runSource: (api: OurProcess): Promise<void> =>
-      eventually(async () => {
+      despiteOutage(async () => {
         const { status } = await call(api, 'POST', '/v0/process/run');
         if (status !== 202) throw new Error(`run answered ${status}`);
       }),
     /** Resolves when every row is published. Starts another run if one has failed. */
     untilPublished: (): Promise<void> =>
-      eventually(
-        async () => {
-          for (const api of apis) {
-            const { body } = await call(api, 'GET', '/v0/process');
-            const { state, unpublished } = body as { state: string; unpublished: number };
-            if (state === 'running') throw new Error('a run is in progress');
-            if (unpublished === 0) continue;
-            await call(api, 'POST', '/v0/process/run');
-            throw new Error(`${unpublished} rows are unpublished, the run is ${state}`);
-          }
-        },
-        PATIENCE,
-        250,
-      ),
+      despiteOutage(async () => {
+        for (const api of apis) {
+          const { body } = await call(api, 'GET', '/v0/process');
+          const { state, unpublished } = body as { state: string; unpublished: number };
+          if (state === 'running') throw new Error('a run is in progress');
+          if (unpublished === 0) continue;
+          await call(api, 'POST', '/v0/process/run');
+          throw new Error(`${unpublished} rows are unpublished, the run is ${state}`);
+        }
+      }),
     /** Resolves when `share` of all rows are settled. */
     untilSettled: (share: number): Promise<void> =>
       self.progress.until(Math.max(1, Math.floor(self.rows * share)), PATIENCE),

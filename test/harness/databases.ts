@@ -5,7 +5,6 @@ import { createDestinationPool } from '../../db/destination/pool.ts';
 import { prepareDestination } from '../../db/destination/prepare.ts';
 import config from '../../ingestion.config.ts';
 import { postgresUrl } from './context.ts';
-import { eventually } from './eventually.ts';
 import { queryOnce } from './query-once.ts';
 
 export { queryOnce };
@@ -45,9 +44,8 @@ async function createFrom(template: string): Promise<TestDatabase> {
   await queryOnce(server, `create database ${name} template ${template} strategy file_copy`);
   return {
     url: at(server, name),
-    // Dropping fails while autovacuum is working on the database.
     drop: async () => {
-      await eventually(() => queryOnce(server, `drop database if exists ${name} with (force)`));
+      await queryOnce(server, `drop database if exists ${name} with (force)`);
     },
   };
 }

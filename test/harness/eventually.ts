@@ -1,11 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** In milliseconds. It is long enough for a busy machine, and only failing tests wait for it. */
-export const LONGEST_WAIT = 300_000;
+/** In milliseconds. Only failing tests wait for it. `vitest.config.ts` raises it for tests in which processes or servers restart. */
+export const LONGEST_WAIT = Number(process.env.TEST_LONGEST_WAIT ?? 30_000);
 
 /**
  * Repeats a check until it passes and resolves with its value. After `timeout` ms it throws the check's last error. Without `interval`,
  * the pauses grow with the time that has passed, so that a short wait ends promptly and a long one leaves the CPU to other processes.
+ *
+ * A check only reads. If it repeated the action under test, a fault that occurs only the first time would go unnoticed.
  */
 export async function eventually<T>(
   check: () => T | Promise<T>,

@@ -4,7 +4,30 @@ import { DATA_FOLDER_VARIABLE } from '../../local/services/process.ts';
 import { type Program, startServer } from '../../local/services/node-program.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
 import './end-with-worker.ts';
-import { OPERATOR, SIGNING_SECRET, tellsSecret } from './secret.ts';
+import { OPERATOR, SIGNING_SECRET } from './secret.ts';
+import { createServiceLog } from './service-logs.ts';
+
+/** A consumer, a source or a storefront, in a process or inside the test worker. */
+export interface OurService {
+  name: string;
+  url: string;
+  port: number;
+  logLines: () => string[];
+  /** Rejects if the service has logged a secret, in every test. */
+  stop: () => Promise<void>;
+}
+
+/** By default, the management API is expected on a port that may belong to another program. `fetch` refuses port 1. */
+export const SERVICE_SETTINGS = { LOG_FORMAT: 'json', RABBITMQ_MANAGEMENT_URL: 'http://127.0.0.1:1' };
+
+/** The default settings of a storefront. Its operator is `OPERATOR`. */
+export const deskSettings = () => ({
+  DESK_SECRETS_FOLDER: join(inject('services').folder, 'desk'),
+  DESK_SIGNING_SECRET: SIGNING_SECRET,
+  DESK_OPERATOR_NAME: OPERATOR.name,
+  DESK_OPERATOR_PASSWORD: OPERATOR.password,
+  DESK_LOGINS_PER_MINUTE: '1000',
+});
 
 /** Starts one of our processes as users do. If `waits`, resolves when it is ready. Set a port for processes that will be restarted. */
 async function startOurs(
@@ -16,31 +39,21 @@ async function startOurs(
 ) {
   // Loaded by tests that change the clock.
   const clock = env.CLOCK_SHIFT_FILE === undefined ? [] : ['--import', './test/harness/shifted-clock.js'];
-  const lines: string[] = [];
-  const tellTales: string[] = [];
+  const log = createServiceLog(name);
   const surroundings = { ...process.env, [DATA_FOLDER_VARIABLE]: inject('services').folder, NODE_ENV: '' };
   const child = await startServer({
     name,
     main,
     ...more,
     nodeOptions: clock,
-    // By default, the management API is expected on a port that may belong to another program. `fetch` refuses port 1.
-    env: { ...surroundings, LOG_FORMAT: 'json', RABBITMQ_MANAGEMENT_URL: 'http://127.0.0.1:1', ...env },
-    onLine: (line) => {
-      lines.push(line);
-      if (tellsSecret(line)) tellTales.push(line);
-      if (lines.length > 5_000) lines.shift();
-    },
+    env: { ...surroundings, ...SERVICE_SETTINGS, ...env },
+    onLine: log.write,
   });
   if (waits) await child.ready();
   return {
     ...child,
-    logLines: () => lines,
-    /** Rejects if the process has logged a secret, in every test. */
-    stop: async (deadline?: number) => {
-      await child.stop(deadline);
-      if (tellTales.length > 0) throw new Error(`${name} logged a password:\n${tellTales.join('\n')}`);
-    },
+    logLines: () => log.lines,
+    stop: (deadline?: number) => child.stop(deadline).then(log.expectNoSecrets),
   };
 }
 export type OurProcess = Awaited<ReturnType<typeof startOurs>>;
@@ -59,25 +72,17 @@ export const startRelay = (env: Record<string, string>, waits = true): Promise<O
 export const startSource = (env: Record<string, string>, waits = true, project?: string): Promise<OurProcess> =>
   startOurs(env.SYSTEM ?? 'source', 'source', env, waits, { ...(project && { cwd: join(ROOT, project) }) });
 
-/** Starts a storefront. Its operator is `OPERATOR`, unless the settings name another one. `main` and `project`: see `startConsumer`. */
+/** Starts a storefront. `main` and `project`: see `startConsumer`. */
 export const startStorefront = (
   env: Record<string, string>,
   waits = true,
   main = 'storefront',
   project?: string,
-): Promise<OurProcess> => {
-  const desk = {
-    DESK_SECRETS_FOLDER: join(inject('services').folder, 'desk'),
-    DESK_SIGNING_SECRET: SIGNING_SECRET,
-    DESK_OPERATOR_NAME: OPERATOR.name,
-    DESK_OPERATOR_PASSWORD: OPERATOR.password,
-    DESK_LOGINS_PER_MINUTE: '1000',
-  };
-  return startOurs('storefront', main, { ...desk, ...env }, waits, {
+): Promise<OurProcess> =>
+  startOurs('storefront', main, { ...deskSettings(), ...env }, waits, {
     portName: 'WEB_HTTP_PORT',
     ...(project && { cwd: join(ROOT, project) }),
   });
-};
 
 /** Starts a consumer whose handler misbehaves as the product's name says, see `treacherous-consumer.ts`. */
 export const startTreacherousConsumer = (env: Record<string, string>, waits = true): Promise<OurProcess> =>

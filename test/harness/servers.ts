@@ -1,4 +1,4 @@
-import { appendFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import { chmod, mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -62,7 +62,10 @@ async function startCluster(name: string, folder: string, started: Started): Pro
     databases: [],
     password: PASSWORD,
     fsync: false,
-    settings: { ...CHEAP_LOGINS, max_connections: '400' },
+    // Autovacuum would take locks and change query plans at random moments.
+    settings: { ...CHEAP_LOGINS, max_connections: '400', autovacuum: 'off' },
+    // Dropping a database has to end its sessions, including those that have not logged in yet.
+    grants: ['pg_signal_backend'],
     onLine: logTo(folder, name),
   });
   started.push(postgres);
@@ -97,7 +100,6 @@ async function startBroker(
     onLine: logTo(folder, name),
   });
   started.push(node);
-  favor(node.pid);
   const connection = await openConnection(node.url, { heartbeat: 10, prefix: '', name: 'test set-up' });
   await connection.close();
   return {
@@ -110,19 +112,6 @@ async function startBroker(
     managementUrl: node.managementUrl,
     hasDelayedExchange: await offersDelayedExchange({ url: node.url, heartbeat: 10, prefix: '' }),
   };
-}
-
-/**
- * Linux divides the CPU between sessions, and each server or process has its own. A broker serves all test files at once, so in CI it gets
- * the weight of four, like the test workers in `.ci/run`.
- */
-function favor(pid: number | undefined): void {
-  if (!process.env.CI || pid === undefined) return;
-  try {
-    writeFileSync(`/proc/${pid}/autogroup`, '-6');
-  } catch {
-    // Only root may do this, and only on Linux.
-  }
 }
 
 /** Like `Promise.all`, but waits for all promises before it rejects, so that everything they started can be stopped. */

@@ -1,16 +1,17 @@
 import { randomUUID } from 'node:crypto';
 import { redisUrl } from './context.ts';
 import { createDatabase, createEndput, queryOnce } from './databases.ts';
+import { embedConsumer, embedSource, embedStorefront } from './embedded.ts';
 import { eventually } from './eventually.ts';
 import {
+  type OurService,
   startConsumer,
   startRelay,
   startSource,
   startStorefront,
   startTreacherousConsumer,
-  type OurProcess,
 } from './processes.ts';
-import { createVhost, messagesIn, type RunningBroker } from './vhosts.ts';
+import { createVhost, installedBroker, messagesIn, type RunningBroker } from './vhosts.ts';
 
 /** The servers of a system under test. */
 export interface SystemUrls {
@@ -31,9 +32,12 @@ export interface Books {
   waiting: number;
 }
 
-/** Starts the processes of a system on existing servers, and queries their results. `folder` has its config, by default that of the demonstration. */
+/**
+ * Runs the services of a system on existing servers, and queries their results. The `embed` methods run them inside the test worker. The
+ * `start` methods run processes with the config in `folder`, by default that of the demonstration.
+ */
 export function createSystem(urls: SystemUrls, env: Record<string, string> = {}, folder?: string) {
-  const processes: OurProcess[] = [];
+  const services: OurService[] = [];
   // The Redis server is shared, so source names must be unique.
   const suffix = randomUUID().replaceAll('-', '').slice(0, 8);
   const shared = {
@@ -47,47 +51,45 @@ export function createSystem(urls: SystemUrls, env: Record<string, string> = {},
   };
   const consumerEnv = { ...shared, DESTINATION_DATABASE_URL: urls.endput, ATTEMPT_LOG_URL: urls.attemptLog };
   const apis = new Map<string, string>();
-  const track = async (starting: Promise<OurProcess>) => {
-    const child = await starting;
-    processes.push(child);
-    return child;
+  const track = async <Service extends OurService>(starting: Promise<Service>) => {
+    const service = await starting;
+    services.push(service);
+    return service;
   };
   const endput = <Row extends object>(text: string, values: unknown[] = []) =>
     queryOnce<Row>(urls.endput, text, values);
   const systemName = (index: number) => `system_${index + 1}_${suffix}`;
+  const addSource = async <Service extends OurService>(
+    index: number,
+    start: (env: Record<string, string>) => Promise<Service>,
+  ) => {
+    const database = urls.sources[index];
+    if (database === undefined) throw new Error(`this system has only ${urls.sources.length} sources`);
+    const own = { SYSTEM: systemName(index), SOURCE_DATABASE_URL: database, REDIS_URL: urls.redis, RUN_LEASE: '2s' };
+    const source = await track(start({ ...own, ...shared }));
+    apis.set(systemName(index), source.url);
+    return source;
+  };
+  /** A storefront is configured with the source APIs that were started before. */
+  const webEnv = () => ({ ...consumerEnv, SOURCE_API_URLS: [...apis].map((api) => api.join('=')).join(',') });
 
   const self = {
     urls,
     systemName,
     endput,
-    startSource: async (index: number, more: Record<string, string> = {}) => {
-      const source = await track(
-        startSource(
-          {
-            ...shared,
-            SYSTEM: systemName(index),
-            SOURCE_DATABASE_URL: urls.sources[index] ?? '',
-            REDIS_URL: urls.redis,
-            RUN_LEASE: '2s',
-            ...more,
-          },
-          true,
-          folder,
-        ),
-      );
-      apis.set(systemName(index), source.url);
-      return source;
-    },
+    embedSource: (index: number, more: Record<string, string> = {}) =>
+      addSource(index, (env) => embedSource({ ...env, ...more })),
+    embedConsumer: (more: Record<string, string> = {}) => track(embedConsumer({ ...consumerEnv, ...more })),
+    embedStorefront: (more: Record<string, string> = {}) => track(embedStorefront({ ...webEnv(), ...more })),
+    startSource: (index: number, more: Record<string, string> = {}) =>
+      addSource(index, (env) => startSource({ ...env, ...more }, true, folder)),
     startConsumer: (more: Record<string, string> = {}, waits = true, main?: string, project = folder) =>
       track(startConsumer({ ...consumerEnv, ...more }, waits, main, project)),
     startTreacherousConsumer: (more: Record<string, string> = {}, waits = true) =>
       track(startTreacherousConsumer({ ...consumerEnv, ...more }, waits)),
     startRelay: (kafkaUrl: string, waits = true) => track(startRelay({ ...shared, KAFKA_URL: kafkaUrl }, waits)),
-    /** The storefront is configured with the source APIs that were started before. */
-    startStorefront: (more: Record<string, string> = {}, waits = true, main?: string) => {
-      const sourceApis = [...apis].map(([system, url]) => `${system}=${url}`).join(',');
-      return track(startStorefront({ ...consumerEnv, SOURCE_API_URLS: sourceApis, ...more }, waits, main, folder));
-    },
+    startStorefront: (more: Record<string, string> = {}, waits = true, main?: string) =>
+      track(startStorefront({ ...webEnv(), ...more }, waits, main, folder)),
 
     async books(index: number): Promise<Books> {
       const [source] = await queryOnce<{ rows: number }>(
@@ -126,7 +128,7 @@ export function createSystem(urls: SystemUrls, env: Record<string, string> = {},
         urls.attemptLog,
         `select message_id, array_agg(attempt order by attempt) as attempts,
                 max((document -> 'processing' ->> 'processing_times')::int) as processing_times
-           from attempts
+           from ingestion_log.attempts
           where (document -> 'order') is not null
           group by message_id
          having array_agg(attempt order by attempt)
@@ -137,20 +139,23 @@ export function createSystem(urls: SystemUrls, env: Record<string, string> = {},
     async recordedMessages(): Promise<number> {
       const [row] = await queryOnce<{ n: number }>(
         urls.attemptLog,
-        'select count(distinct message_id)::int as n from attempts',
+        'select count(distinct message_id)::int as n from ingestion_log.attempts',
       );
       return row?.n ?? 0;
     },
     async recordedAttempts(): Promise<number> {
-      const [row] = await queryOnce<{ n: number }>(urls.attemptLog, 'select count(*)::int as n from attempts');
+      const [row] = await queryOnce<{ n: number }>(
+        urls.attemptLog,
+        'select count(*)::int as n from ingestion_log.attempts',
+      );
       return row?.n ?? 0;
     },
     async stop(): Promise<void> {
-      await Promise.all(processes.splice(0).map((child) => child.stop()));
+      await Promise.all(services.splice(0).map((service) => service.stop()));
     },
     /** The warnings, errors and last lines of all processes, for the error message of a test. */
     logs: () =>
-      processes
+      services
         .map(({ name, logLines }) => {
           const lines = logLines();
           const bad = lines.filter((line) => !line.startsWith('{"level":30')).slice(-60);
@@ -164,7 +169,7 @@ export type System = ReturnType<typeof createSystem>;
 
 /** Starts the processes of a project whose only kind of message is `reading`, see `own-kind.ts`. */
 export async function startSystemWithOwnKind(broker: RunningBroker) {
-  const system = await createSharedSystem(broker, {}, createDatabase);
+  const system = await createSharedSystem({ broker, createDestination: createDatabase });
   const program = 'test/harness/own-kind.ts';
   const [storefront] = await Promise.all([
     system.startStorefront({}, true, program),
@@ -173,31 +178,39 @@ export async function startSystemWithOwnKind(broker: RunningBroker) {
   return { ...system, storefront };
 }
 
-/** Creates a system on the shared servers, with new databases and a new virtual host. */
-export async function createSharedSystem(
-  broker: RunningBroker,
-  env: Record<string, string> = {},
-  createDestination = createEndput,
-) {
-  const vhost = await createVhost(broker);
-  const databases = await Promise.all([createDatabase(), createDatabase(), createDestination(), createDatabase()]);
-  const [source1 = '', source2 = '', endput = '', attemptLog = ''] = databases.map((database) => database.url);
+interface SharedOptions {
+  broker?: RunningBroker;
+  /** Settings of all services. */
+  env?: Record<string, string>;
+  /** The number of source databases. */
+  sources?: number;
+  createDestination?: typeof createEndput;
+}
+
+/** Creates a system on the shared servers, with a new virtual host and new databases. The attempt log is in the destination. */
+export async function createSharedSystem(options: SharedOptions = {}) {
+  const { broker = installedBroker(), env, createDestination = createEndput } = options;
+  const [vhost, destination, ...sources] = await Promise.all([
+    createVhost(broker),
+    createDestination(),
+    ...Array.from({ length: options.sources ?? 0 }, createDatabase),
+  ]);
   const urls = {
     rabbitmq: vhost.url,
     management: broker.managementUrl,
     redis: redisUrl(),
-    sources: [source1, source2],
-    endput,
-    attemptLog,
+    sources: sources.map(({ url }) => url),
+    endput: destination.url,
+    attemptLog: destination.url,
   };
-  const system = createSystem(urls, env);
+  // A stall must not cost a source its lease.
+  const system = createSystem(urls, { RUN_LEASE: '1m', ...env });
   return {
     ...system,
     vhost,
     async stop(): Promise<void> {
       await system.stop();
-      await vhost.delete();
-      await Promise.all(databases.map((database) => database.drop()));
+      await Promise.all([vhost.delete(), ...[destination, ...sources].map(({ drop }) => drop())]);
     },
   };
 }

@@ -24,7 +24,7 @@ afterAll(() => installed.remove());
 
 let system: Awaited<ReturnType<typeof createSharedSystem>>;
 beforeEach(async () => {
-  system = await createSharedSystem(installedBroker());
+  system = await createSharedSystem();
 });
 afterEach(async () => {
   await installed.stop();

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { queryOnce } from '../../../test/harness/databases.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
-import type { OurProcess } from '../../../test/harness/processes.ts';
+import type { OurService } from '../../../test/harness/processes.ts';
 import { call, createSharedSystem } from '../../../test/harness/system.ts';
-import { installedBroker, withChannel } from '../../../test/harness/vhosts.ts';
+import { withChannel } from '../../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../../http/errors.ts';
 import { get } from '../storefront.fixture.ts';
 import { askBalance } from './balance-cli.ts';
@@ -11,14 +11,14 @@ import { Balance } from './schema.ts';
 import { UnaccountedPage } from './unaccounted.ts';
 
 let system: Awaited<ReturnType<typeof createSharedSystem>>;
-let sources: [OurProcess, OurProcess];
-let storefront: OurProcess;
+let sources: [OurService, OurService];
+let storefront: OurService;
 let names: [string, string];
 beforeAll(async () => {
-  system = await createSharedSystem(installedBroker());
+  system = await createSharedSystem({ sources: 2 });
   names = [system.systemName(0), system.systemName(1)];
-  sources = await Promise.all([system.startSource(0), system.startSource(1)]);
-  [storefront] = await Promise.all([system.startStorefront(), system.startConsumer()]);
+  sources = await Promise.all([system.embedSource(0), system.embedSource(1)]);
+  [storefront] = await Promise.all([system.embedStorefront(), system.embedConsumer()]);
   for (const [index, source] of sources.entries()) {
     await call(source, 'POST', '/v0/insert-data', { positive_inserts: 6, negative_inserts: 4 });
     await queryOnce(
@@ -39,10 +39,8 @@ afterAll(() => system.stop());
 const untilBalance = (expected: object) =>
   eventually(async () => expect((await get(storefront, '/v0/balance', Balance)).body).toMatchObject(expected));
 const unaccounted = async (query = '') =>
-  (await eventually(() => get(storefront, `/v0/balance/${names[0]}/unaccounted?${query}`, UnaccountedPage))).body;
-/** A source that is slow to answer makes the balance unknown for a moment. */
-const untilExitCode = (code: number) =>
-  eventually(async () => expect((await askBalance({}, storefront.url)).code).toBe(code));
+  (await get(storefront, `/v0/balance/${names[0]}/unaccounted?${query}`, UnaccountedPage)).body;
+const expectExitCode = async (code: number) => expect((await askBalance({}, storefront.url)).code).toBe(code);
 
 test('the books balance, and make balance reports it', async () => {
   await untilBalance({
@@ -54,7 +52,7 @@ test('the books balance, and make balance reports it', async () => {
     queues: { primary_queue: 0, dlq_queue: 15, retries: 0 },
   });
   expect(await unaccounted()).toEqual({ rows: [], next: null, looked_at: 13 });
-  await untilExitCode(0);
+  await expectExitCode(0);
 });
 
 test('the balance includes unpublished rows and discarded letters, and is unknown while messages are waiting', async () => {
@@ -86,7 +84,7 @@ test('rows whose stored orders were deleted are listed by page', async () => {
   expect(second.next).toBeNull();
   const rows = [...first.rows, ...second.rows].map(({ message_id, product }) => `${message_id} ${product}`);
   expect(rows.sort()).toEqual(gone.map(({ message_id, product }) => `${message_id} ${product}`).sort());
-  await untilExitCode(1);
+  await expectExitCode(1);
   await system.endput(
     `with stored as (
        insert into messages (message_id, kind, source, state, attempt)
@@ -120,7 +118,7 @@ test('if a source is emptied and filled again with other prices, the books do no
      insert into orders select * from corrected`,
   );
   await untilBalance({ balanced: false, sources: [{}, { rows: 13, unpublished: 0, changed: 13, difference: 0 }] });
-  await untilExitCode(1);
+  await expectExitCode(1);
   await call(sources[1], 'POST', '/v0/process/run?wait=true');
   await untilBalance({ balanced: true, sources: [{}, { rows: 13, changed: 0 }] });
   const given = await queryOnce<{ id: number; price: number }>(url, prices);
@@ -142,10 +140,10 @@ test('the balance is unknown while a source is unavailable', async () => {
     balanced: null,
     sources: [{ reachable: true }, { reachable: false, rows: null, in_flight: null }],
   });
-  await untilExitCode(3);
+  await expectExitCode(3);
   const path = `/v0/balance/${names[1]}/unaccounted`;
   expect((await get(storefront, path, ErrorAnswer)).body.code).toBe('SOURCE_API_UNAVAILABLE');
-  await system.startSource(1, { HTTP_PORT: port });
+  await system.embedSource(1, { HTTP_PORT: port });
   await untilBalance({ balanced: true });
   expect((await get(storefront, `${path}?after=x`, ErrorAnswer)).status).toBe(400);
   expect((await get(storefront, `${path}?after=99999999999999999999`, ErrorAnswer)).status).toBe(400);

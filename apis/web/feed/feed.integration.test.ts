@@ -80,13 +80,14 @@ test('connections from other origins and invalid frames are refused', async () =
   const allowed = await openFeed(storefront, { type: 'hello' }, { origin: 'https://shop.example' });
   await allowed.until((frames) => frames[0]?.type === 'snapshot');
   const second = await openFeed(storefront);
+  await second.until((frames) => frames.length > 0);
   expect((await openFeed(storefront)).refused()).toBe(503);
   allowed.close();
-  await eventually(async () => {
-    const third = await openFeed(storefront);
-    expect(third.refused()).toBeUndefined();
-    third.close();
-  });
+  const metrics = async () => (await fetch(`${storefront.url}/metrics`)).text();
+  await eventually(async () => expect(await metrics()).toMatch(/^storefront_clients 1$/m));
+  const third = await openFeed(storefront);
+  expect(third.refused()).toBeUndefined();
+  third.close();
   second.close();
   await storefront.stop();
   expect(second.closed()).toBeDefined();

@@ -54,10 +54,8 @@ describeDesk((desk) => {
     desk.login.options.lifetime = 21;
     const { page, allErrors } = await desk.open();
     await loggedIn(page);
-    await eventually(async () => {
-      await page.keyboard.press('Shift');
-      expect(desk.login.counts.renewals).toBeGreaterThan(0);
-    });
+    await page.keyboard.press('Shift');
+    await eventually(() => expect(desk.login.counts.renewals).toBeGreaterThan(0));
     await page.locator('.notice', { hasText: 'Your session has ended.' }).waitFor();
     expect(allErrors()).toEqual([]);
   });

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { eventually } from '../../harness/eventually.ts';
 import { expectAccessible } from '../browser.ts';
 import { expectNoEnglish, pt } from '../left-over-english.ts';
 import { ID } from '../fake-id.ts';
@@ -71,11 +70,10 @@ describeDesk((desk) => {
     ]);
     const { page, errors } = await desk.open({ locale: 'pt-BR' });
     const button = (name: string) => page.locator('dialog[open]').getByRole('button', { name, exact: true });
-    const closed = () =>
-      eventually(async () => {
-        await page.keyboard.press('Escape');
-        expect(await page.locator('dialog[open]').count()).toBe(0);
-      });
+    const closed = async () => {
+      // Dialogs can be stacked.
+      while ((await page.locator('dialog[open]').count()) > 0) await page.keyboard.press('Escape');
+    };
     await book(page, 'system_1').getByText('2 pedidos a mais do que linhas').waitFor();
     await expectNoEnglish(page, 'logged out');
     await page

@@ -42,9 +42,9 @@ beforeAll(async () => {
     'totals',
     'totals_changes',
   ]);
-  restores.log = await keepTables(log, ['attempts']);
+  restores.log = await keepTables(log, ['ingestion_log.attempts']);
   // Allows duplicate records.
-  await queryOnce(log, 'alter table attempts drop constraint attempts_pkey');
+  await queryOnce(log, 'alter table ingestion_log.attempts drop constraint attempts_pkey');
 });
 afterEach(() => undo());
 afterAll(() => system.stop());
@@ -74,7 +74,7 @@ const recordWith = (path: string, value: string) =>
   `document = jsonb_set(document::jsonb, '{${path}}', '${value}')::json`;
 const outcome = (is: string) => `document ->> 'outcome' = '${is}'`;
 const RETRIED = `attempt = 2 and ${outcome('retrying')}`;
-const REDRIVEN = 'message_id in (select message_id from attempts where cycle = 1 and attempt = 5)';
+const REDRIVEN = 'message_id in (select message_id from ingestion_log.attempts where cycle = 1 and attempt = 5)';
 
 const IN_ENDPUT: [string, string, DeviationKind[]][] = [
   ['a missing order', remove('orders'), ['lost', 'wrong_total']],
@@ -127,46 +127,62 @@ const IN_ENDPUT: [string, string, DeviationKind[]][] = [
 ];
 
 const IN_LOG: [string, string, DeviationKind[]][] = [
-  ['no record of the only attempt', remove('attempts', `attempt = 1 and ${outcome('succeeded')}`), ['attempt_missing']],
-  ['no record of the first attempt', remove('attempts', `attempt = 1 and ${outcome('retrying')}`), ['attempt_missing']],
-  ['no record of an attempt between others', remove('attempts', 'attempt = 3'), ['attempt_missing']],
-  ['no record of the last attempt', remove('attempts', outcome('dead')), ['attempt_missing']],
+  [
+    'no record of the only attempt',
+    remove('ingestion_log.attempts', `attempt = 1 and ${outcome('succeeded')}`),
+    ['attempt_missing'],
+  ],
+  [
+    'no record of the first attempt',
+    remove('ingestion_log.attempts', `attempt = 1 and ${outcome('retrying')}`),
+    ['attempt_missing'],
+  ],
+  ['no record of an attempt between others', remove('ingestion_log.attempts', 'attempt = 3'), ['attempt_missing']],
+  ['no record of the last attempt', remove('ingestion_log.attempts', outcome('dead')), ['attempt_missing']],
   [
     'no record of the last attempt before a redrive',
-    remove('attempts', `attempt = 5 and cycle = 0 and ${REDRIVEN}`),
+    remove('ingestion_log.attempts', `attempt = 5 and cycle = 0 and ${REDRIVEN}`),
     ['attempt_missing'],
   ],
   [
     'no record of the first attempt after a redrive',
-    remove('attempts', 'attempt = 1 and cycle = 1'),
+    remove('ingestion_log.attempts', 'attempt = 1 and cycle = 1'),
     ['attempt_missing'],
   ],
   [
     'a duplicate record',
-    `insert into attempts select * from attempts limit 1 returning message_id`,
+    `insert into ingestion_log.attempts select * from ingestion_log.attempts limit 1 returning message_id`,
     ['attempt_doubled'],
   ],
   [
     'a record with a higher attempt',
-    change('attempts', `attempt = 6, ${recordWith('processing,processing_attempts', '6')}`, 'attempt = 5'),
+    change(
+      'ingestion_log.attempts',
+      `attempt = 6, ${recordWith('processing,processing_attempts', '6')}`,
+      'attempt = 5',
+    ),
     ['attempt_missing', 'attempt_too_high'],
   ],
   [
     'a record of an unknown message',
-    `insert into attempts select gen_random_uuid(), 0, 1, now(), '{}' returning message_id`,
+    `insert into ingestion_log.attempts select gen_random_uuid(), 0, 1, now(), '{}' returning message_id`,
     ['attempt_differs', 'attempt_of_nothing'],
   ],
   [
     'a record that contradicts its key',
-    change('attempts', recordWith('processing,processing_attempts', '1'), RETRIED),
+    change('ingestion_log.attempts', recordWith('processing,processing_attempts', '1'), RETRIED),
     ['attempt_differs'],
   ],
   [
     'a record with a wrong processing_times',
-    change('attempts', recordWith('processing,processing_times', '77'), RETRIED),
+    change('ingestion_log.attempts', recordWith('processing,processing_times', '77'), RETRIED),
     ['attempt_differs'],
   ],
-  ['a record with a wrong outcome', change('attempts', recordWith('outcome', '"dead"'), RETRIED), ['attempt_differs']],
+  [
+    'a record with a wrong outcome',
+    change('ingestion_log.attempts', recordWith('outcome', '"dead"'), RETRIED),
+    ['attempt_differs'],
+  ],
 ];
 
 test('the books include the actions of operators', async () => {
@@ -228,7 +244,7 @@ describe.skipIf(mongo.skipped)(`with the attempt log in ${mongo.title}`, () => {
     database = await mongo.createDatabase();
     const rows = await queryOnce<{ key: string; processed_at: Date; document: Attempt }>(
       urls.log,
-      `select concat_ws(':', message_id, cycle, attempt) as key, processed_at, document from attempts`,
+      `select concat_ws(':', message_id, cycle, attempt) as key, processed_at, document from ingestion_log.attempts`,
     );
     const records = rows.map(({ key, processed_at, document }) => ({ ...document, _id: key, processed_at }));
     await onMongo(database.url, (db) => db.collection<Attempt>('message').insertMany(records));

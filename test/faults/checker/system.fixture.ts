@@ -2,7 +2,6 @@ import { queryOnce } from '../../harness/databases.ts';
 import { logIn } from '../../harness/desk-login.ts';
 import { eventually } from '../../harness/eventually.ts';
 import { call, createSharedSystem, type SystemUrls } from '../../harness/system.ts';
-import { installedBroker } from '../../harness/vhosts.ts';
 
 /** The rows of each source that succeed, never succeed, and are refused. Two are invalid, and one is refused by the destination. */
 export const POSITIVE = 20;
@@ -12,13 +11,13 @@ export const ROWS = POSITIVE + NEGATIVE + REFUSED;
 
 /** Creates a system whose sources have published all rows, but without a consumer. */
 export async function createPublishedSystem() {
-  const system = await createSharedSystem(installedBroker());
+  const system = await createSharedSystem({ sources: 2 });
   try {
     // The first consumer creates the queues.
     const consumer = await system.startConsumer();
     await consumer.stop();
     for (const index of [0, 1]) {
-      const api = await system.startSource(index);
+      const api = await system.embedSource(index);
       await call(api, 'POST', '/v0/insert-data', { positive_inserts: POSITIVE, negative_inserts: NEGATIVE });
       await queryOnce(
         system.urls.sources[index] ?? '',

@@ -4,9 +4,9 @@ import pg from 'pg';
 import { createPublisher } from 'order-ingestion';
 import { expect } from 'vitest';
 import { logIn } from '../../harness/desk-login.ts';
-import { eventually } from '../../harness/eventually.ts';
 import { call } from '../../harness/system.ts';
 import type { Sent } from '../checker/history.ts';
+import { despiteOutage } from '../outage.ts';
 import * as kinds from './ingestion.config.ts';
 import type { Planned, Series } from './plan.ts';
 import { allow } from './reports.ts';
@@ -32,9 +32,9 @@ export function createSenders(urls: { rabbitmq: string; web: string; source: str
     async publisher(messages) {
       for (const message of messages) {
         const [kind, key, when] = [kinds[message.kind], message.job.name, note(message)];
-        await eventually(() => publisher.send(kind, message.job, { key, ...when }));
+        await despiteOutage(() => publisher.send(kind, message.job, { key, ...when }));
         if (message.expected[0].end === 'canceled')
-          expect(await eventually(() => publisher.cancel(kind, { key })), key).toBe('canceled');
+          expect(await despiteOutage(() => publisher.cancel(kind, { key })), key).toBe('canceled');
       }
     },
     async http(messages) {
@@ -42,7 +42,7 @@ export function createSenders(urls: { rabbitmq: string; web: string; source: str
         const { at } = note(message);
         const url = `${urls.web}/${message.kind}${at ? `?at=${at.toISOString()}` : ''}`;
         const headers = { 'content-type': 'application/json', 'idempotency-key': message.job.name };
-        await eventually(async () => {
+        await despiteOutage(async () => {
           const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(message.job) });
           const text = await response.text();
           if (response.status !== 202) throw new Error(`POST ${url}: ${response.status} ${text}`);

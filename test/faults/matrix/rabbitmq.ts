@@ -4,6 +4,7 @@ import { eventually } from '../../harness/eventually.ts';
 import { untilNotReady } from '../consumer-says.ts';
 import type { Fault } from '../fault.ts';
 import { isWhole } from '../form.ts';
+import { despiteOutage } from '../outage.ts';
 import type { Measured } from '../results.ts';
 import type { Running } from '../running.ts';
 
@@ -91,7 +92,7 @@ export const RABBITMQ: readonly Fault[] = [
       await rabbitmq.wipe();
       await rabbitmq.start();
       for (const api of running.apis) {
-        await eventually(async () => {
+        await despiteOutage(async () => {
           const { status } = await call(api, 'POST', '/v0/process/clear');
           if (status !== 200) throw new Error(`clear answered ${status}`);
         });

@@ -2,7 +2,6 @@ import { execFile } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
 import { NOWHERE } from '../doctor/complaints.fixture.ts';
 import { createSharedSystem } from '../test/harness/system.ts';
-import { installedBroker } from '../test/harness/vhosts.ts';
 
 /** Runs the command in this project, whose sources get no default address either. */
 const run = (env: Record<string, string>, ...args: string[]) =>
@@ -14,7 +13,7 @@ const run = (env: Record<string, string>, ...args: string[]) =>
   });
 
 test('the exit code says whether something has to be fixed, and --json prints the same findings for scripts', async () => {
-  const system = await createSharedSystem(installedBroker());
+  const system = await createSharedSystem({ sources: 1 });
   onTestFinished(() => system.stop());
   const { rabbitmq, management, redis, endput, attemptLog, sources } = system.urls;
   const env = {

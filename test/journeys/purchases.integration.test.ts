@@ -7,21 +7,21 @@ import { get } from '../../apis/web/storefront.fixture.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { startPaymentProvider } from '../harness/payment-provider.ts';
-import type { OurProcess } from '../harness/processes.ts';
+import type { OurService } from '../harness/processes.ts';
 import { queryOnce } from '../harness/query-once.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
-import { installedBroker } from '../harness/vhosts.ts';
 import { printedBy } from '../faults/checker/program.fixture.ts';
 import { SETTLED_ONCE, whereabouts } from '../faults/checker/system.fixture.ts';
 
 let system: Awaited<ReturnType<typeof createSharedSystem>>;
 let provider: Awaited<ReturnType<typeof startPaymentProvider>>;
-let storefront: OurProcess;
-let consumer: OurProcess;
+let storefront: OurService;
+let consumer: OurService;
+const embedConsumer = () =>
+  system.embedConsumer({ PAYMENT_URL: provider.url, MAX_ATTEMPTS: '3', RETRY_DELAYS: '100ms' });
 beforeAll(async () => {
-  [system, provider] = await Promise.all([createSharedSystem(installedBroker()), startPaymentProvider()]);
-  const settings = { PAYMENT_URL: provider.url, MAX_ATTEMPTS: '3', RETRY_DELAYS: '100ms' };
-  [storefront, consumer] = await Promise.all([system.startStorefront(), system.startConsumer(settings)]);
+  [system, provider] = await Promise.all([createSharedSystem({ sources: 2 }), startPaymentProvider()]);
+  [storefront, consumer] = await Promise.all([system.embedStorefront(), embedConsumer()]);
 });
 afterAll(async () => {
   await provider.stop();
@@ -189,15 +189,15 @@ test('a purchase that is waiting for its payment can be canceled, and expires if
     expect((await eva.ask('/v0/my-orders')).body).toMatchObject({ orders: [waits, waits, waits] }),
   );
   expect((await eva.ask(`/v0/my-orders/${cancelled}/cancel`, 'POST')).status).toBe(202);
-  await eventually(async () => {
-    // Repeated, because an attempt that is just being settled overwrites the change.
-    await system.endput(
-      `update message_bodies set progress = jsonb_set(progress::jsonb, '{results,reserveStock}', '"2026-01-01T00:00:00Z"')
+  // An attempt that is just being settled would overwrite the change.
+  await consumer.stop();
+  await system.endput(
+    `update message_bodies set progress = jsonb_set(progress::jsonb, '{results,reserveStock}', '"2026-01-01T00:00:00Z"')
         where message_id = $1`,
-      [late],
-    );
-    expect(await statusOf(late)).toBeDefined();
-  });
+    [late],
+  );
+  consumer = await embedConsumer();
+  await untilEnded(late);
   await untilEnded(cancelled);
   await provider.behave({});
   await untilEnded(paid);
@@ -262,7 +262,7 @@ test('while the payment provider is unavailable, purchases wait without using up
 
 test('the checker balances the books of all these purchases, and finds faults among their steps', async () => {
   // It also reads the sources, so they need their tables.
-  await Promise.all([system.startSource(0), system.startSource(1)]);
+  await Promise.all([system.embedSource(0), system.embedSource(1)]);
   const check = async () =>
     (await printedBy([...whereabouts(system), ...SETTLED_ONCE, '--max-attempts', '3'])).deviations;
   await eventually(async () => expect(await check()).toEqual({}));
@@ -275,9 +275,9 @@ test('the checker balances the books of all these purchases, and finds faults am
   );
   const [record] = await queryOnce<{ id: string }>(
     attemptLog,
-    `update attempts set document = jsonb_set(document::jsonb, '{outcome}', '"retrying"')::json
+    `update ingestion_log.attempts set document = jsonb_set(document::jsonb, '{outcome}', '"retrying"')::json
       where message_id <> $1 and document ->> 'step' = 'reserveStock' and document ->> 'outcome' = 'advanced'
-        and message_id = (select message_id from attempts where message_id <> $1 and document ->> 'step' = 'store' limit 1)
+        and message_id = (select message_id from ingestion_log.attempts where message_id <> $1 and document ->> 'step' = 'store' limit 1)
      returning message_id as id`,
     [row?.id],
   );

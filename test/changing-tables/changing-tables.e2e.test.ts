@@ -53,9 +53,6 @@ async function createShop() {
   return {
     ...{ url: shop.url, onBoth, inDestination, run, stop, startApi },
     sql: (text: string) => queryOnce(shop.url, text),
-    /** Repeats `doctor` until it has this result, because it gives up on a server that does not accept its connection in time. */
-    untilDoctor: (sources: Sources, expected: object) =>
-      eventually(async () => expect(await run(sources, 'doctor')).toEqual(expected)),
     /** Starts a consumer and the sources, whose APIs it returns. */
     async start(sources: Sources, names = Object.keys(sources)) {
       const consumer = keep(startConsumer({ ...envOf(sources), CONSUMER_HTTP_PORT: '' }, true, 'consumer', PROJECT));
@@ -95,11 +92,11 @@ test('a renamed table keeps its messages and its waiting deletion, and a retired
   const ids = await readIds();
   await shop.sql('delete from a where id = 1; delete from b where id = 1');
   await shop.onBoth('alter table public.a rename to c');
-  await shop.untilDoctor({ shop: ['a'] }, says(1, 'public.a has been renamed to public.c'));
+  expect(await shop.run({ shop: ['a'] }, 'doctor')).toEqual(says(1, 'public.a has been renamed to public.c'));
 
   const config = { shop: ['c'] };
   const apis = await shop.start(config);
-  await shop.untilDoctor(config, says(0, 'order-ingestion retire shop public.b'));
+  expect(await shop.run(config, 'doctor')).toEqual(says(0, 'order-ingestion retire shop public.b'));
   expect(await shop.run(config, 'retire', 'shop', 'c')).toEqual(says(1, 'Remove c from source shop'));
   expect(await shop.run(config, 'detach', shop.url, 'b')).toEqual(says(0, '1, of which 1 are deletions'));
   const setState = (state: string) =>
@@ -141,7 +138,7 @@ test('a table and the outbox belong to one source, until they are handed over', 
       body: { reason: expect.stringContaining('public.a belongs to source first') as string },
     }),
   );
-  await shop.untilDoctor({ third: ['a'] }, says(1, 'attach DATABASE_URL public.a --source third'));
+  expect(await shop.run({ third: ['a'] }, 'doctor')).toEqual(says(1, 'attach DATABASE_URL public.a --source third'));
   await first?.stop();
   await shop.run({}, 'attach', shop.url, 'a', '--source', 'third');
   await send();

@@ -2,7 +2,6 @@ import { expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../../test/harness/eventually.ts';
 import { privatePostgres } from '../../test/harness/private-services.ts';
 import { call, createSharedSystem } from '../../test/harness/system.ts';
-import { installedBroker } from '../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../http/errors.ts';
 import { LetterDetails } from './dead-letters/letter.ts';
 import { openFeed } from './feed/client.fixture.ts';
@@ -11,7 +10,7 @@ import { Totals } from './schemas.ts';
 import { get, startAlone, storeOrders, sumOf } from './storefront.fixture.ts';
 
 test('the totals match the destination and every attempt is shown, even after the storefront was killed', async () => {
-  const system = await createSharedSystem(installedBroker());
+  const system = await createSharedSystem({ sources: 1 });
   onTestFinished(() => system.stop());
   const [source, , storefront] = await Promise.all([
     system.startSource(0),

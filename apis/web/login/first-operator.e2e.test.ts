@@ -9,7 +9,8 @@ import { createPool } from '../../../db/pool.ts';
 import { nodeProgram } from '../../../local/services/node-program.ts';
 import { createDatabase, createEndput, queryOnce } from '../../../test/harness/databases.ts';
 import { logIn } from '../../../test/harness/desk-login.ts';
-import { type OurProcess, startStorefront } from '../../../test/harness/processes.ts';
+import { embedStorefront } from '../../../test/harness/embedded.ts';
+import { type OurService } from '../../../test/harness/processes.ts';
 import { recordingLogger } from '../../../test/harness/recording-logger.ts';
 import { call } from '../../../test/harness/system.ts';
 import { createVhost, installedBroker } from '../../../test/harness/vhosts.ts';
@@ -26,9 +27,9 @@ async function surroundings() {
   const folder = await newFolder();
   const vhost = await createVhost(installedBroker());
   const database = await createDatabase();
-  const processes: OurProcess[] = [];
+  const services: OurService[] = [];
   onTestFinished(async () => {
-    await Promise.all(processes.map((one) => one.stop()));
+    await Promise.all(services.map((one) => one.stop()));
     await vhost.delete().catch(() => undefined);
     await database.drop();
   });
@@ -55,8 +56,8 @@ async function surroundings() {
     folder,
     endput: <Row extends object>(text: string) => queryOnce<Row>(database.url, text),
     async start(more: Record<string, string> = {}) {
-      const started = await startStorefront({ ...env, ...more });
-      processes.push(started);
+      const started = await embedStorefront({ ...env, ...more });
+      services.push(started);
       return started;
     },
     firstLogin: async (more: Record<string, string> = {}) =>

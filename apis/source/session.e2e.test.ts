@@ -4,6 +4,7 @@ import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { lanesOf } from '../../messages/lanes.ts';
 import { PROBE } from '../../rabbitmq/publisher.ts';
 import { eventually } from '../../test/harness/eventually.ts';
+import { callManagement } from '../../test/harness/management.ts';
 import { privateRabbitmq } from '../../test/harness/private-services.ts';
 import { installedBroker } from '../../test/harness/vhosts.ts';
 import { createKeptSession, openSession, type Reports, type SessionOptions } from './session.ts';
@@ -40,11 +41,12 @@ test('an alarm is reported to the run that uses the connection now, until it ope
 
   await broker.control('set_vm_memory_high_watermark', '0.0000001');
   onTestFinished(() => broker.control('set_vm_memory_high_watermark', '0.4'));
-  await eventually(async () => {
-    // The broker only notifies connections that publish.
-    await publisher.publishAll([PROBE], 100).catch(() => undefined);
-    expect(later.waits).toHaveBeenLastCalledWith('alarm', expect.stringContaining('low on memory'));
-  });
+  await eventually(() => expect(callManagement(broker.managementUrl, '/health/checks/alarms')).rejects.toThrow('503'));
+  // The broker only notifies connections that publish.
+  await publisher.publishAll([PROBE], 100).catch(() => undefined);
+  await eventually(() =>
+    expect(later.waits).toHaveBeenLastCalledWith('alarm', expect.stringContaining('low on memory')),
+  );
   expect(earlier.waits).not.toHaveBeenCalled();
 
   await open(() => run);

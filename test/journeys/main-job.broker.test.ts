@@ -21,7 +21,7 @@ for (const { title, broker, transport } of CASES) {
   describe.skipIf(broker === undefined)(title, () => {
     test('280 orders are stored, 120 are dead-lettered, every attempt is logged, and a second run has no effect', async () => {
       if (!broker) throw new Error('skipped above');
-      const system = await createSharedSystem(broker, { RETRY_TRANSPORT: transport });
+      const system = await createSharedSystem({ broker, sources: 2, env: { RETRY_TRANSPORT: transport } });
       stop = () => system.stop();
       const sources = await Promise.all([system.startSource(0), system.startSource(1), system.startConsumer()]);
       const apis = sources.slice(0, 2);

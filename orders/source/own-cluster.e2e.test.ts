@@ -140,7 +140,7 @@ describe('a source with its own database cluster', () => {
     cluster = await startCluster();
 
     await insertEach(url, 'lost', 500);
-    await eventually(async () => expect((await send(source.api, 'POST', '/v0/process/run')).status).toBe(202));
+    expect((await send(source.api, 'POST', '/v0/process/run')).status).toBe(202);
     await eventually(async () => expect((await source.state()).published).toBeGreaterThan(20));
     await cluster.kill();
     cluster = await startCluster('standby', await freePort());

@@ -2,14 +2,14 @@ import { expect, onTestFinished, test } from 'vitest';
 import { eventually } from '../harness/eventually.ts';
 import { publishRetailOrders, RETAIL_SKIPPED } from '../harness/retail-orders.ts';
 import { createSharedSystem } from '../harness/system.ts';
-import { installedBroker, messagesIn } from '../harness/vhosts.ts';
+import { messagesIn } from '../harness/vhosts.ts';
 
 test.skipIf(RETAIL_SKIPPED)(
   `every valid order of a real file is stored with its name unchanged${RETAIL_SKIPPED}`,
   async () => {
-    const system = await createSharedSystem(installedBroker());
+    const system = await createSharedSystem({ sources: 1 });
     onTestFinished(() => system.stop());
-    const [api] = await Promise.all([system.startSource(0), system.startConsumer()]);
+    const [api] = await Promise.all([system.embedSource(0), system.embedConsumer()]);
     const products = await publishRetailOrders(api);
     const rows = products.length;
 

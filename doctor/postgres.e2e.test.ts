@@ -7,6 +7,7 @@ import { defineKind, Type } from '../index.ts';
 import { kindsOf } from '../messages/kind.ts';
 import { queryOnce } from '../test/harness/databases.ts';
 import { privatePostgres } from '../test/harness/private-services.ts';
+import { useRealTimeouts } from '../test/harness/timeouts.ts';
 import { complaints, messagesOf } from './complaints.fixture.ts';
 
 const visits = kindsOf(
@@ -88,6 +89,7 @@ test('a standby, a server that hangs and one that is stopped are told apart', as
   expect(await explain()).toBe(
     'this server is a standby, which accepts no writes: set DESTINATION_DATABASE_URL to the primary',
   );
+  useRealTimeouts();
   server.pause();
   expect(await explain()).toContain('does not respond: check that the server is running');
   server.resume();
