@@ -1,16 +1,15 @@
-import { existsSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { queryOnce } from '../harness/databases.ts';
 import { eventually } from '../harness/eventually.ts';
 import { call } from '../harness/system.ts';
 import { createBilling } from './billing.ts';
-import { releases } from './released-files.ts';
+import { releasesWith } from './released-files.ts';
 import { keepCluster, readDump } from './restore.ts';
 
-const cases = releases
-  .filter((release) => existsSync(join(import.meta.dirname, release, 'billing.sql')))
-  .flatMap((release) => [[release, 'without attach'] as const, [release, 'after attach'] as const]);
+const cases = releasesWith('billing.sql').flatMap((release) => [
+  [release, 'without attach'] as const,
+  [release, 'after attach'] as const,
+]);
 
 test.each(cases)(
   'tables that release %s attached go on %s, and only their changes are published',

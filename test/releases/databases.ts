@@ -6,6 +6,8 @@ export async function dumpDatabase(url: string): Promise<string> {
   const client = new pg.Client({ connectionString: url, options: '-c TimeZone=UTC' });
   await client.connect();
   try {
+    // A consumer may still be running, so all tables are read from one snapshot.
+    await client.query('begin isolation level repeatable read');
     const schemas = await client.query<{ name: string }>(
       // Tables of message kinds, in schema public, use functions of the others.
       `select nspname as name from pg_namespace where nspname = 'public' or nspname ~ '^ingestion' order by nspname = 'public', nspname`,

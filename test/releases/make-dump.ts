@@ -1,5 +1,6 @@
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { hostname } from 'node:os';
+import { join, resolve } from 'node:path';
 import { onTestFinished, test } from 'vitest';
 import { openAttemptLog } from '../../db/attempt-log/open.ts';
 import { mongo } from '../../db/attempt-log/stores.fixture.ts';
@@ -11,14 +12,21 @@ import { OPERATOR } from '../harness/secret.ts';
 import { createVhost, installedBroker } from '../harness/vhosts.ts';
 import { dumpBilling } from './billing.ts';
 import { dumpDatabase } from './databases.ts';
+import { dumpAccounts } from './dump-accounts.ts';
 import { CUSTOMER, fillStores } from './fill.ts';
 import { dumpCollection, readDefinitions, readRedis, takeMessages } from './other-stores.ts';
-import { hashSqlFiles } from './released-files.ts';
+import { hashSqlFiles, releasesWith } from './released-files.ts';
 
 /** `npm run release-dump` runs this file with the version that is about to be released. */
 test('makes a dump of what this version stores', async () => {
   const { version } = JSON.parse(await readFile('package.json', 'utf8')) as { version: string };
   const folder = join(import.meta.dirname, version);
+  if (releasesWith('about.json').includes(version))
+    throw new Error(
+      `${version} already has a dump. Raise the version in package.json, or delete its about.json to replace the dump`,
+    );
+  // This comes first, so that its leases and holds have expired by `made_at`, and no test has to wait for them.
+  const accounts = await dumpAccounts();
   const broker = installedBroker();
   const [vhost, redis, provider, log, endput, attemptLog, source1, source2] = await Promise.all([
     createVhost(broker),
@@ -47,12 +55,10 @@ test('makes a dump of what this version stores', async () => {
     () => takeMessages(virtualHost),
   );
 
-  await rm(folder, { recursive: true, force: true });
-  await mkdir(folder);
-  const write = (name: string, content: string) => writeFile(join(folder, name), content);
+  await mkdir(folder, { recursive: true });
+  const write = (name: string, content: string) => writeFile(join(folder, name), anonymize(content));
   const lines = (rows: readonly object[]) => rows.map((row) => `${JSON.stringify(row)}\n`).join('');
   const about = { version, made_at: new Date().toISOString(), users: [OPERATOR, CUSTOMER] };
-  await write('about.json', lines([about]));
   await write('sql-files.json', `${JSON.stringify(hashSqlFiles(), null, 2)}\n`);
   await write('endput.sql', await dumpDatabase(endput.url));
   await write('attempt-log.sql', await dumpDatabase(attemptLog.url));
@@ -64,6 +70,9 @@ test('makes a dump of what this version stores', async () => {
   const billing = await dumpBilling();
   await write('billing.sql', billing.source);
   await write('billing-destination.sql', billing.destination);
+  await write('accounts-source.sql', accounts.source);
+  await write('accounts-destination.sql', accounts.destination);
+  await write('accounts-rabbitmq.ndjson', lines(accounts.broker));
 
   // Some of the records in the other store, written by this version too.
   const { logger } = recordingLogger();
@@ -76,4 +85,10 @@ test('makes a dump of what this version stores', async () => {
   await mongodb.write(records.map(({ document }) => document) as Parameters<typeof mongodb.write>[0]);
   await mongodb.close();
   await write('attempt-log.mongodb.ndjson', await dumpCollection(log.url, 'message'));
+  // This file marks the dump as complete.
+  await write('about.json', lines([about]));
 });
+
+/** Replaces the path of the checkout in stack traces, and the host name in the names of consumers. */
+const anonymize = (dump: string): string =>
+  dump.replaceAll(`${resolve()}/`, '/app/').replaceAll(`"${hostname()}:`, '"host:');

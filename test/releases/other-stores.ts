@@ -1,7 +1,9 @@
-import type { GetMessage } from 'amqplib';
+import type { Message } from 'amqplib';
 import { Redis } from 'ioredis';
 import { BSON, type IndexDescriptionInfo } from 'mongodb';
+import { expect } from 'vitest';
 import { onMongo } from '../../db/attempt-log/stores.fixture.ts';
+import { eventually } from '../harness/eventually.ts';
 import { callManagement } from '../harness/management.ts';
 import { drain, messagesIn, withChannel } from '../harness/vhosts.ts';
 
@@ -30,13 +32,24 @@ export async function takeMessages({ url, management, name }: VirtualHost): Prom
   const taken: QueuedMessage[] = [];
   for (const queue of names) {
     // A quarantine has a single active consumer, so it refuses `basic.get` even if it is empty.
-    if ((await messagesIn(url, queue)) === 0) continue;
-    taken.push(...(await drain(url, queue)).map((message) => ({ queue, ...shown(message) })));
+    const count = await messagesIn(url, queue);
+    if (count === 0) continue;
+    const messages = await (queue.startsWith('intake_') ? consume(url, queue, count) : drain(url, queue));
+    taken.push(...messages.map((message) => ({ queue, ...shown(message) })));
   }
   return taken;
 }
 
-function shown({ properties, content }: GetMessage): Omit<QueuedMessage, 'queue'> {
+/** Empties a queue that has a single active consumer, and therefore refuses `basic.get`. */
+const consume = (url: string, queue: string, count: number): Promise<Message[]> =>
+  withChannel(url, async (channel) => {
+    const messages: Message[] = [];
+    await channel.consume(queue, (message) => void (message && messages.push(message)), { noAck: true });
+    await eventually(() => expect(messages).toHaveLength(count));
+    return messages;
+  });
+
+function shown({ properties, content }: Message): Omit<QueuedMessage, 'queue'> {
   const text = content.toString();
   const given = Object.entries(properties).filter(([, value]) => value !== undefined);
   return {

@@ -7,6 +7,10 @@ export const releases = readdirSync(import.meta.dirname, { withFileTypes: true }
   entry.isDirectory() ? [entry.name] : [],
 );
 
+/** The releases whose dump has this file. */
+export const releasesWith = (file: string): string[] =>
+  releases.filter((release) => existsSync(join(import.meta.dirname, release, file)));
+
 /** The SQL that has built the databases of users: migrations, and the tables of the kinds of messages. By path. */
 export const hashSqlFiles = (): Record<string, string> =>
   Object.fromEntries(

@@ -26,12 +26,15 @@ export function readDump(release: string) {
       .trim()
       .split('\n')
       .map((line) => JSON.parse(line) as object);
-  const [definitions = {}, ...messages] = linesOf('rabbitmq.ndjson');
+  const queues = (name: string) => {
+    const [definitions = {}, ...messages] = linesOf(`${name}.ndjson`);
+    return { definitions, messages: messages as QueuedMessage[] };
+  };
   return {
     users,
     sql: (database: string) => readNow(`${database}.sql`),
     redis: JSON.parse(readNow('redis.json')) as Record<string, string>,
-    broker: { definitions, messages: messages as QueuedMessage[] },
+    queues,
     payments: read('payments.ndjson'),
     mongodb: readNow('attempt-log.mongodb.ndjson'),
   };
@@ -43,6 +46,13 @@ export async function keepCluster(url: string): Promise<void> {
   // Since release 1.2.0, orders are an attached table.
   if ((await queryOnce(url, `select where to_regclass('ingestion.attached_tables') is not null`)).length > 0) {
     await queryOnce(url, `update ingestion.attached_tables set system_identifier = ${cluster}`);
+    // Since release 1.3.0, definitions are keyed by object IDs. A restored table that gets the same ID by chance would look rewritten.
+    const defined = await queryOnce(url, `select from ingestion.attached_tables t where to_jsonb(t) ? 'definition'`);
+    if (defined.length > 0)
+      await queryOnce(
+        url,
+        `update ingestion.attached_tables set definition = definition || '{"files": {}, "triggers": {}}'`,
+      );
     return;
   }
   const [last] = await queryOnce<{ xid: string }>(url, 'select max(xid::text::bigint)::text as xid from orders');

@@ -36,7 +36,7 @@ async function restore(release: string, { onTestFinished }: TestContext) {
   onTestFinished(async () => {
     await Promise.all([vhost.delete(), redis.remove(), provider.stop()]);
   });
-  await restoreBroker({ ...vhost, management: broker.managementUrl }, dump.broker);
+  await restoreBroker({ ...vhost, management: broker.managementUrl }, dump.queues('rabbitmq'));
   await restoreRedis(redis.url, dump.redis);
   return { ...dump, rabbitmq: vhost.url, redisUrl: redis.url, provider, endput, attemptLog, source1, source2, broker };
 }
