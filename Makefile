@@ -60,11 +60,9 @@ bench-scale: ## measures 10,000 to 1,000,000 orders, the memory use of a long qu
 bench-pages: ## measures the storefront's pages, feed and API with 10,000,000 orders; results in docs/orders/benchmarks.md
 	@npm run --silent bench-pages && npm run --silent bench-figures
 
-bench-peers: ## compares this system with BullMQ, Graphile Worker, pg-boss, amqplib and Rascal on the same job, about 40 minutes
+bench-peers: ## compares this system with BullMQ, Graphile Worker, amqplib and Rascal on the same job, up to 40 minutes
 	@npm run --silent bench-peers
 	@npm run --silent bench-peers -- --size 200000 --only 'Graphile Worker,amqplib' --with-failures 'Graphile Worker'
-	@npm run --silent bench-peers -- --store
-	@npm run --silent bench-ordered
 	@npm run --silent bench-figures
 
 bench-groups: ## measures fairness, a shared rate, a million scheduled messages and a growing backlog

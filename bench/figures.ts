@@ -44,8 +44,6 @@ export interface TableResult {
 const TABLES = {
   peers: 'Compared with other libraries',
   'peers-200000': 'Compared with other libraries, many orders',
-  'peers-store': 'Compared with other libraries, writes in a transaction',
-  ordered: 'Ordered groups, compared with pg-boss',
   groups: 'Fairness, shared limits, scheduled messages and backlogs',
   intake: 'Webhooks and existing queues',
   copy: 'Copying a table',
@@ -140,7 +138,7 @@ const circumstances = (at: Surroundings & { rabbitmq?: string; postgres?: string
     `load average before the run ${at.loadBefore.toFixed(1)}.`,
   ].join(', ');
 
-const tableOfResult = ({ head, rows }: TableResult): string =>
+export const tableOfResult = ({ head, rows }: Pick<TableResult, 'head' | 'rows'>): string =>
   tableOf(
     head,
     rows.map((row) => row.map((cell) => (typeof cell === 'number' ? inWords(cell, 1) : cell))),
@@ -192,9 +190,7 @@ function summaryOf(results: readonly (BenchResult | TableResult)[]): string {
       return typeof cell === 'number' ? inWords(cell) : cell;
     }),
   ];
-  const cells = peers.flatMap((result) =>
-    (result.name === 'peers-store' ? [1] : [1, 2]).map((column) => rowOf(result, column)),
-  );
+  const cells = peers.flatMap((result) => [1, 2].map((column) => rowOf(result, column)));
   return `${own}\n\n${tableOf(['compared with other libraries', ...names], cells)}`;
 }
 

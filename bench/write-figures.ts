@@ -9,7 +9,7 @@ const rewrite = (path: string, change: (text: string) => string) => {
 };
 rewrite('docs/orders/benchmarks.md', withResults);
 rewrite('docs/performance.md', (text) =>
-  (['ordered', 'groups', 'intake', 'copy'] as const).reduce((done, name) => withTable(name, done), withSummary(text)),
+  (['groups', 'intake', 'copy'] as const).reduce((done, name) => withTable(name, done), withSummary(text)),
 );
 rewrite('docs/sizing.md', (text) => withTable('growth', withTable('costs', text)));
 rewrite('README.md', withSummary);

@@ -1,11 +1,11 @@
 /**
- * The part of `make bench-peers` that moves `--size` orders in 1,000 ordered groups, with this system and with pg-boss, in turns. The result
+ * `npm run bench-ordered` moves `--size` orders in 1,000 ordered groups, with this system and with pg-boss, in turns. The result
  * is the median of `--rounds`. `--only` names the turns, separated by commas.
  */
 import { parseArgs } from 'node:util';
 import { queryOnce } from '../../test/harness/query-once.ts';
-import { inWords, keepResult, say } from '../figures.ts';
-import { cpuOf, describeSurroundings } from '../machine.ts';
+import { aligned, inWords, say, tableOfResult } from '../figures.ts';
+import { cpuOf } from '../machine.ts';
 import { timeLoad } from '../measure.ts';
 import { medianBy, perSecond } from '../result.ts';
 import { lastCommitOf, type System, withServices } from '../system.ts';
@@ -35,7 +35,6 @@ const turns = Object.entries(TURNS).flatMap(([name, turn]) =>
   names.includes(name) && (hasBoss || name !== 'pg-boss') ? turn : [],
 );
 
-const before = await describeSurroundings();
 await withServices(async (services) => {
   const found: { title: string; rate: number; cpu: number }[] = [];
   for (let round = 1; round <= Number(values.rounds); round += 1) {
@@ -51,16 +50,9 @@ await withServices(async (services) => {
     return [title, Math.round(rate), Math.round(cpu)];
   });
   const runs = values.rounds === '1' ? 'one run each' : `median of ${values.rounds} runs`;
-  await keepResult(
-    {
-      name: 'ordered',
-      of: `${inWords(orders)} orders from a source database to another one, every attempt recorded; ${runs}`,
-      surroundings: { ...before, ...services.versions },
-      head: [`${inWords(GROUPS)} ordered groups`, 'messages/s', 'CPU µs per message'],
-      rows,
-    },
-    { name: 'latest-ordered', isLatest: orders === SIZE && turns.length === Object.keys(TURNS).length },
-  );
+  const head = [`${inWords(GROUPS)} ordered groups, ${runs}`, 'messages/s', 'CPU µs per message'];
+  say(`\n${aligned(tableOfResult({ head, rows }))}`);
+  say('This result is not saved, because the time includes sending for pg-boss, but not for this system.');
 });
 process.exit(0);
 

@@ -7,7 +7,7 @@
 import { parseArgs } from 'node:util';
 import { reasonOf } from '../../runtime/logger.ts';
 import { queryOnce } from '../../test/harness/query-once.ts';
-import { inWords, keepResult, say } from '../figures.ts';
+import { aligned, inWords, keepResult, say, tableOfResult } from '../figures.ts';
 import { cpuOf, describeSurroundings, sum } from '../machine.ts';
 import { runScenario, timeLoad } from '../measure.ts';
 import { expectFigures, medianBy, perSecond } from '../result.ts';
@@ -25,9 +25,7 @@ const { values } = parseArgs({
 });
 const orders = Number(values.size);
 const US = 'this system';
-const ALL = values.store
-  ? ['Graphile Worker', 'pg-boss']
-  : ['BullMQ', 'Graphile Worker', 'pg-boss', 'amqplib', 'Rascal'];
+const ALL = values.store ? ['Graphile Worker'] : ['BullMQ', 'Graphile Worker', 'amqplib', 'Rascal'];
 const NAMES = chosenBy('only', ALL);
 const WITH_FAILURES = values.store ? [] : chosenBy('with-failures', NAMES.slice(1));
 
@@ -67,8 +65,10 @@ await withServices(async (services) => {
     const of = `${job}; each order is inserted by a statement of its own, in a transaction (this system: \`store\`); ${runsOfEach}`;
     const head = ['', 'orders/s, one insert each, in a transaction', 'CPU µs per order'];
     const rows = NAMES.map((name) => [name, median(name, false, 'rate'), median(name, false, 'cpu')]);
-    const isLatest = orders === 20_000 && NAMES.length > ALL.length;
-    await keepResult({ name: 'peers-store', of, surroundings, head, rows }, { name: 'latest-peers-store', isLatest });
+    say(`\n${of}\n\n${aligned(tableOfResult({ head, rows }))}`);
+    say(
+      'This result is not saved, because Graphile Worker gets a transaction that its idempotent insert does not need.',
+    );
     return;
   }
   const rows = NAMES.map((name) => [

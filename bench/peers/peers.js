@@ -9,7 +9,6 @@ import { Queue, Worker } from 'bullmq';
 import { Logger, makeWorkerUtils, run } from 'graphile-worker';
 import { Redis } from 'ioredis';
 import pg from 'pg';
-import PgBoss from 'pg-boss';
 import rascal from 'rascal';
 
 const ATTEMPTS = 5;
@@ -21,9 +20,8 @@ const AT_ONCE = 500;
 const MORE_AT_ONCE = 3_000;
 
 const quiet = new Logger(() => () => undefined);
-const startBoss = (connectionString) => new PgBoss({ connectionString, schedule: false }).start();
 /** `key_strict_fifo` came with version 12, which needs Node 22. The other jobs also run on Node 20. */
-const startNewBoss = async (connectionString) =>
+const startBoss = async (connectionString) =>
   new (await import('pg-boss-12')).PgBoss({ connectionString, schedule: false }).start();
 const openChannel = async (url) => (await connect(url, { noDelay: true })).createConfirmChannel();
 
@@ -75,33 +73,10 @@ const PEERS = {
     },
   },
 
-  'pg-boss': {
-    async publish({ endput }) {
-      const boss = await startBoss(endput);
-      await boss.createQueue('dead');
-      const retries = { retryLimit: ATTEMPTS - 1, retryDelay: DELAY / 1_000 };
-      await boss.createQueue('orders', { ...retries, deadLetter: 'dead' });
-      return (orders) => boss.insert(orders.map((data) => ({ name: 'orders', data })));
-    },
-    async work({ endput }, attempt) {
-      const boss = await startBoss(endput);
-      const options = { batchSize: AT_ONCE, includeMetadata: true, priority: false, pollingIntervalSeconds: 0.5 };
-      const handle = async (jobs) => {
-        const results = await Promise.allSettled(jobs.map((job) => attempt(job.data, job.retryCount + 1)));
-        // Jobs with the same reason are failed in one call. The others are completed when the handler returns.
-        const failed = jobs.map((job, index) => ({ id: job.id, reason: results[index].reason?.message }));
-        const reasons = new Set(failed.flatMap(({ reason }) => reason ?? []));
-        const idsOf = (message) => failed.filter(({ reason }) => reason === message).map(({ id }) => id);
-        await Promise.all([...reasons].map((message) => boss.fail('orders', idsOf(message), { message })));
-      };
-      for (let worker = 0; worker < 4; worker += 1) await boss.work('orders', options, handle);
-    },
-  },
-
   /** Keeps the order within each `system`. Jobs of one insert have no order, so a page must not have two of the same key. */
   'pg-boss, ordered': {
     async publish({ endput }) {
-      const boss = await startNewBoss(endput);
+      const boss = await startBoss(endput);
       await boss.createQueue('orders', { policy: 'key_strict_fifo', partition: true });
       let pages = 0;
       return async (orders) => {
@@ -116,7 +91,7 @@ const PEERS = {
     },
     /** Each fetch reads the whole backlog, so it takes the heads of all groups. Unlike `work`, this loop never waits while there are jobs. */
     async work({ endput }, attempt) {
-      const boss = await startNewBoss(endput);
+      const boss = await startBoss(endput);
       const loop = async () => {
         for (;;) {
           const jobs = await boss.fetch('orders', { batchSize: 1_000 });
@@ -188,19 +163,11 @@ const PEERS = {
 /** Connections for the transactions of jobs. */
 const TRANSACTIONS = 20;
 
-/** The libraries that keep their jobs in PostgreSQL. `transact(order, also)` inserts an order, and calls `also` before the commit. */
+/** The libraries that keep their jobs in PostgreSQL. `transact(order)` inserts an order. */
 const IN_TRANSACTIONS = {
   /** It cannot complete a job in the transaction of its task, so the insert has to be idempotent. */
   async 'Graphile Worker'(addresses, transact) {
     await PEERS['Graphile Worker'].work(addresses, (order) => transact(order));
-  },
-  async 'pg-boss'({ endput }, transact) {
-    const boss = await startBoss(endput);
-    const complete = (id) => (client) =>
-      boss.complete('orders', id, null, { db: { executeSql: (text, values) => client.query(text, values) } });
-    const handle = (jobs) => Promise.all(jobs.map(({ id, data }) => transact(data, complete(id))));
-    const options = { batchSize: AT_ONCE, priority: false, pollingIntervalSeconds: 0.5 };
-    for (let worker = 0; worker < 4; worker += 1) await boss.work('orders', options, handle);
   },
 };
 
@@ -287,11 +254,10 @@ function createTransactions() {
   const record = writer(urls.attemptLog, 'attempts');
   const text = 'insert into orders values ($1, $2, $3, $4, $5, $6) on conflict do nothing';
   let settled = 0;
-  return async ({ system, id, product, price, security_check, created_at }, also) => {
+  return async ({ system, id, product, price, security_check, created_at }) => {
     const client = await pool.connect();
     await client.query('begin');
     await client.query({ name: 'order', text, values: [system, id, product, price, security_check, created_at] });
-    await also?.(client);
     await client.query('commit');
     client.release();
     await record({ system, id, attempt: 1, processed_at: new Date() });
