@@ -3,6 +3,7 @@ import { reasonOf } from '../runtime/logger.ts';
 
 /** SQLSTATEs by their names in PostgreSQL's documentation (https://www.postgresql.org/docs/current/errcodes-appendix.html). */
 const CODES = {
+  active_sql_transaction: '25001',
   character_not_in_repertoire: '22021',
   data_exception: '22',
   dependent_objects_still_exist: '2BP01',

@@ -1,11 +1,13 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type pg from 'pg';
 import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
 import { CodedError, type Logger, reasonOf } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { Client } from './client.ts';
+import { buildIndex, concurrentIndexOf } from './concurrent-index.ts';
 import { dependentsOf, isDatabaseError } from './errors.ts';
 import { hasRow, rowsOf, transactionOn, TIMEOUTS } from './pool.ts';
 import { closeClient, requireSession } from './pooler.ts';
@@ -16,9 +18,11 @@ export interface Step {
   run: () => Promise<unknown>;
   /** The statement with which an administrator allows the step, if the user of `client` lacks the permission. */
   grant?: string;
+  /** The step builds an index concurrently, so it runs outside a transaction, after the steps before it have been committed. */
+  isConcurrent?: boolean;
 }
 
-/** The steps that a database still needs, in order. Those of an inner list run in one transaction. */
+/** The steps that a database still needs, in order. Those of an inner list run in one transaction, unless a concurrent step divides it. */
 export type Steps = readonly (readonly Step[])[];
 
 /** One of our databases, or our schema in the database of another application. */
@@ -57,19 +61,36 @@ export const runSteps = (
     let steps = await findSteps(client);
     if (steps.length > 0) {
       if (!migrates) throw new CodedError('MIGRATIONS_PENDING', MIGRATE_IS_OFF + namesOf(steps).join(', '));
-      await takeTurn(client);
+      await waitForLock(client, LOCK);
+      await waitForLock(client, RELEASED_LOCK);
       steps = await findSteps(client);
     }
-    // A step may rewrite a large table.
-    socketOf(client).setTimeout(0);
-    try {
-      for (const together of steps) await runAsOne(client, together, onStep);
-    } finally {
-      socketOf(client).setTimeout(patience);
+    const done: Step[] = [];
+    let pending = steps.flatMap(splitAtConcurrent);
+    for (let together = pending.shift(); together; together = pending.shift()) {
+      const isConcurrent = together.some((step) => step.isConcurrent);
+      if (isConcurrent) await client.query(`select pg_advisory_unlock(${RELEASED_LOCK})`);
+      // A step may rewrite a large table.
+      socketOf(client).setTimeout(0);
+      await runAsOne(client, together, onStep).finally(() => socketOf(client).setTimeout(patience));
+      done.push(...together);
+      if (isConcurrent) {
+        await waitForLock(client, RELEASED_LOCK);
+        // A process of an earlier release may have run some of the remaining steps during the build.
+        pending = (await findSteps(client)).flatMap(splitAtConcurrent);
+      }
     }
     await requireColumns(client, schemaFile);
-    return namesOf(steps);
+    return namesOf([done]);
   });
+
+/** Gives each concurrent step a list of its own. */
+function splitAtConcurrent(steps: readonly Step[]): Steps {
+  const at = steps.findIndex((step) => step.isConcurrent);
+  const lists =
+    at < 0 ? [steps] : [steps.slice(0, at), steps.slice(at, at + 1), ...splitAtConcurrent(steps.slice(at + 1))];
+  return lists.filter(({ length }) => length > 0);
+}
 
 /** Runs `use` on a connection for schema changes, and closes it afterwards. Rejects if the database stops responding. */
 export async function withMigrationClient<T>(
@@ -104,18 +125,22 @@ function socketOf({ connection: { stream } }: pg.Client): Socket {
   throw new TypeError('the PostgreSQL driver does not use a socket');
 }
 
-/** The lock of node-pg-migrate, with which releases before 1.1.0 migrated. */
-const LOCK = '7241865325823964';
+/** A process holds this advisory lock from its first step until it closes the connection. */
+const LOCK = `hashtextextended('ingestion.migrate', 0)`;
 
-/** Waits until no other process migrates. The end of the connection ends the turn. */
-async function takeTurn(client: pg.Client): Promise<void> {
-  try {
-    await client.query(`select pg_advisory_lock(${LOCK})`);
-  } catch (error) {
-    if (!isDatabaseError(error, 'lock_not_available')) throw error;
-    throw new CodedError('MIGRATIONS_RUNNING', 'another process has been migrating the database for 30 s', {
-      cause: error,
-    });
+/**
+ * The only lock of releases up to 1.3.0, inherited from node-pg-migrate. They wait for it inside a statement, and a concurrent index build
+ * waits for all older statements. Holding it during a build would therefore cause a deadlock.
+ */
+const RELEASED_LOCK = '7241865325823964';
+
+/** Polls for the lock, because a statement that waited for it would deadlock with an index build of its holder. */
+async function waitForLock(client: pg.Client, lock: string): Promise<void> {
+  const deadline = performance.now() + 30_000;
+  while (!(await hasRow(client, `select where pg_try_advisory_lock(${lock})`))) {
+    if (performance.now() > deadline)
+      throw new CodedError('MIGRATIONS_RUNNING', 'another process has been migrating the database for 30 s');
+    await sleep(100);
   }
 }
 
@@ -126,13 +151,14 @@ async function runAsOne(
   attempts = 5,
 ): Promise<void> {
   let current: Step | undefined;
+  const run = async () => {
+    for (current of steps) {
+      onStep(current.name);
+      await current.run();
+    }
+  };
   try {
-    await transactionOn(client, async () => {
-      for (current of steps) {
-        onStep(current.name);
-        await current.run();
-      }
-    });
+    await (steps.some((step) => step.isConcurrent) ? run() : transactionOn(client, run));
   } catch (error) {
     if (!isDatabaseError(error)) throw error;
     // Processes that use the tables may lock them in another order.
@@ -147,6 +173,8 @@ async function runAsOne(
 
 function remedyOf(error: unknown, grant: string | undefined): string {
   if (isDatabaseError(error, 'insufficient_privilege') && grant) return `. An administrator can allow it: ${grant}`;
+  if (isDatabaseError(error, 'active_sql_transaction'))
+    return '. A file runs in a transaction, unless its only statement is "create index concurrently if not exists <name> on ..."';
   const dependents = dependentsOf(error);
   return dependents === undefined
     ? ''
@@ -162,7 +190,7 @@ export interface Migrations {
   searchPath?: string;
   /** The names under which files are shown, because a released file cannot be renamed. */
   shownAs?: Readonly<Record<string, string>> | undefined;
-  /** Called after each file, in its transaction. */
+  /** Called after each file that runs in a transaction, before the commit. */
   after?: () => Promise<unknown>;
 }
 
@@ -173,17 +201,21 @@ export async function findFiles(
   run: ReadonlySet<string>,
 ): Promise<Step[]> {
   const names = (await readdir(folder)).flatMap((file) => /^([^.].*)\.sql$/.exec(file)?.[1] ?? []);
-  return names
-    .filter((name) => !run.has(name))
-    .sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
-    .map((name) => ({
+  const stepOf = async (name: string): Promise<Step> => {
+    const file = join(folder, `${name}.sql`);
+    const index = concurrentIndexOf(await readSql(file));
+    return {
       name: `migration ${shownAs?.[name] ?? name}`,
+      isConcurrent: index !== undefined,
       run: async () => {
-        await runFile(client, join(folder, `${name}.sql`), searchPath);
-        await after?.();
+        if (index) await buildIndex(client, index, searchPath);
+        else await runFile(client, file, searchPath).then(after);
         await noteRun(client, schema, [name]);
       },
-    }));
+    };
+  };
+  const missing = names.filter((name) => !run.has(name)).sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+  return Promise.all(missing.map(stepOf));
 }
 
 /** Adds files to the list of those that have run. */
@@ -198,10 +230,14 @@ export async function noteRun(client: pg.Client, schema: string, names: readonly
 
 /** Runs an SQL file in the transaction of the caller. */
 export async function runFile(client: pg.Client, file: URL | string, searchPath?: string): Promise<void> {
+  if (searchPath !== undefined) await client.query(`select set_config('search_path', $1, true)`, [searchPath]);
+  await client.query(await readSql(file));
+}
+
+async function readSql(file: URL | string): Promise<string> {
   // Files in the format of node-pg-migrate may also say how to undo them.
   const [text = ''] = (await readFile(file, 'utf8')).split(/^\s*--[\s-]*down\s+migration/im);
-  if (searchPath !== undefined) await client.query(`select set_config('search_path', $1, true)`, [searchPath]);
-  await client.query(text);
+  return text;
 }
 
 /**

@@ -27,7 +27,7 @@ interface Released {
   compatible?: (previous: string) => string;
 }
 
-/** Finds the steps that our tables need, which have to run in one transaction. */
+/** Finds the steps that our tables need. Those before the first concurrent one have to run in one transaction. */
 export async function findOwnSteps(
   client: pg.Client,
   { schema, folder, shownAs, released }: OwnTables,
@@ -54,7 +54,9 @@ export async function findOwnSteps(
       grant: `grant create, usage on schema ${schema} to ${user}`,
     });
     if (previous !== schema) {
-      steps.push({
+      // The views must be committed together with the move.
+      const concurrent = steps.findIndex((step) => step.isConcurrent);
+      steps.splice(concurrent < 0 ? steps.length : concurrent, 0, {
         name: `views of our tables in schema ${previous}`,
         run: () => createViews(client, schema, previous, released),
         grant: `grant create on schema ${previous} to ${user}`,
