@@ -16,10 +16,16 @@ export function readDump(release: string) {
     users: { name: string; password: string }[];
   };
   const age = Date.now() - Date.parse(made_at);
-  const readNow = (name: string) =>
-    read(name).replaceAll(/\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|\+00)/g, (time) => {
+  const moveTimes = (text: string) =>
+    text.replaceAll(/\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|\+00)/g, (time) => {
       const then = Date.parse(time);
       return Math.abs(then - Date.parse(made_at)) < A_DAY ? new Date(then + age).toISOString() : time;
+    });
+  // Bodies are dumped in hex. Only their `send_at` moves, because consumers compare it with the clock.
+  const readNow = (name: string) =>
+    moveTimes(read(name)).replaceAll(/(?<=\\x)(?:[\da-f]{2})+/g, (hex) => {
+      const body = Buffer.from(hex, 'hex').toString('latin1');
+      return Buffer.from(body.replace(/"send_at":"[^"]+"/, moveTimes), 'latin1').toString('hex');
     });
   const linesOf = (name: string) =>
     readNow(name)
