@@ -43,7 +43,7 @@ async function createStore(released: string[] = []) {
     untilSessions: (condition: string, count = 1) =>
       eventually(async () => expect(await query(`select from ${sessions} and ${condition}`)).toHaveLength(count)),
     terminate: (condition: string) => query(`select pg_terminate_backend(pid) from ${sessions} and ${condition}`),
-    async connect() {
+    connect: async () => {
       const client = new pg.Client({ connectionString: url });
       await client.connect();
       onTestFinished(() => client.end());

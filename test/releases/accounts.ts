@@ -72,7 +72,9 @@ export async function createAccounts(onEvent: OnEvent) {
   const broker = installedBroker();
   const [vhost, source, destination] = await Promise.all([createVhost(broker), createDatabase(), createDatabase()]);
   const closers = createClosers(logger);
-  closers.push('stores', async () => void (await Promise.all([vhost.delete(), source.drop(), destination.drop()])));
+  closers.push('stores', async () => {
+    await Promise.all([vhost.delete(), source.drop(), destination.drop()]);
+  });
   const config = configOf(source.url, onEvent);
   const env = {
     RABBITMQ_URL: vhost.url,

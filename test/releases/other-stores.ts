@@ -44,7 +44,10 @@ export async function takeMessages({ url, management, name }: VirtualHost): Prom
 const consume = (url: string, queue: string, count: number): Promise<Message[]> =>
   withChannel(url, async (channel) => {
     const messages: Message[] = [];
-    await channel.consume(queue, (message) => void (message && messages.push(message)), { noAck: true });
+    const collect = (message: Message | null) => {
+      if (message) messages.push(message);
+    };
+    await channel.consume(queue, collect, { noAck: true });
     await eventually(() => expect(messages).toHaveLength(count));
     return messages;
   });
