@@ -46,6 +46,10 @@ describe('the demonstration', () => {
   };
   const endput = <Row extends object>(text: string) =>
     queryOnce<Row>(system.settings.DESTINATION_DATABASE_URL ?? '', text);
+  const expectBalance = async () => {
+    await eventually(async () => expect((await call(at(8000), 'GET', '/v0/balance')).body).toMatchObject({ quiet: true }));
+    expect(await terminal.run('make balance')).toContain('Balanced: every row is accounted for.');
+  };
 
   test.each([8001, 8002])('/docs answers on port %i', async (port) => {
     expect(await (await fetch(`${at(port).url}/docs`)).text()).toContain('swagger-ui');
@@ -64,7 +68,7 @@ describe('the demonstration', () => {
     );
     expect(feed.frames.some((frame) => frame.type === 'delta' && frame.attempts?.list.length)).toBe(true);
 
-    expect(await terminal.run('make balance')).toContain('Balanced: every row is accounted for.');
+    await expectBalance();
     expect(await endput('select from orders')).toHaveLength(280);
     expect(await endput(`select from ingestion.messages where state = 'dead' and attempt = 5`)).toHaveLength(120);
     await eventually(async () => expect(await messagesIn(system.settings.RABBITMQ_URL ?? '', 'dlq_queue')).toBe(120));
@@ -106,7 +110,7 @@ describe('the demonstration', () => {
       const stored = () => endput<{ product: string }>('select product from orders where source_id > 200');
       await eventually(async () => expect((await stored()).length).toBe(products.length));
       expect((await stored()).map(({ product }) => product).sort()).toEqual(products);
-      expect(await terminal.run('make balance')).toContain('Balanced: every row is accounted for.');
+      await expectBalance();
     },
   );
 
