@@ -176,10 +176,14 @@ test.skipIf(!pgbouncer)(
   },
 );
 
-test('attempts that wait for something else hold no connection', async () => {
+test.each([
+  write('x'),
+  "insert into written select set_config('app.actor', 'x', true)",
+  `begin; set local app.actor = 'x'; ${write('x')}; commit`,
+])('attempts that wait for something else after "%s" hold no connection', async (statement) => {
   const attempt = openLane();
   const waiting = async (sql: Sql) => {
-    await sql(write('x'));
+    await sql(statement);
     await eventually(async () => expect(await written()).toHaveLength(12));
   };
   const outcomes = await Promise.all(Array.from({ length: 12 }, () => attempt(waiting)));

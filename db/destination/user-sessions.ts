@@ -5,6 +5,7 @@ import type { Query } from '../../messages/kind.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { isDatabaseError } from '../errors.ts';
 import { CONNECTIONS, type PoolOptions, rowsOf, withClient } from '../pool.ts';
+import { leavesState } from './lasting-state.ts';
 import { createUserPool } from './pool.ts';
 
 /** The statements of one attempt, or of one request. They run one after the other, and nothing that they set up outlives the session. */
@@ -107,11 +108,6 @@ export async function readSessionSettings(client: pg.ClientBase): Promise<string
 
 const isInTransaction = (client: pg.ClientBase): boolean => client.getTransactionStatus() !== 'I';
 
-/** Command tags and texts of statements that leave something on their connection, which later statements may need. */
-const LASTING_COMMANDS = new Set(['SET', 'PREPARE', 'DECLARE', 'LISTEN', 'LOAD']);
-const LASTING_TEXT =
-  /\b(set_config|pg_(try_)?advisory_lock(_shared)?|pg_temp|(create|into|local|global|replace)\s+temp(orary)?)\b/i;
-const ONLY_IN_TRANSACTION = /^\s*set\s+(local|transaction|constraints)\b[^;]*;?\s*$/i;
 const COMMIT = /^\s*(commit|end)\b/i;
 const ROLLBACK = /^\s*(rollback|abort)(\s+(work|transaction))?\s*;?\s*$/i;
 
@@ -151,10 +147,10 @@ function openSession(borrow: ReturnType<typeof createLender>['borrow'], options:
       if (!isUsable) giveBack(false, reasonOf(error));
       throw error;
     }
-    hasState ||= LASTING_TEXT.test(text);
-    hasState ||= results.some(({ command }) => LASTING_COMMANDS.has(command)) && !ONLY_IN_TRANSACTION.test(text);
+    const commands = results.map(({ command }) => command);
+    hasState ||= leavesState(text, values, commands);
     // PostgreSQL reports no error in this case.
-    if (results[0]?.command === 'ROLLBACK' && COMMIT.test(text))
+    if (commands[0] === 'ROLLBACK' && COMMIT.test(text))
       throw new TransientError(
         'the transaction was rolled back instead of committed, because a statement in it had failed',
       );

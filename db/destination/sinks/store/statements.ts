@@ -1,37 +1,6 @@
+import { statementsIn } from '../../../sql-tokens.ts';
+
 const MAY_CONTROL = /\b(begin|start|commit|end|rollback|abort|prepare|constraints)\b/i;
-
-/** The start of a comment, a string or a quoted name, in which keywords and semicolons mean nothing. Names may contain dollar signs. */
-const TOKEN =
-  /--[^\n\r]*|\/\*|e'(?:[^'\\]|\\.|'')*'|'[^']*'|"[^"]*"|\$(?:[a-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$|[a-z_\u0080-\uffff][\w$\u0080-\uffff]*|\S/gis;
-
-/** Splits SQL into statements. Each is its tokens in lower case, separated by spaces, with a question mark for every quoted text. */
-function statementsIn(text: string): string[] {
-  const statements: string[][] = [[]];
-  const tokens = new RegExp(TOKEN);
-  for (let match = tokens.exec(text); match; match = tokens.exec(text)) {
-    const [token] = match;
-    if (token === ';') statements.push([]);
-    else if (token === '/*') tokens.lastIndex = endOfComment(text, tokens.lastIndex);
-    else if (token.length > 1 && token.startsWith('$')) {
-      const end = text.indexOf(token, tokens.lastIndex);
-      tokens.lastIndex = end < 0 ? text.length : end + token.length;
-      statements.at(-1)?.push('?');
-    } else if (!token.startsWith('--')) statements.at(-1)?.push(/['"]/.test(token) ? '?' : token.toLowerCase());
-  }
-  return statements.flatMap((words) => words.join(' ') || []);
-}
-
-/** Comments can be nested. */
-function endOfComment(text: string, from: number): number {
-  const marks = /\/\*|\*\//g;
-  marks.lastIndex = from;
-  for (let depth = 1; depth > 0;) {
-    const mark = marks.exec(text);
-    if (!mark) return text.length;
-    depth += mark[0] === '/*' ? 1 : -1;
-  }
-  return marks.lastIndex;
-}
 
 /**
  * The effect of a text on its transaction. `begin`, `commit` and `rollback` are these statements alone and without options. `other` is any

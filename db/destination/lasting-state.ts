@@ -1,0 +1,48 @@
+// Decides whether a statement leaves something on its connection that later statements of the attempt may need.
+import { statementsIn, tokensOf } from '../sql-tokens.ts';
+
+const LASTING_COMMANDS = new Set(['PREPARE', 'DECLARE', 'LISTEN', 'LOAD']);
+const LASTING_TEXT =
+  /\b(pg_(try_)?advisory_lock(_shared)?|pg_temp|(create|into|local|global|replace)\s+temp(orary)?)\b/i;
+const SET_FOR_SESSION = /^set (?!(local|transaction|constraints) (?!\.))/;
+const SET_CONFIG = /\bset_config\b/i;
+
+/** `commands` are the command tags of the results. In case of doubt, the answer is true, which only costs concurrency. */
+export const leavesState = (text: string, values: readonly unknown[], commands: readonly string[]): boolean =>
+  LASTING_TEXT.test(text) ||
+  commands.some((command) => LASTING_COMMANDS.has(command)) ||
+  (commands.includes('SET') && statementsIn(text).some((statement) => SET_FOR_SESSION.test(statement))) ||
+  configuresSession(text, values);
+
+/** Whether the text calls `set_config` with an `is_local` that is not known to be true. */
+function configuresSession(text: string, values: readonly unknown[]): boolean {
+  if (!SET_CONFIG.test(text)) return false;
+  const tokens = tokensOf(text);
+  return tokens.some((token, n) => {
+    if (/^"?set_config"?$/.test(token)) return tokens[n + 1] === '(' && !isTrue(lastArgument(tokens, n + 2), values);
+    // A string may be code, such as the body of a `do` block.
+    if (token.startsWith("'")) return configuresSession(token.slice(1, -1).replaceAll("''", "'"), []);
+    return token.startsWith("e'") && SET_CONFIG.test(token);
+  });
+}
+
+/** `start` is the index after the opening parenthesis of a call. */
+function lastArgument(tokens: readonly string[], start: number): string[] {
+  let from = start;
+  for (let n = start, depth = 0; n < tokens.length; n++) {
+    if (tokens[n] === '(') depth += 1;
+    else if (tokens[n] === ',' && depth === 0) from = n + 1;
+    else if (tokens[n] === ')' && depth-- === 0) return tokens.slice(from, n);
+  }
+  return [];
+}
+
+/** The tokens of parentheses and of casts to boolean. */
+const CAST = new Set(['(', ')', ':', 'cast', 'as', 'pg_catalog', '.', 'bool', 'boolean']);
+const TRUE = /^(true|'(t|true|y|yes|on|1)')$/i;
+
+function isTrue(argument: readonly string[], values: readonly unknown[]): boolean {
+  const written = argument.filter((token) => !CAST.has(token)).join('');
+  const isParameter = /^\$\d+$/.test(written);
+  return TRUE.test(isParameter ? `'${String(values[Number(written.slice(1)) - 1])}'` : written);
+}

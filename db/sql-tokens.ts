@@ -1,0 +1,42 @@
+// Reads the SQL of users just far enough to tell keywords from comments and quoted text.
+
+/** The start of a comment, a string or a quoted name, in which keywords and semicolons mean nothing. Names may contain dollar signs. */
+const TOKEN =
+  /--[^\n\r]*|\/\*|e'(?:[^'\\]|\\.|'')*'|(?:'[^']*')+|"[^"]*"|\$(?:[a-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$|[a-z_\u0080-\uffff][\w$\u0080-\uffff]*|\S/gis;
+
+/** Splits SQL into tokens in lower case, without comments. A dollar-quoted string becomes an ordinary one. */
+export function tokensOf(text: string): string[] {
+  const found: string[] = [];
+  const tokens = new RegExp(TOKEN);
+  for (let match = tokens.exec(text); match; match = tokens.exec(text)) {
+    const [token] = match;
+    if (token === '/*') tokens.lastIndex = endOfComment(text, tokens.lastIndex);
+    else if (token.length > 1 && token.startsWith('$')) {
+      const end = text.indexOf(token, tokens.lastIndex);
+      const quoted = text.slice(tokens.lastIndex, end < 0 ? undefined : end);
+      tokens.lastIndex += quoted.length + token.length;
+      found.push(`'${quoted.replaceAll("'", "''")}'`);
+    } else if (!token.startsWith('--')) found.push(token);
+  }
+  return found.map((token) => token.toLowerCase());
+}
+
+/** Splits SQL into statements. Each is its tokens, separated by spaces, with a question mark for every quoted text. */
+export const statementsIn = (text: string): string[] =>
+  tokensOf(text)
+    .map((token) => (/['"]/.test(token) ? '?' : token))
+    .join(' ')
+    .split(';')
+    .flatMap((statement) => statement.trim() || []);
+
+/** Comments can be nested. */
+function endOfComment(text: string, from: number): number {
+  const marks = /\/\*|\*\//g;
+  marks.lastIndex = from;
+  for (let depth = 1; depth > 0;) {
+    const mark = marks.exec(text);
+    if (!mark) return text.length;
+    depth += mark[0] === '/*' ? 1 : -1;
+  }
+  return marks.lastIndex;
+}
