@@ -21,6 +21,7 @@ import { follow } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { rememberingLast } from '../runtime/remembering.ts';
 import type { Strays } from './late-attempts.ts';
+import { createNumberWarnings } from './number-warnings.ts';
 import { DestinationOutageError } from './outage/hold.ts';
 import type { Decide } from './outcome.ts';
 
@@ -60,6 +61,7 @@ export function createHandlers(options: HandlerOptions) {
     deadlinesOfLeases.set(lost, join);
     return join();
   };
+  const warnOfNumbers = createNumberWarnings(logger);
   let turns = 0;
 
   const succeeded = ({ message, kind, deletion, startedAt, turn, sent }: Run, value: unknown): Attempt => {
@@ -109,6 +111,11 @@ export function createHandlers(options: HandlerOptions) {
     if ('unreadable' in content)
       return attemptOf(message, decide(message, { kind: 'invalid_message', message: content.unreadable }));
     const { kind } = content;
+    if ('message' in content && content.withLongNumbers) {
+      warnOfNumbers(kind, content.withLongNumbers);
+      // The handler may change the data, so later steps must not check it again.
+      content.withLongNumbers = undefined;
+    }
     const deletion = 'deletion' in content ? content.deletion : undefined;
     if (deletion && !kind.onDelete) return attemptOf(message, { state: 'deleted', kind, deletion });
     const deadline = lost ? joinDeadlineOf(lost) : joinDeadline();

@@ -1,7 +1,9 @@
 import { isAscii } from 'node:buffer';
 import { hash } from 'node:crypto';
 import { storableText } from './failure.ts';
-import { noteOnDigits, parseJson } from './json.ts';
+import { DEEPEST_NESTING, noteOnDigits, parseJson } from './json.ts';
+
+export { DEEPEST_NESTING };
 
 /** Larger bodies are refused: a message above the broker's own limit (16 MiB on 4.3) would block its publisher forever. */
 export const MAX_BODY_BYTES = 256 * 1024;
@@ -14,8 +16,6 @@ export const MOST_IN_LIST = 50;
 
 export const UUID_TEXT = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}';
 const UUID = new RegExp(`^${UUID_TEXT}$`);
-/** `JSON.parse` reads bodies that are nested thousands of levels deep, but `JSON.stringify` cannot write them. */
-export const DEEPEST_NESTING = 500;
 /** In characters. */
 export const MAX_SYSTEM_LENGTH = 63;
 const utf8 = new TextDecoder('utf-8', { fatal: true });

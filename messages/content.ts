@@ -12,7 +12,7 @@ import {
 } from './body.ts';
 import { isInvalidMessage, isPlain, storableText, textOf } from './failure.ts';
 import { type Mask, maskOf, maskUnknown } from './hide.ts';
-import { exactNumber, UnrepresentableError, writeJson } from './json.ts';
+import { exactNumber, hasLongNumbers, UnrepresentableError, writeJson } from './json.ts';
 import type { AnyKind, Kinds } from './kind.ts';
 import { timeIn } from './later.ts';
 import { groupOf } from './line.ts';
@@ -65,6 +65,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
     // A kind that decodes the payload again may only now have found the type.
     const received = receivedOf(parsed) && (receivedOf(message) ?? receivedOf(parsed));
     const content: Content = received ? { kind, message, metadata: metadataOf(received) } : { kind, message };
+    if (hasLongNumbers(parsed, 'data')) content.withLongNumbers = parsed;
     if (kind.group) content.group = groupOf(kind, message);
     if (sendAt !== undefined && sendAt !== null && !isVersion) content.sendAt = timeIn('send_at', sendAt);
     return content;

@@ -3,10 +3,12 @@
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec';
 import Type, { type Static, type TObject } from 'typebox';
 import { Compile } from 'typebox/compile';
+import { Settings } from 'typebox/system';
 import { Value } from 'typebox/value';
 import { BodyError, checkBody, fieldsOf, type Validator } from './body.ts';
 import { textOf } from './failure.ts';
-import { noteOnDigits } from './json.ts';
+import { noteOnDigits, type Path } from './json.ts';
+import type { Checker, Refusal } from './numbers.ts';
 import { hasDefaults } from './schema-check.ts';
 
 /** A schema of TypeBox, or of any library that implements Standard Schema, such as Zod, Valibot or ArkType. */
@@ -71,9 +73,78 @@ function readStandard(schema: StandardSchemaV1, data: unknown): unknown {
   }
   if (!result.issues) return result.value;
   const { path = [], message = 'is not valid' } = result.issues[0] ?? {};
-  const keys = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part));
+  const keys = keysOf(path);
   const value = keys.reduce((found, key) => fieldsOf(found)[key], data);
   throw new BodyError(`${['data', ...keys].join('.')}: ${message.slice(0, LONGEST_ISSUE)}${noteOnDigits(value)}`);
+}
+
+const keysOf = (path: StandardSchemaV1.Issue['path'] = []): string[] =>
+  Array.from(path, (part) => String(typeof part === 'object' ? part.key : part));
+
+/** `convert` is the converter of a kind that has `upgrade`. */
+export function checkerOf(schema: DataSchema, convert?: Read): Checker {
+  const checker = isStandard(schema) ? checkerOfStandard(schema) : checkerOfTypeBox(schema);
+  return {
+    accepts: orElse(checker.accepts, false),
+    refusalsOf: orElse(checker.refusalsOf, []),
+    ...(convert && { acceptsUpgraded: orElse((data) => convert(data) !== undefined, false) }),
+  };
+}
+
+/** A function in a schema may throw. Reading the message reports that. */
+const orElse =
+  <Result>(check: (data: unknown) => Result, fallback: Result) =>
+  (data: unknown): Result => {
+    try {
+      return check(data);
+    } catch {
+      return fallback;
+    }
+  };
+
+function checkerOfTypeBox(schema: TObject): Checker {
+  let compiled: ReturnType<typeof Compile<TObject>> | undefined;
+  const validator = () => (compiled ??= Compile(schema));
+  const isFilled = hasDefaults(schema);
+  return {
+    accepts: (data) =>
+      validator().Check(data) || (isFilled && validator().Check(Value.Default(schema, structuredClone(data)))),
+    refusalsOf(data) {
+      // TypeBox stops after a few errors, and only has a global setting for that.
+      const { maxErrors } = Settings.Get();
+      Settings.Set({ maxErrors: Infinity });
+      try {
+        return validator()
+          .Errors(data)
+          .filter(({ keyword }) => keyword !== 'required')
+          .map(({ instancePath, keyword, params }) => ({
+            path: Value.Pointer.Indices(instancePath),
+            expected: keyword === 'anyOf' || keyword === 'oneOf' ? 'union' : fieldsOf(params).type,
+          }));
+      } finally {
+        Settings.Set({ maxErrors });
+      }
+    },
+  };
+}
+
+/** Zod lists the issues of a union's alternatives in `errors`, and Valibot in `issues`. */
+type Issue = StandardSchemaV1.Issue & { expected?: unknown; errors?: Issue[][]; issues?: Issue[] };
+
+function checkerOfStandard(schema: StandardSchemaV1): Checker {
+  const issuesOf = (data: unknown): readonly Issue[] | undefined => {
+    const result = schema['~standard'].validate(data);
+    if (!(result instanceof Promise)) return result.issues;
+    result.catch(() => undefined);
+    return [];
+  };
+  const flatten = (issues: readonly Issue[], parent: Path): Refusal[] =>
+    [...issues].flatMap((issue) => {
+      const path = [...parent, ...keysOf(issue.path)];
+      const inner = issue.errors?.flat() ?? issue.issues;
+      return [{ path, expected: inner ? 'union' : issue.expected }, ...flatten(inner ?? [], path)];
+    });
+  return { accepts: (data) => !issuesOf(data), refusalsOf: (data) => flatten(issuesOf(data) ?? [], []) };
 }
 
 /** Only data that the schema refuses is upgraded, so `upgrade` never converts a current body a second time. */

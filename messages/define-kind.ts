@@ -6,6 +6,7 @@ import { checkBody, fieldsOf, MAX_SYSTEM_LENGTH, UUID_TEXT, type Validator } fro
 import { LONGEST_TITLE } from './content.ts';
 import {
   ANY_DATA,
+  checkerOf,
   converterOf,
   type DataSchema,
   type InputOf,
@@ -16,8 +17,17 @@ import {
 import { exampleOf } from './example.ts';
 import { storableText } from './failure.ts';
 import type { From } from './from.ts';
-import type { AnyKind, GroupKey, HttpRoute, Kind, KindOptions, TableKind } from './kind.ts';
+import {
+  type AnsweringKind,
+  type AnyKind,
+  DEFAULT_ANSWER,
+  type GroupKey,
+  type HttpRoute,
+  type Kind,
+  type KindOptions,
+} from './kind.ts';
 import type { When } from './later.ts';
+import { roundFractions } from './numbers.ts';
 import { envelopeOf } from './outgoing.ts';
 import { fullTypeOf, type Metadata, metadataOf, receivedOf, requireDecoded, routerOf } from './received.ts';
 import { keyReaderOf, type RowKey } from './row-key.ts';
@@ -148,7 +158,7 @@ export function defineKind<
   Results = unknown,
 >(
   definition: KindDefinition<Schema, Column, Result, StepName, Results>,
-): [Column] extends [never] ? Kind<MessageOf<Schema>, ResultOf<Result, Results>> : TableKind<MessageOf<Schema>>;
+): [Column] extends [never] ? Kind<MessageOf<Schema>, ResultOf<Result, Results>> : AnsweringKind<MessageOf<Schema>>;
 export function defineKind(given: object): AnyKind {
   const definition = given as AnyDefinition;
   const { name, title, check, http, on, steps, store, table, columns, hasNoMessageId, key, schema } = definition;
@@ -169,6 +179,7 @@ export function defineKind(given: object): AnyKind {
 
   const convert = converterOf(data, definition.upgrade && ((old) => definition.upgrade?.(old as never)));
   const validator = Compile(Type.Object(convert ? ENVELOPE : { ...ENVELOPE, data })) as Validator<DataMessage<unknown>>;
+  const checker = checkerOf(data, definition.upgrade && convert);
   const defaultTitle = (received: Metadata | undefined) => {
     const type = received && fullTypeOf(received);
     return type === undefined ? name : `${name} ${type}`;
@@ -197,14 +208,19 @@ export function defineKind(given: object): AnyKind {
     ...(definition.hide !== undefined && { hide: definition.hide }),
     template: (id, source) => envelopeOf({ id, source, data: exampleOf(jsonSchemaOf(data)) ?? {} }),
     ...(router && { handles: router.handles }),
+    schemaChecker: checker,
     read(body) {
       requireDecoded(body);
       router?.handlerOf(receivedOf(body));
-      const message = checkBody(validator, body);
+      const rounded = roundFractions(body, checker);
+      const message = checkBody(
+        validator,
+        rounded === fieldsOf(body).data ? body : { ...fieldsOf(body), data: rounded },
+      );
       return convert ? { ...message, data: convert(message.data) } : message;
     },
     title(body) {
-      const unchecked = fieldsOf(body).data;
+      const unchecked = roundFractions(body, checker);
       if (unchecked === undefined && receivedOf(body)) return defaultTitle(receivedOf(body));
       if (!convert || !title) return titleOf(unchecked, body);
       try {
@@ -223,7 +239,9 @@ export function defineKind(given: object): AnyKind {
     handle: (message, context: HandlerContext) => handle(message.data, context),
     ...(check && { check: (message: DataMessage<unknown>) => check(message.data) }),
     ...(steps && { steps: Object.keys(steps) }),
-    ...(http && { http: { ...http, data: jsonSchemaOf(data), ...(convert && { isValidatedByKind: true }) } }),
+    ...(http && {
+      http: { ...http, ...answerOf(http), data: jsonSchemaOf(data), ...(convert && { isValidatedByKind: true }) },
+    }),
     warnings: [
       ...ignoredOptions(definition, OPTIONS),
       ...(isStandard(data) ? [] : warningsOfSchema(data, 'data')),
@@ -233,6 +251,10 @@ export function defineKind(given: object): AnyKind {
   };
   return kind;
 }
+
+/** A webhook writes its own response, and must not have an answer. */
+const answerOf = (http: Pick<HttpRoute, 'answer'>) =>
+  fieldsOf(http).webhook === undefined && { answer: http.answer ?? DEFAULT_ANSWER };
 
 /** Anything but a synchronous function stays as it is, so that the checks of the config can report it. */
 const onMessage = <Result>(given: (data: unknown, metadata: Metadata) => Result) =>

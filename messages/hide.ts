@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { BodyError, DEEPEST_NESTING, fieldsOf } from './body.ts';
 import { causeOf } from './cause.ts';
 import { type Failure, LONGEST_STACK, storableText } from './failure.ts';
+import { inheritLongNumbers } from './json.ts';
 
 /** What is shown instead of a hidden value. */
 export const HIDDEN = '[hidden]';
@@ -48,7 +49,7 @@ function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => u
           Object.entries(value).map(([name, field]) => [name, visit(field, `${path}.${name.toLowerCase()}`)]),
         );
     ancestors.delete(value);
-    return copy;
+    return inheritLongNumbers(copy, value);
   };
   return visit(root, '');
 }
@@ -85,7 +86,8 @@ export function restoreHidden(hide: Hide, edited: unknown, original: unknown): u
       name,
       restore(value, fieldsOf(before)[name], fieldsOf(shown)[name], `${path}.${name}`),
     ]);
-    return Array.isArray(now) ? entries.map(([, value]) => value) : Object.fromEntries(entries);
+    const restored = Array.isArray(now) ? entries.map(([, value]) => value) : Object.fromEntries(entries);
+    return inheritLongNumbers(inheritLongNumbers(restored, now), before, (name) => now[name] === HIDDEN);
   };
   return restore(edited, original, hideInBody(hide, original), '');
 }

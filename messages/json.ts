@@ -1,4 +1,5 @@
 /** Reads and writes JSON without rounding its numbers. */
+import { randomUUID } from 'node:crypto';
 
 /** Matches every number that a double may not hold: one with 16 digits or more, or with an exponent of three. It may also match in a string. */
 const LONG_NUMBER = /[:,[]\s*-?\d(?:[\d.]{15}|[\d.]*[eE][+-]?\d{3})/;
@@ -6,16 +7,108 @@ const NUMBER = /^-?(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 /** JavaScript writes larger numbers with an exponent. */
 const LONG_INTEGER = /^-?\d{16,21}$/;
 
-/** Like `JSON.parse`, but a number in an object or array that JavaScript would round becomes a string of its digits. */
-export function parseJson(text: string): unknown {
-  const parsed: unknown = JSON.parse(text);
-  const quoted = replaceRounded(text, (number) => `"${number}"`);
-  return quoted === text ? parsed : JSON.parse(quoted);
+export type Path = readonly (string | number)[];
+type Fields = Record<string, unknown>;
+
+/** A number that `parseJson` has turned into a string. */
+export interface LongNumber {
+  path: Path;
+  digits: string;
 }
 
-/** Like `JSON.stringify`, but `parseJson` reads each number as a number again. Large doubles get an exponent for that. */
-export const writeJson = (value: unknown, replacer?: (name: string, value: unknown) => unknown): string =>
-  replaceRounded(JSON.stringify(value, replacer), (number) => Number(number).toExponential());
+const shared = globalThis as Record<symbol, WeakMap<object, Map<string, string>> | undefined>;
+/**
+ * Tells long numbers from the strings that a sender has quoted. Each object or array that contains one, at any depth, maps to the digits of
+ * its own by key. The map is global, because a kind may come from another copy of this package.
+ */
+const marks = (shared[Symbol.for('order-ingestion: long numbers')] ??= new WeakMap<object, Map<string, string>>());
+const marksOf = (value: unknown) => marks.get(value as object);
+const isMarked = (holder: unknown, key: string, value: unknown): value is string =>
+  typeof value === 'string' && marksOf(holder)?.get(key) === value;
+
+/** `JSON.parse` reads bodies that are nested thousands of levels deep, but `JSON.stringify` cannot write them. */
+export const DEEPEST_NESTING = 500;
+
+/** Like `JSON.parse`, but a number in an object or array that JavaScript would round becomes a string of its digits. */
+export function parseJson(text: string): unknown {
+  const rounded: unknown = JSON.parse(text);
+  const quoted = quoteLongNumbers(text);
+  if (quoted === text) return rounded;
+  const exact = JSON.parse(quoted) as Fields;
+  mark(exact, rounded as Fields, DEEPEST_NESTING);
+  return exact;
+}
+
+export const quoteLongNumbers = (json: string): string => replaceRounded(json, (number) => `"${number}"`);
+
+/** Returns whether `exact` contains a long number. */
+function mark(exact: Fields, rounded: Fields, levels: number): boolean {
+  let own: Map<string, string> | undefined;
+  for (const key in exact) {
+    const value = exact[key];
+    if (typeof value === 'string' && typeof rounded[key] === 'number') (own ??= new Map()).set(key, value);
+    else if (typeof value === 'object' && levels > 0 && mark(value as Fields, rounded[key] as Fields, levels - 1))
+      own ??= new Map();
+  }
+  if (own) marks.set(exact, own);
+  return own !== undefined;
+}
+
+/** Whether a field is or contains a long number. It does not search the value. */
+export function hasLongNumbers(holder: unknown, key: string): boolean {
+  const value = (holder as Fields | null | undefined)?.[key];
+  return marksOf(value) !== undefined || isMarked(holder, key, value);
+}
+
+const NONE: readonly LongNumber[] = [];
+
+/** Lists the long numbers in a field, with paths that start inside it. */
+export function longNumbersIn(holder: unknown, key: string): readonly LongNumber[] {
+  if (!hasLongNumbers(holder, key)) return NONE;
+  const found: LongNumber[] = [];
+  const visit = (value: unknown, path: Path) => {
+    if (typeof value === 'string') found.push({ path, digits: value });
+    else
+      for (const [name, field] of Object.entries(value as Fields))
+        if (hasLongNumbers(value, name)) visit(field, [...path, Array.isArray(value) ? Number(name) : name]);
+  };
+  visit((holder as Fields)[key], []);
+  return found;
+}
+
+/** Lets the long numbers that a shallow copy has taken from `original` still count as numbers. Returns the copy. */
+export function inheritLongNumbers<Copy extends object>(
+  copy: Copy,
+  original: unknown,
+  isTaken: (key: string) => boolean = () => true,
+): Copy {
+  const inherited = marksOf(original);
+  if (inherited)
+    marks.set(copy, new Map([...(marksOf(copy) ?? []), ...[...inherited].filter(([key]) => isTaken(key))]));
+  return copy;
+}
+
+/** Node 20 lacks `JSON.rawJSON`, so a long number passes through `JSON.stringify` as a string with this prefix. */
+const RAW = randomUUID();
+const RAW_NUMBER = new RegExp(`"${RAW}([^"]+)"`, 'g');
+
+/**
+ * Like `JSON.stringify`, but `parseJson` reads the same values again. Large doubles get an exponent for that, and long numbers are written
+ * as their sender wrote them. Without a replacer, that requires a value from `parseJson` or `inheritLongNumbers`.
+ */
+export function writeJson(value: unknown, replacer?: (name: string, value: unknown) => unknown): string {
+  if (!replacer && !marksOf(value)) return replaceRounded(JSON.stringify(value), withExponent);
+  let raw = 0;
+  const written = JSON.stringify(value, function (this: unknown, name: string, field: unknown) {
+    if (!isMarked(this, name, field)) return replacer ? replacer(name, field) : field;
+    raw += 1;
+    return RAW + field;
+  });
+  const json = replaceRounded(written, withExponent);
+  return raw > 0 ? json.replace(RAW_NUMBER, '$1') : json;
+}
+
+const withExponent = (number: string): string => Number(number).toExponential();
 
 /** A replacer for `writeJson` that keeps the digits of a bigint. Throws a `TypeError` for a number that JSON would turn into null. */
 export function exactNumber(name: string, value: unknown): unknown {

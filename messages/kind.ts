@@ -2,6 +2,7 @@ import type { TObject } from 'typebox';
 import type { RecordedContent } from './attempt-record.ts';
 import type { SendingBack } from './from.ts';
 import type { When } from './later.ts';
+import type { Checker } from './numbers.ts';
 import type { Plugin } from './plugin.ts';
 import type { Metadata } from './received.ts';
 import type { RowKey } from './row-key.ts';
@@ -109,6 +110,8 @@ export interface KindOptions {
   warnings?: readonly string[];
   /** @internal Set if its messages are dead letters of another program, which a redrive sends back unchanged. */
   sendsBack?: SendingBack;
+  /** @internal Finds the fields that its schema declares as numbers. */
+  schemaChecker?: Checker;
   /** @internal The features that come with it. */
   plugins?: readonly Plugin[];
   /** @internal The options of `copyOf`. */
@@ -157,6 +160,11 @@ export interface TableKind<Message = unknown> extends Kind<Message> {
   table: string;
   columns: readonly string[];
 }
+
+/** A kind with a table whose route has an `answer`, unless it is a webhook. */
+export type AnsweringKind<Message = unknown> = TableKind<Message> & { http?: { answer: string } };
+
+export const DEFAULT_ANSWER = 'The message was accepted.';
 
 export const hasTable = (kind: AnyKind): kind is TableKind => kind.table !== undefined;
 

@@ -25,6 +25,8 @@ export type Content =
       group?: string;
       /** The field `send_at`. It only counts when the message is accepted. */
       sendAt?: Date;
+      /** @internal The parsed body, if its data has numbers that became strings. */
+      withLongNumbers?: unknown;
       mask?: Mask;
     }
   | { kind: AnyKind; deletion: Deletion; description?: string | undefined; mask?: Mask }

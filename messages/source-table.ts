@@ -6,9 +6,9 @@ import { filledIn, isPattern, plainNameOf } from './table-names.ts';
 export type { AttachedTable };
 
 /** What happens to the rows of a table in a source database. */
-export interface SourceTable {
+export interface SourceTable<OfKind extends AnyKind = AnyKind> {
   /** The kind of the messages that bring its rows. `copyOf` stores them as they are. */
-  kind: AnyKind | ((table: string) => AnyKind);
+  kind: OfKind | ((table: string) => OfKind);
   /**
    * What happens in the destination when a row is deleted: `keep` leaves it there, and `follow` deletes it too. By default `keep`, unless the
    * kind has no table, but `onDelete` or `storeDeletion`. These are called in either case.
@@ -23,7 +23,12 @@ export interface SourceTable {
 }
 
 /** The tables of a source by name, or by a pattern such as `public.*`. A list gives a table several kinds, and `[]` leaves it out. */
-export type SourceTables = Readonly<Record<string, SourceTable | readonly SourceTable[]>>;
+export type SourceTables<OfKind extends AnyKind = AnyKind> = Readonly<
+  Record<string, SourceTable<OfKind> | (readonly SourceTable<OfKind>[] & NoOptions)>
+>;
+
+/** Lets a program read an option without ruling out a list first. It lacks `kind`, so that `'kind' in table` still narrows the type. */
+type NoOptions = Partial<Record<Exclude<keyof SourceTable, 'kind'>, undefined>>;
 
 export interface TablePattern {
   pattern: string;

@@ -1,7 +1,9 @@
+import Type from 'typebox';
 import { expect, test } from 'vitest';
 import { describeTable } from '../../db/attached/table.ts';
 import { rowsOf } from '../../db/pool.ts';
 import { parseBody } from '../../messages/body.ts';
+import { defineKind } from '../../messages/define-kind.ts';
 import { openEndput } from '../../test/harness/databases.ts';
 import { jsonOf } from './targets.ts';
 
@@ -32,5 +34,31 @@ test('handlers get the exact digits of numbers in domains, arrays, composite typ
       fees: ['1.50'],
     },
     ...{ line: { id: ID, total: TOTAL, n: 3 }, payload: { a: [ID, 0.5] } },
+  });
+});
+
+test('decimal columns arrive as numbers where the schema needs numbers', async () => {
+  await pool.query(`create table means (id int primary key, mean numeric, means numeric[], exact numeric, more jsonb);
+                    insert into means values (1, 65 / 3.0, array[65 / 3.0, 1.5], 1.5, jsonb_build_array(65 / 3.0))`);
+  const numbers = Type.Array(Type.Number());
+  const data = Type.Object({
+    mean: Type.Number(),
+    means: numbers,
+    exact: Type.Union([Type.Number(), Type.String()]),
+    more: numbers,
+  });
+  const kind = defineKind({ name: 'mean', data, handle: () => undefined });
+  const { columns } = await describeTable(pool, 'means');
+  const values = columns.map((column) => `${jsonOf(column, kind.schemaChecker)} as ${column.name}`).join(', ');
+  const [row] = await rowsOf<{ text: string }>(
+    pool,
+    `select json_build_object('message_id', gen_random_uuid(), 'data', r)::text as text from (select ${values} from means t) r`,
+  );
+  expect(kind.read(parseBody(row?.text ?? '')).data).toEqual({
+    id: 1,
+    mean: 65 / 3,
+    means: [65 / 3, 1.5],
+    exact: '1.5',
+    more: [65 / 3],
   });
 });

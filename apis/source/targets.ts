@@ -17,6 +17,7 @@ import {
 import { readDescription } from '../../db/describe.ts';
 import { textOf } from '../../db/exact-text.ts';
 import { hashOf } from '../../messages/body.ts';
+import { type Checker, needsNumber } from '../../messages/numbers.ts';
 import type { Outgoing } from '../../messages/outgoing.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
 import type { TableDescription } from '../../rabbitmq/descriptions.ts';
@@ -122,7 +123,7 @@ function targetOf(
   const key = shape.key.map(({ plainName }) => plainName);
   const stamp: RowStamp = { system, kind: kind.name, table: shape.name, key, deletes, map };
   if (kind.copying?.create) stamp.description = description?.id;
-  const write = kind.verbatim ? textOf : jsonOf;
+  const write = kind.verbatim ? textOf : (column: Column) => jsonOf(column, kind.schemaChecker);
   const values = Object.fromEntries(columnsOf(given, shape).map((column) => [column.plainName, write(column)]));
   const hearsOfDeletions = 'onDelete' in kind || 'storeDeletion' in kind;
   const keyValues = hearsOfDeletions
@@ -235,10 +236,12 @@ function columnsOf({ kind, columns: wanted, except = [], pattern }: AttachedTabl
 }
 
 /**
- * The value as handlers expect it. JavaScript would round large and decimal numbers, so these are texts. Within other types, `parseBody` turns
- * only those into texts that it would round.
+ * The value as handlers expect it. JavaScript would round large and decimal numbers, so these are texts, unless the schema needs a number.
+ * `parseBody` turns the remaining numbers into texts only if it would round them.
  */
-export function jsonOf({ name, type, baseType = type }: Column): string {
+export function jsonOf({ name, plainName, type, baseType = type }: Column, checker?: Checker): string {
+  const isList = baseType.endsWith('[]');
+  if (/^numeric(\[])?$/.test(baseType) && checker && needsNumber(checker, plainName, isList)) return `t.${name}`;
   if (baseType === 'numeric[]') return `t.${name}::text[]`;
   if (baseType === 'money[]') return `t.${name}::numeric[]::text[]`;
   if (baseType === 'money' || baseType === 'numeric') return `t.${name}::numeric::text`;

@@ -4,10 +4,11 @@ import Type from 'typebox';
 import { type Acceptance, acceptRequest } from '../../db/destination/requests.ts';
 import { isBodyError, MAX_BODY_BYTES, parseBody } from '../../messages/body.ts';
 import { readContent, titleOf } from '../../messages/content.ts';
-import { type AnyKind, type HttpRoute, namesOf, type Query } from '../../messages/kind.ts';
+import { type AnyKind, DEFAULT_ANSWER, type HttpRoute, namesOf, type Query } from '../../messages/kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { timeOf, type When } from '../../messages/later.ts';
 import { isScheduled, placementOf, usesLine } from '../../messages/line.ts';
+import { roundFractions } from '../../messages/numbers.ts';
 import { envelopeOf, HTTP_SOURCE, idOfRequest } from '../../messages/outgoing.ts';
 import { ordinaryRouteOf } from '../../messages/plugin.ts';
 import { retentionOf } from '../../messages/retention.ts';
@@ -177,9 +178,18 @@ const Later = Type.Object({
   ),
 });
 
-/** Leaves the body as it was sent, for the kind to validate. */
-const exceptBody: typeof compileValidator = (route) =>
-  route.httpPart === 'body' ? () => true : compileValidator(route);
+/** Validates a request, and leaves its body as it was sent. `round` returns the body as the schema has to see it. */
+const validatorOf =
+  ({ isValidatedByKind }: HttpRoute, round: (data: unknown) => unknown): typeof compileValidator =>
+  (route) => {
+    if (route.httpPart !== 'body') return compileValidator(route);
+    if (isValidatedByKind) return () => true;
+    const validate = compileValidator(route);
+    return (data: unknown) => {
+      const { error } = validate(round(data)) as { error?: Error };
+      return error ? { error } : true;
+    };
+  };
 
 function registerRoute(
   app: HttpServer,
@@ -188,7 +198,8 @@ function registerRoute(
   accept: Accept,
   { guard, userSessions, messagePath, logger }: Services & { messagePath: string },
 ): void {
-  const { answer = 'The message was accepted.' } = http;
+  const { answer = DEFAULT_ANSWER } = http;
+  const round = (data: unknown) => (kind.schemaChecker ? roundFractions({ data }, kind.schemaChecker) : data);
   const checkQuery = warnOfIgnored(['delay', 'at'], (warning) =>
     logger.warn(`in the query of POST ${http.path}, ${warning}`),
   );
@@ -197,7 +208,7 @@ function registerRoute(
     {
       config: { isOpen: true },
       ...(http.role && { onRequest: guard.requireRole('sender') }),
-      ...(http.isValidatedByKind && { validatorCompiler: exceptBody }),
+      validatorCompiler: validatorOf(http, round),
       schema: {
         tags: ['messages'],
         summary: `Send a message of kind ${kind.name}`,
@@ -217,7 +228,7 @@ function registerRoute(
       const owner = await guard.userOf(request, reply);
       const { 'idempotency-key': key } = request.headers;
       const acceptLanguage = request.headers['accept-language'];
-      const fill = (query: Query) => http.complete?.(request.body, { query, acceptLanguage });
+      const fill = (query: Query) => http.complete?.(round(request.body) as object, { query, acceptLanguage });
       const complete = http.complete && (() => onDestination(() => userSessions.use(fill)));
       checkQuery(request.query);
       // In a query, the plus sign of a time zone arrives as a space unless it was escaped.

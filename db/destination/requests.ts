@@ -1,4 +1,5 @@
 import { hash, randomUUID } from 'node:crypto';
+import { quoteLongNumbers } from '../../messages/json.ts';
 import { escapeUnicode } from '../../messages/failure.ts';
 import { type Arrived, type MessageState, newMessage } from '../../messages/message.ts';
 import { lacksCharacter } from '../errors.ts';
@@ -73,8 +74,9 @@ async function storeRequest(pool: Pool, request: AcceptedRequest): Promise<Accep
     ...repetition
   } = request;
   // The stored body may differ from the requested one, and may be deleted or edited before the request is repeated.
+  // Release 1.3.0 stored hashes of bodies in which long numbers were quoted.
   const requestHash = (messageId: string) =>
-    hash('md5', Buffer.concat([requested(messageId), Buffer.from(when)]), 'hex');
+    hash('md5', quoteLongNumbers(requested(messageId).toString()) + when, 'hex');
   const accepted = await inTransaction<Acceptance | undefined>(pool, async (client) => {
     const requestId = formerIds.length === 0 ? currentId : await firstKnown(client, currentId, formerIds);
     const insert = async (messageId: string) => {

@@ -5,7 +5,7 @@ import { withLargeBody } from '../../../db/destination/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { fieldsOf, limitOfKept, MAX_BODY_BYTES, parsedOf, parsedOfKept } from '../../../messages/body.ts';
 import { hideInBody } from '../../../messages/hide.ts';
-import { writeJson } from '../../../messages/json.ts';
+import { inheritLongNumbers, writeJson } from '../../../messages/json.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { fullTypeOf, type Received, receivedOf } from '../../../messages/received.ts';
@@ -72,7 +72,7 @@ export function splitBody(messageId: string, body: Buffer): { rest: Buffer; rece
   const end = Buffer.from(`,"received":${JSON.stringify(received)}}`);
   const rest = body.subarray(-end.length).equals(end)
     ? Buffer.concat([body.subarray(0, -end.length), Buffer.from('}')])
-    : Buffer.from(writeJson({ ...fieldsOf(parsed), received: undefined }));
+    : Buffer.from(writeJson(inheritLongNumbers({ ...fieldsOf(parsed), received: undefined }, parsed)));
   return { rest, received };
 }
 

@@ -1,0 +1,59 @@
+// Warns when a handler gets a string where the sender wrote a number, and its schema does not say which of them it expects.
+import { fieldsOf } from '../messages/body.ts';
+import { HIDDEN, hideFields } from '../messages/hide.ts';
+import { type LongNumber, longNumbersIn, type Path } from '../messages/json.ts';
+import type { AnyKind } from '../messages/kind.ts';
+import { replaceNumbers } from '../messages/numbers.ts';
+import type { Logger } from '../runtime/logger.ts';
+
+/** Senders choose the names of fields, so only this many are checked for each kind. */
+const MOST_FIELDS = 100;
+/** Each check validates the message again. */
+const MOST_PER_MESSAGE = 20;
+/** Other keys are probably values, such as the IDs or addresses in a record. */
+const NAME = /^(?!.*\d{4})[\p{L}_$][\p{L}\d_$ -]{0,62}$/u;
+
+/** Returns a function that checks a parsed body which its kind has accepted. It warns once for each field. */
+export function createNumberWarnings(logger: Logger) {
+  const checkedByKind = new Map<string, Set<string>>();
+  return (kind: AnyKind, body: unknown): void => {
+    const checked = checkedByKind.get(kind.name) ?? new Set();
+    checkedByKind.set(kind.name, checked);
+    const limit = Math.min(MOST_FIELDS, checked.size + MOST_PER_MESSAGE);
+    const shown = kind.hide && hideFields(kind.hide, fieldsOf(body).data);
+    for (const number of longNumbersIn(body, 'data')) {
+      if (checked.size >= limit) return;
+      const field = nameOf(number.path, shown);
+      if (checked.has(field)) continue;
+      checked.add(field);
+      if (isUndeclared(kind, body, number))
+        logger.warn(
+          { kind: kind.name, field },
+          `${field} has a number that JavaScript would round, so the handler gets a string. ` +
+            'Declare the field in the schema: as a number to round long fractions, or as a number or a string to keep all digits',
+        );
+    }
+  };
+}
+
+/** The name ends at a hidden field, because the keys inside it are hidden too. */
+function nameOf(path: Path, shown: unknown): string {
+  let name = 'data';
+  let value = shown;
+  for (const key of path) {
+    if (value === HIDDEN) break;
+    name += typeof key === 'string' && NAME.test(key) ? `.${key}` : '.*';
+    value = fieldsOf(value)[key];
+  }
+  return name.slice(0, 200);
+}
+
+/** A field is undeclared if a list in its place would reach the handler, too. */
+function isUndeclared(kind: AnyKind, body: unknown, number: LongNumber): boolean {
+  try {
+    const message = kind.read({ ...fieldsOf(body), data: replaceNumbers(fieldsOf(body).data, [number], () => []) });
+    return Array.isArray(number.path.reduce((value, key) => fieldsOf(value)[key], fieldsOf(message).data));
+  } catch {
+    return false;
+  }
+}
