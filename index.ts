@@ -55,8 +55,8 @@ export {
 } from './messages/steps.ts';
 export { deadLettersOf } from './queues/dead-letters/kind.ts';
 export type { DeadLettersOptions, ImportOptions, ImportPreview, ImportReport };
-export type { Publisher, PublisherOptions } from './rabbitmq/app-publisher.ts';
-export { createPublisher } from './released/publisher.ts';
+export type { PublisherOptions } from './rabbitmq/app-publisher.ts';
+export { createPublisher, type Publisher } from './released/publisher.ts';
 export { ConfigurationError } from './runtime/configuration.ts';
 export type { Webhook } from './webhooks/hook.ts';
 

@@ -19,13 +19,13 @@ import { faultsOfTables, warningsOfTables } from './tables.ts';
 import { warningsOfDeletions, warningsOfKind } from './warnings.ts';
 
 /** A source API. It publishes the tables of a database that belongs to another application. */
-export interface Source {
+export interface Source<OfKind extends AnyKind = AnyKind> {
   /** The port of the API. By default, `HTTP_PORT` or a free one. */
   port?: number;
   /** The database of the other application, such as `process.env.BILLING_DATABASE_URL`. */
   url?: string | undefined;
   /** Its attached tables, by their names in SQL, such as `public.invoices`, or by patterns, such as `public.*`. */
-  tables?: SourceTables;
+  tables?: SourceTables<OfKind>;
 }
 
 /** A program that `order-ingestion start` runs beside the system, such as a simulation of another service. */
@@ -49,11 +49,11 @@ export interface Program {
   note?: string;
 }
 
-export interface ConfigDefinition {
+export interface ConfigDefinition<OfKind extends AnyKind = AnyKind> {
   /** The kinds of messages to process. Unless one has `primary: true`, the first one uses `primary_queue`. Those of tables need not be listed. */
-  kinds?: readonly AnyKind[];
+  kinds?: readonly OfKind[];
   /** Source APIs by name. */
-  sources?: Readonly<Record<string, Source>>;
+  sources?: Readonly<Record<string, Source<OfKind>>>;
   /** Listeners observe each consumer, for example to count attempts in your own metrics. */
   listeners?: readonly Listener[];
   /** Where web processes report dead letters and other trouble, such as `[slack(process.env.SLACK_URL)]`. */

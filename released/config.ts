@@ -1,11 +1,16 @@
 import { checkConfig, type Config, type ConfigDefinition, type Source } from '../config/define.ts';
-import type { AnyKind } from '../messages/kind.ts';
+import type { AnsweringKind, AnyKind, TableKind } from '../messages/kind.ts';
 import type { ConfiguredSource, SourceTable } from '../messages/source-table.ts';
 import { entriesOf } from '../messages/table-patterns.ts';
 import { ORDER_TYPE } from '../orders/message.ts';
 import { adaptKind } from './kind.ts';
+import type { ConfigOf } from './types.ts';
 
 /** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
+export function defineConfig(definition: ConfigDefinition<AnsweringKind>): ConfigOf<AnsweringKind>;
+export function defineConfig(definition: ConfigDefinition<TableKind>): ConfigOf<TableKind>;
+/** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
+export function defineConfig(definition: ConfigDefinition): Config;
 export function defineConfig(definition: ConfigDefinition): Config {
   const { kinds, sources } = definition;
   return checkConfig(

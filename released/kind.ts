@@ -16,6 +16,7 @@ import { orderSourcePlugin, ordersPlugin, shopPlugin } from '../orders/plugin.ts
 import { defineKindWithQueue } from '../queues/kind.ts';
 import { isSynchronous } from '../runtime/options.ts';
 import { isWebhook, webhooksPlugin } from '../webhooks/plugin.ts';
+import type { KindsOf } from './types.ts';
 
 declare module '../messages/kind.ts' {
   interface KindOptions {
@@ -75,7 +76,8 @@ export function adaptKind(kind: AnyKind): AnyKind {
 export const adaptKinds = (kinds: Kinds): Kinds => mapKinds(kinds, adaptKind);
 
 /** Lists kinds for `runConsumer`. Throws a `TypeError` for a reserved or duplicate name. */
-export const kindsOf = (...kinds: readonly AnyKind[]): Kinds => coreKindsOf(...kinds.map(adaptKind));
+export const kindsOf = <Given extends readonly AnyKind[]>(...kinds: Given): KindsOf<Given[number]> =>
+  coreKindsOf(...kinds.map(adaptKind)) as KindsOf<Given[number]>;
 
 /** A webhook may leave out its schema. */
 const withData = (given: { data?: unknown; http?: Partial<HttpRoute> }) =>
