@@ -90,7 +90,7 @@ const page = {
 };
 
 export default tseslint.config(
-  { ignores: ['node_modules/', '.local/', 'coverage/', 'dist/'] },
+  { ignores: ['node_modules/', '.local/', 'coverage/', 'dist/', 'test/releases/*/'] },
   ...tseslint.configs.strictTypeChecked,
   {
     languageOptions: {

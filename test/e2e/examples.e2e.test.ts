@@ -186,10 +186,10 @@ describe('examples/own-handler', () => {
   });
 });
 
-test('a program written for release 1.0.0 still runs in a clone', async () => {
+test.each(['0.1.0', '1.0.0'])('a program written for release %s still runs in a clone', async (release) => {
   const service = await startSecurityCheck();
-  // Unchanged since that release, where it was an example.
-  await system.startConsumer({ SECURITY_CHECK_URL: service.url }, true, 'test/released-program/main.ts');
+  // It was an example in that release. Only the depth of its imports has changed.
+  await system.startConsumer({ SECURITY_CHECK_URL: service.url }, true, `test/releases/${release}/main.ts`);
   await publish(order(1, 'Tea'), order(2, 'Doubtful'));
   await eventually(async () =>
     expect(await stored()).toEqual([

@@ -1,13 +1,12 @@
-import { InvalidMessageError } from '../../messages/failure.ts';
-import type { Handler } from '../../messages/kind.ts';
-import { orderRow } from '../../orders/kind.ts';
-import type { OrderMessage } from '../../orders/message.ts';
+import { InvalidMessageError } from '../../../messages/failure.ts';
+import type { Handler } from '../../../messages/kind.ts';
+import { orderRow } from '../../../messages/order/kind.ts';
+import type { OrderMessage } from '../../../messages/order/message.ts';
 
 /** Status codes that mean that the order is invalid. Others, such as 401, 404 or 429, are problems that may be solved later. */
 const REFUSALS = [400, 422];
 
 /** Sends each order of the shop to a service and stores its result. */
-// #region handler
 export function shopOrders(service: URL): Handler<OrderMessage> {
   return async (message, { signal }) => {
     const row = orderRow(message); // throws an InvalidMessageError if the order is invalid
@@ -28,4 +27,3 @@ export function shopOrders(service: URL): Handler<OrderMessage> {
     return { ...row, security_check: passed }; // the row for table orders
   };
 }
-// #endregion
