@@ -1,5 +1,6 @@
 import websocket, { type WebSocket } from '@fastify/websocket';
 import { Compile } from 'typebox/compile';
+import { fieldsOf } from '../../../messages/body.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError } from '../../http/errors.ts';
@@ -29,6 +30,11 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
     options: { maxPayload: LARGEST_CLIENT_FRAME, perMessageDeflate: false },
     // The default handler would log a stack trace for every protocol error of a client.
     errorHandler: (_error, socket) => socket.terminate(),
+  });
+  // The plugin closes a refused handshake only if its own hook has run. A socket that an earlier hook has refused would stay open forever.
+  app.addHook('onResponse', ({ ws, raw }, _reply, done) => {
+    if (!ws && fieldsOf(raw).upgrade === true) raw.socket.destroySoon();
+    done();
   });
   app.route({
     method: 'GET',
