@@ -37,7 +37,7 @@ export async function ensureFirstOperator(
     const known = await findUser(client, name);
     // A customer may have signed up with this name before the operator existed.
     const user = known?.role === 'customer' ? undefined : known;
-    const isDone = await (given === undefined ? hasUsers(client) : passwords.matches(given, user?.passwordHash));
+    const isDone = await (given === undefined ? hasUsers(client) : user && passwords.matches(given, user.passwordHash));
     if (isDone) return undefined;
 
     // Write the file first: if only the hash were stored, the password would be lost.
