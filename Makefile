@@ -24,8 +24,7 @@ balance: ## checks that every row is accounted for; exit code 0: yes, 1: no, 2: 
 	@npm run --silent balance
 
 package: ## builds order-ingestion-VERSION.tgz, which your own project installs
-	$(LOCAL) packages
-	@npm pack --silent
+	@npm run --silent package
 
 check: ## checks the format, style and types of what has changed, and runs the unit tests
 	@npm run --silent check

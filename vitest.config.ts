@@ -5,8 +5,18 @@ import { AT_ONCE } from './test/harness/at-once.ts';
 const ANYWHERE =
   '{runtime,messages,config,orders,queues,webhooks,demo,released,testing,rabbitmq,db,consumer,apis,kafka-relay,doctor,cli,local,build,bench,examples,test}/**/*';
 const CHECKER = 'test/faults/checker/**';
-/** These files start processes or servers of their own, whatever their names say. */
-const ALSO_E2E = ['test/releases/*.integration.test.ts', 'test/e2e/*.broker.test.ts'];
+/** These integration tests run with the end-to-end tests, because they would take most of the time of `make test`. */
+const SLOW = [
+  // They start processes or servers of their own.
+  '{test/releases,examples/checkout}/*.integration.test.ts',
+  'test/e2e/*.broker.test.ts',
+  // They mostly wait for periodic work or for a timeout.
+  'test/{erasure,overview,prefix}.integration.test.ts',
+  'apis/{source/trouble,web/balance/balance,web/dead-letters/worker,web/totals/totals}.integration.test.ts',
+  '{consumer/descriptions,consumer/line/pump,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
+  // They try long random sequences.
+  '{apis/web/any-request,db/attached/attached,test/search-index}.integration.test.ts',
+];
 
 const SERVERS = { globalSetup: ['test/harness/global-setup.ts'], env: { [MIN_TIMEOUT_VARIABLE]: '30000' } };
 /** Here, a wait can include several starts of a process, with a backoff between them. */
@@ -32,11 +42,8 @@ export default defineConfig({
   test: {
     projects: [
       project('unit', [`${ANYWHERE}.unit.test.ts`], { exclude: [CHECKER] }),
-      project('integration', [`${ANYWHERE}.{integration,broker}.test.ts`], {
-        ...SERVERS,
-        exclude: [CHECKER, ...ALSO_E2E],
-      }),
-      project('e2e', [`${ANYWHERE}.e2e.test.ts`, ...ALSO_E2E, `${CHECKER}/*.test.ts`], PROCESSES),
+      project('integration', [`${ANYWHERE}.{integration,broker}.test.ts`], { ...SERVERS, exclude: [CHECKER, ...SLOW] }),
+      project('e2e', [`${ANYWHERE}.e2e.test.ts`, ...SLOW, `${CHECKER}/*.test.ts`], PROCESSES),
       project('other-brokers', [`${ANYWHERE}.broker.test.ts`], { ...PROCESSES, provide: { onOtherBrokers: true } }),
       // Most of them run against a fake system.
       project('browser', ['test/browser/**/*.browser.test.ts'], { ...PROCESSES, sequence: { groupOrder: 1 } }),

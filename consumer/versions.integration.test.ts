@@ -115,7 +115,8 @@ test('a dead letter whose row is corrected at its source is stored, and its hist
   await broker.consume();
   expect(await read(id)).toMatchObject({ state: 'dead' });
   broker.queue.push(versionOf(id, 6, { price: '7.00', times: 1 }));
-  await broker.consume();
+  // The new version begins a cycle, whose ticket joins the queue.
+  while (broker.queue.length > 0) await broker.consume();
   expect(await read(id)).toMatchObject({ state: 'stored', price: '7.00', cycle: 1 });
   const details = await readLetterDetails(pool, id);
   expect(details?.events).toMatchObject([{ act: 'update', actor: '', operationId: null, reason: 'invalid_message' }]);

@@ -30,6 +30,7 @@ export const ON_OTHER_NODE: Selection = {
   files: [
     '.unit.test.ts',
     'config/',
+    'cli/words.',
     'test/package/',
     'test/e2e/edited-clone.',
     'test/e2e/examples.',

@@ -227,7 +227,7 @@ describe('a run of a source', () => {
   it('fails with its reason after a long broker outage, and the next run continues from there', async () => {
     const clock = join(inject('services').folder, `clock-${randomUUID()}`);
     await writeFile(clock, '0');
-    const source = await startSourceUnderTest({ env: { PUBLISH_PAGE_SIZE: '5', CLOCK_SHIFT_FILE: clock } });
+    const source = await startSourceProcess({ env: { PUBLISH_PAGE_SIZE: '5', CLOCK_SHIFT_FILE: clock } });
     await source.insert(50);
     const gate = await source.startHeldRun();
     await source.brokerAway();

@@ -9,14 +9,14 @@ import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';
 import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
 import { createSharedSystem } from '../harness/system.ts';
-import { installedBroker, publishByHand, withChannel } from '../harness/vhosts.ts';
+import { publishByHand, withChannel } from '../harness/vhosts.ts';
 
 const DIGITS = '21.6666666666666667';
 const dataOf = (id: string, n = DIGITS) => `{"id":"${id}","type":"a","n":${n},"exact":${DIGITS}}`;
 const bodyOf = (data: string, id: string = randomUUID()) => `{"message_id":"${id}","data":${data}}`;
 
 test('a declared number takes a long fraction on every way in, and again at a retry', async () => {
-  const system = await createSharedSystem(installedBroker());
+  const system = await createSharedSystem();
   onTestFinished(() => system.stop());
   const { rabbitmq, management, endput, attemptLog } = system.urls;
   const seen: Record<string, unknown> = {};

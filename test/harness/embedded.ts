@@ -8,7 +8,8 @@ import { createServiceLog } from './service-logs.ts';
 
 type Settings = Record<string, string>;
 
-const FREE_PORTS = { HTTP_PORT: '0', WEB_HTTP_PORT: '0', CONSUMER_HTTP_PORT: '0' };
+/** A stall during the shutdown must not fail a test, but a shutdown that hangs does. */
+const DEFAULTS = { HTTP_PORT: '0', WEB_HTTP_PORT: '0', CONSUMER_HTTP_PORT: '0', STOP_TIMEOUT: '30s' };
 
 /** Resolves when the service is ready. */
 async function embed(
@@ -17,7 +18,7 @@ async function embed(
   start: (options: StartOptions) => Promise<Partial<Pick<OurService, 'url' | 'port'>> & { stop(): Promise<void> }>,
 ): Promise<OurService> {
   const log = createServiceLog(name);
-  const running = await start({ env: { ...SERVICE_SETTINGS, ...FREE_PORTS, ...settings }, logger: pino({}, log) });
+  const running = await start({ env: { ...SERVICE_SETTINGS, ...DEFAULTS, ...settings }, logger: pino({}, log) });
   const { url = '', port = 0 } = running;
   return { name, url, port, logLines: () => log.lines, stop: () => running.stop().then(log.expectNoSecrets) };
 }

@@ -1,5 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { cp, mkdir, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -14,6 +15,7 @@ import { eventually } from '../harness/eventually.ts';
 import { publishByExample } from '../harness/publish-example.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
 import { createSourceUser, installedBroker, publishByHand, withChannel } from '../harness/vhosts.ts';
+import { releases } from '../releases/released-files.ts';
 import { installPackage } from './installed.ts';
 
 let installed: Awaited<ReturnType<typeof installPackage>>;
@@ -223,4 +225,20 @@ test('examples/webhooks: only the web process needs the secrets, and a signed ev
   const headers = { 'x-slack-request-timestamp': time, 'x-slack-signature': signature };
   const handshake = await fetch(`${web.url}/hooks/slack`, { method: 'POST', body, headers });
   expect(await handshake.text()).toBe('abc');
+});
+
+// Releases before 1.1.0 had no package. The type check of this repository covers their programs, and `examples.e2e.test.ts` runs them.
+test('the program of each release compiles against the package, and runs', async () => {
+  const fileOf = (release: string, name: string) => join(ROOT, 'test/releases', release, name);
+  const packaged = releases.filter((release) => !existsSync(fileOf(release, 'main.ts')));
+  expect(packaged).toContain('1.1.0');
+  const folder = join(installed.folder, 'releases');
+  const node = (name: string, args: string[]) => runToEnd({ name, file: process.execPath, args, cwd: folder });
+  for (const release of packaged) await cp(fileOf(release, 'program.ts'), join(folder, `${release}.mts`));
+
+  const options =
+    '--ignoreConfig --strict --noUncheckedIndexedAccess --skipLibCheck --module nodenext --target es2023 --types node';
+  const sources = packaged.map((release) => `${release}.mts`);
+  await node('tsc', [join(ROOT, 'node_modules/typescript/bin/tsc'), ...options.split(' '), ...sources]);
+  for (const release of packaged) await node(`the program of ${release}`, [`${release}.mjs`]);
 });

@@ -219,6 +219,8 @@ test('a canary does not wait for a message that is blocked, and does not take it
     id: string;
   }>();
   // The restored letter is sent first, and lands behind the other one, which then dies again.
+  await eventually(async () => expect(await operationOf(id)).toMatchObject({ messages: { sent: 1 } }));
+  expect(await run('dead')).toEqual([]);
   await eventually(async () => expect(await operationOf(id)).toMatchObject({ messages: { sent: 2 } }));
   expect(await run('dead')).toHaveLength(1);
   await eventually(async () => {

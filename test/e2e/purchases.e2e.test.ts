@@ -17,11 +17,12 @@ let system: Awaited<ReturnType<typeof createSharedSystem>>;
 let provider: Awaited<ReturnType<typeof startPaymentProvider>>;
 let storefront: OurService;
 let consumer: OurService;
-const embedConsumer = () =>
-  system.embedConsumer({ PAYMENT_URL: provider.url, MAX_ATTEMPTS: '3', RETRY_DELAYS: '100ms' });
+// The handler reads PAYMENT_URL from the environment of its process.
+const startConsumer = () =>
+  system.startConsumer({ PAYMENT_URL: provider.url, MAX_ATTEMPTS: '3', RETRY_DELAYS: '100ms' });
 beforeAll(async () => {
   [system, provider] = await Promise.all([createSharedSystem({ sources: 2 }), startPaymentProvider()]);
-  [storefront, consumer] = await Promise.all([system.embedStorefront(), embedConsumer()]);
+  [storefront, consumer] = await Promise.all([system.embedStorefront(), startConsumer()]);
 });
 afterAll(async () => {
   await provider.stop();
@@ -196,7 +197,7 @@ test('a purchase that is waiting for its payment can be canceled, and expires if
         where message_id = $1`,
     [late],
   );
-  consumer = await embedConsumer();
+  consumer = await startConsumer();
   await untilEnded(late);
   await untilEnded(cancelled);
   await provider.behave({});

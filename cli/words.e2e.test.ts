@@ -3,11 +3,8 @@ import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { buildPrograms } from '../build/build.ts';
+import { expect, onTestFinished, test } from 'vitest';
 import { nodeProgram } from '../local/services/node-program.ts';
-
-beforeAll(() => buildPrograms());
 
 /** The lines of a text that have words of the demonstration. */
 const linesWithWords = (text: string): string[] =>
