@@ -14,6 +14,7 @@ import { openConnection } from '../rabbitmq/connection.ts';
 import { offersDelayedExchange } from '../rabbitmq/declare.ts';
 import { dataFolder } from '../runtime/data-folder.ts';
 import { eventually } from '../test/harness/eventually.ts';
+import '../test/harness/unpacked-programs.ts';
 import { callManagement } from '../test/harness/management.ts';
 import { queryOnce } from '../test/harness/query-once.ts';
 import { allowVhost } from '../test/harness/secret.ts';

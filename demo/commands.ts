@@ -1,5 +1,7 @@
+import { mkdir } from 'node:fs/promises';
 import config from '../ingestion.config.ts';
-import { installRequirements } from '../local/install.ts';
+import { installForProject } from '../local/install.ts';
+import { dataFolder } from '../runtime/data-folder.ts';
 import { loadSample } from './sample.ts';
 import { UserError } from '../local/user-error.ts';
 
@@ -7,7 +9,12 @@ import { UserError } from '../local/user-error.ts';
 const COMMANDS: Record<string, () => Promise<void>> = {
   sample: () => loadSample(process.env, config),
   // Tests and benchmarks run servers without Docker, even if the system itself runs in Docker.
-  requirements: () => installRequirements(['redis-server'], { say: console.log }),
+  requirements: async () => {
+    const folder = dataFolder({});
+    // Only its owner may read the data that a later start keeps there.
+    await mkdir(folder, { recursive: true, mode: 0o700 });
+    await installForProject(['redis-server'], folder, process.env, { say: console.log });
+  },
 };
 
 try {

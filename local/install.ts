@@ -30,7 +30,7 @@ export const missingRequirements = (more: readonly Requirement[], path = process
   );
 
 /** Installs missing servers if root runs this on Debian. Otherwise throws a `UserError` that says what to install. */
-export async function installRequirements(more: readonly Requirement[], installer: Installer): Promise<void> {
+async function installRequirements(more: readonly Requirement[], installer: Installer): Promise<void> {
   const missing = missingRequirements(more);
   if (missing.length === 0) return;
   const plan = planInstallation(missing, thisMachine());

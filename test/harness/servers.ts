@@ -10,6 +10,7 @@ import { openConnection } from '../../rabbitmq/connection.ts';
 import { offersDelayedExchange } from '../../rabbitmq/declare.ts';
 import { AT_ONCE } from './at-once.ts';
 import { CHEAP_LOGINS, PASSWORD } from './secret.ts';
+import './unpacked-programs.ts';
 import type { RunningBroker } from './vhosts.ts';
 
 /** The servers that every test run needs. */
