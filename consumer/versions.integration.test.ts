@@ -3,7 +3,6 @@ import { expect, test } from 'vitest';
 import { openEndput } from '../test/harness/databases.ts';
 import { deliveryOf, orderMessage, ticketOf } from '../test/harness/deliveries.ts';
 import { createFakeBroker, MAX_ATTEMPTS } from '../test/harness/fake-broker.ts';
-import { eventually } from '../test/harness/eventually.ts';
 
 const { pool } = await openEndput();
 const SOURCE = { type: 'order', userId: 'us' };
@@ -147,10 +146,8 @@ test('the history of a dead letter keeps a limited number of updates', async () 
   const id = '0190a5b4-6a0e-4c3e-9d1f-2b7c3f1e4a58';
   for (let version = 1; version <= 14; version += 1) {
     broker.queue.push(versionOf(id, version, { price: `-${version}`, times: 1 }));
-    await eventually(async () => {
-      await broker.consume();
-      expect(await read(id)).toMatchObject({ state: 'dead', version });
-    });
+    while (broker.queue.length > 0) await broker.consume();
+    expect(await read(id)).toMatchObject({ state: 'dead', version });
   }
   const kept = await pool.query('select cycle from ingestion.acts where message_id = $1 order by at', [id]);
   expect(kept.rows.map(({ cycle }) => cycle as number)).toEqual([3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
@@ -163,9 +160,7 @@ test('a row that is published again unchanged is not processed again, even if it
   const restored = { ...body, origin: { ...body.origin, database_resource: 'restored' } };
   for (const [n, one] of [body, restored].entries())
     broker.queue.push(deliveryOf(one, { ...SOURCE, messageId: id, headers: { version: 5 + n } }));
-  await eventually(async () => {
-    await broker.consume();
-    expect(await read(id)).toEqual({ state: 'stored', version: 6, price: '2.50', cycle: 0 });
-  });
+  while (broker.queue.length > 0) await broker.consume();
+  expect(await read(id)).toEqual({ state: 'stored', version: 6, price: '2.50', cycle: 0 });
   expect([...broker.records.keys()]).toHaveLength(2);
 });

@@ -47,7 +47,7 @@ export async function requireSession(client: pg.ClientBase, url: string): Promis
 
 /** Closes a connection, even if a pooler or a broken network never closes the other end. Never rejects. */
 export async function closeClient(client: pg.Client): Promise<void> {
-  await inTime(client.end(), responseTimeout(TIMEOUT)).catch(() => undefined);
+  await inTime(client.end(), TIMEOUT).catch(() => undefined);
   client.connection.stream.destroy();
 }
 

@@ -3,7 +3,6 @@ import { freePort } from '../local/services/ports.ts';
 import { openConnection } from '../rabbitmq/connection.ts';
 import { declareTopology, offersDelayedExchange } from '../rabbitmq/declare.ts';
 import { consumerTopology } from '../rabbitmq/topology.ts';
-import { eventually } from '../test/harness/eventually.ts';
 import { callManagement } from '../test/harness/management.ts';
 import { recordingLogger } from '../test/harness/recording-logger.ts';
 import { createSourceUser, createVhost, eachBroker, publishByHand, withChannel } from '../test/harness/vhosts.ts';
@@ -112,11 +111,9 @@ for (const { title, broker } of eachBroker()) {
     test('handlers that take longer than the broker waits are reported, unless the queue allows it', async () => {
       await declare();
       const major = Number(broker?.version.split('.')[0]);
-      await eventually(async () => {
-        const said = await explain({ HANDLER_TIMEOUT: '1h' });
-        if (major < 4) expect(said).toContain('make sure that rabbitmq.conf sets at least');
-        else expect(said).toBe('');
-      });
+      const said = await explain({ HANDLER_TIMEOUT: '1h' });
+      if (major < 4) expect(said).toContain('make sure that rabbitmq.conf sets at least');
+      else expect(said).toBe('');
     });
 
     test('a retry transport and a number of members that the broker cannot offer are problems', async () => {

@@ -1,5 +1,5 @@
 import { pino } from 'pino';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { planAttach } from '../db/attached/attach.ts';
 import { countOutbox, readOutbox } from '../db/attached/outbox.ts';
 import { runPlan } from '../db/attached/steps.ts';
@@ -11,7 +11,7 @@ import { DIRECT_REPLY } from '../rabbitmq/replies.ts';
 import { INTAKE_KEY } from '../rabbitmq/topology.ts';
 import { createDatabase } from './harness/databases.ts';
 import { eventually } from './harness/eventually.ts';
-import { createVhost, drain, installedBroker, withChannel } from './harness/vhosts.ts';
+import { createVhost, drain, installedBroker, messagesIn, withChannel } from './harness/vhosts.ts';
 
 const logger = pino({ level: 'silent' });
 const data = Type.Object({ text: Type.String() });
@@ -217,7 +217,7 @@ test('SQL schedules and cancels messages, and the books count only the messages'
 
 test('a command that no consumer answers is reported as still queued', async () => {
   const vhost = await createVhost(installedBroker());
-  const publisher = createPublisher(vhost.url, { prefix: '', timeout: 300 });
+  const publisher = createPublisher(vhost.url, { prefix: '', timeout: 120_000 });
   onTestFinished(async () => {
     await publisher.close();
     await vhost.delete();
@@ -227,8 +227,13 @@ test('a command that no consumer answers is reported as still queued', async () 
     await channel.assertQueue('unread');
     await channel.bindQueue('unread', 'orders', INTAKE_KEY);
   });
-  // On a slow machine, the time may end before the broker has confirmed the command.
-  await eventually(() =>
-    expect(publisher.cancel('reminder', { key: '1' })).rejects.toThrow('The command is still queued'),
-  );
+  const deadline = new AbortController();
+  const timer = vi.spyOn(AbortSignal, 'timeout').mockReturnValueOnce(deadline.signal);
+  const canceling = publisher.cancel('reminder', { key: '1' });
+  timer.mockRestore();
+  // A queue confirms in order, so the command has been confirmed once a later message has.
+  await eventually(async () => expect(await messagesIn(vhost.url, 'unread')).toBe(1));
+  await publisher.send('reminder', {}, { key: '2', delay: '1h' });
+  deadline.abort();
+  await expect(canceling).rejects.toThrow('The command is still queued');
 });

@@ -89,7 +89,7 @@ test('with a prefix, the system shares a virtual host in which its names are tak
   await haveBecome({ state: 'stored', attempt: 1 });
   expect(await messagesIn(vhost.url, 'shop.dlq_queue')).toBe(2);
   expect(await messagesIn(vhost.url, 'primary_queue')).toBe(0);
-  await eventually(async () => expect(await doctor({})).toBe(''));
+  expect(await doctor({})).toBe('');
   await Promise.all([consumer.stop(), web.stop()]);
 
   const other = { RABBITMQ_URL: vhost.url, RABBITMQ_PREFIX: 'new.' };

@@ -79,13 +79,11 @@ test('the messages of a matched table belong to its name when it is dropped, ren
   // This is what `retire` does in the source database.
   await shop.sql(`update ingestion.attached_tables set source = null where name = 'public.rekeyed';
                   alter table exposed rename to masked; create table dropped (id uuid primary key)`);
-  await eventually(async () => {
-    await source.run();
-    expect((await shop.rowsOf('rekeyed'))[1]?.key).toEqual({ v: '1' });
-    expect((await source.state()).stopped).toMatchObject([
-      { table: 'public.dropped', reason: containing('order-ingestion retire shop public.dropped') },
-    ]);
-  });
+  await source.run();
+  expect((await shop.rowsOf('rekeyed'))[1]?.key).toEqual({ v: '1' });
+  expect((await source.state()).stopped).toMatchObject([
+    { table: 'public.dropped', reason: containing('order-ingestion retire shop public.dropped') },
+  ]);
 });
 
 test('a pattern does not publish what the config has hidden under another name', async () => {
@@ -103,15 +101,13 @@ test('a pattern does not publish what the config has hidden under another name',
   await misspelled.stop();
 
   const source = await shop.start({ tables: { ...others, patient: masked }, isContinuous: false });
-  await eventually(async () => expect(await source.run()).toMatchObject({ state: 'finished' }));
+  expect(await source.run()).toMatchObject({ state: 'finished' });
   await shop.sql(`
     alter table never rename to never_2; alter table key_a rename to key_b; alter table key_b rename ssn to number;
     alter table patient rename to patient_old; ${secret('patient')} alter table plain rename to plain_2`);
   await shop.attach('patient');
-  await eventually(async () => {
-    await source.run();
-    expect(await shop.rowsOf('plain_2')).toHaveProperty('1');
-    expect(namesOf((await source.state()).stopped)).toEqual(['public.key_b', 'public.never_2', 'public.patient_old']);
-  });
+  await source.run();
+  expect(await shop.rowsOf('plain_2')).toHaveProperty('1');
+  expect(namesOf((await source.state()).stopped)).toEqual(['public.key_b', 'public.never_2', 'public.patient_old']);
   expect(JSON.stringify(await shop.published())).not.toContain('secret');
 });

@@ -10,7 +10,7 @@ import { startPostgres } from '../../local/services/postgres.ts';
 import { queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { PASSWORD } from '../../test/harness/secret.ts';
-import { send, startSourceUnderTest } from './source.fixture.ts';
+import { send, startSourceProcess, startSourceUnderTest } from './source.fixture.ts';
 
 let folder: string;
 let cluster: Awaited<ReturnType<typeof startPostgres>>;
@@ -163,7 +163,7 @@ describe('a source with its own database cluster', () => {
 
   it('refuses to work on a standby, reports it, and keeps running', async () => {
     const url = await createDatabase('standby');
-    const source = await startSourceUnderTest({ databaseUrl: url });
+    const source = await startSourceProcess({ databaseUrl: url });
     await source.insert(1);
     await cluster.stop();
     await writeFile(join(folder, 'postgres', 'data', 'standby.signal'), '');

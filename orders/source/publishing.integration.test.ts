@@ -168,10 +168,13 @@ describe('a run of a source', () => {
   });
 
   it('is shown as interrupted after a kill, and the next run continues from there', async () => {
-    const source = await startSourceProcess({ env: { PUBLISH_PAGE_SIZE: '2', RUN_LEASE: '1s' } });
+    const source = await startSourceProcess({ env: { PUBLISH_PAGE_SIZE: '2' } });
     await source.insert(20);
     const gate = await source.startHeldRun();
     await source.api.kill();
+    // The lease would expire by itself after a minute.
+    expect(await source.redis.pttl(`${source.system}:lease`)).toBeGreaterThan(0);
+    await source.redis.pexpire(`${source.system}:lease`, 1);
     await gate.open();
     const next = await source.startAnother();
     await eventually(async () => {
@@ -181,7 +184,6 @@ describe('a run of a source', () => {
     expect(body).toMatchObject({ state: 'finished' });
     expect(Number(body.published)).toBeLessThan(20);
     expect(await source.queued()).toBeGreaterThanOrEqual(20);
-    // If Redis misses the end of a run, its lease expires.
     await eventually(async () => {
       expect((await send(next, 'GET', '/v0/process')).body).toMatchObject({ unpublished: 0, state: 'finished' });
     });

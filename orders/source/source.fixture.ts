@@ -40,7 +40,7 @@ interface SourceOptions {
 /** Starts a source API inside the test worker, with its own database, virtual host and name. Everything is removed after the test. */
 export const startSourceUnderTest = (options: SourceOptions = {}) => openSource(embedSource, options);
 
-/** Does the same with a process, which a test can kill or measure. */
+/** Does the same with a process, which a test can kill, measure, or query before it is ready. */
 export const startSourceProcess = (options: SourceOptions = {}) => openSource(startSource, options);
 
 async function openSource<Service extends OurService>(

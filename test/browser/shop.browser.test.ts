@@ -30,7 +30,7 @@ describeInChromium('the shop', (chromium) => {
       await provider.stop();
       await system.stop();
     });
-    await system.embedConsumer({ PAYMENT_URL: provider.url });
+    await system.startConsumer({ PAYMENT_URL: provider.url });
     const { url } = await system.embedStorefront();
     const ana = await chromium.visit(`${url}/shop`);
     const phone = { locale: 'pt-BR', colorScheme: 'dark', viewport: { width: 390, height: 844 } } as const;

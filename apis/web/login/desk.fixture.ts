@@ -31,7 +31,7 @@ export async function createDesk(
 ) {
   const database = await createEndput();
   const { logger, lines } = recordingLogger();
-  const pool = createWebPool(database.url, { name: 'desk', logger, queryTimeout: 8_000 });
+  const pool = createWebPool(database.url, { name: 'desk', logger });
   const passwords = createCheapPasswords();
   for (const role of USER_ROLES) {
     const { name, password } = USERS[role];

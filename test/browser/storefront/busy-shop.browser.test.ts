@@ -23,7 +23,12 @@ const NOTE_CHANGES = `
   stream.observe(document.querySelector('#message-stream'), { childList: true });
   const products = new MutationObserver((records) => (cards += count(records)));
   products.observe(document.querySelector('#product-cards'), { childList: true });
+  // After a reconnect, the page draws a whole snapshot, which has no limit.
+  let hasReconnected = false;
+  const connection = document.querySelector('#connection');
+  new MutationObserver(() => (hasReconnected ||= connection.dataset.state !== 'live')).observe(connection, { attributes: true });
   const frame = () => {
+    if (hasReconnected && rows > 0) [hasReconnected, rows, cards] = [connection.dataset.state !== 'live', 0, 0];
     const { changes } = window;
     if (rows + cards > 0) changes.frames += 1;
     changes.mostRows = Math.max(changes.mostRows, rows);
@@ -45,15 +50,12 @@ describeStorefront((shop) => {
       expect(await page.evaluate<number>('document.querySelectorAll("*").length')).toBeLessThan(2_500);
       expect(await page.locator('#message-stream .row').count()).toBeLessThanOrEqual(40);
       const changes = () => page.evaluate<Changes>('window.changes');
-      // A page that has lost its feed on a busy machine draws a whole snapshot, so the count then starts again.
-      await eventually(async () => {
-        await page.evaluate('window.changes = { frames: 0, mostRows: 0, mostCards: 0 }');
-        await eventually(async () => expect((await changes()).frames).toBeGreaterThan(10));
-        const { mostRows, mostCards } = await changes();
-        expect(mostRows).toBeGreaterThan(0);
-        expect(mostRows).toBeLessThanOrEqual(5);
-        expect(mostCards).toBeLessThanOrEqual(48);
-      });
+      await page.evaluate('window.changes = { frames: 0, mostRows: 0, mostCards: 0 }');
+      await eventually(async () => expect((await changes()).frames).toBeGreaterThan(10));
+      const { mostRows, mostCards } = await changes();
+      expect(mostRows).toBeGreaterThan(0);
+      expect(mostRows).toBeLessThanOrEqual(5);
+      expect(mostCards).toBeLessThanOrEqual(48);
       busy.stop();
       // At rest, the page shows the exact numbers.
       await eventually(async () => {

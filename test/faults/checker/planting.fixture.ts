@@ -8,6 +8,7 @@ import { drain, withChannel } from '../../harness/vhosts.ts';
 export async function keepTables(url: string, tables: readonly string[]): Promise<() => Promise<unknown>> {
   const each = (statement: (table: string) => string) => queryOnce(url, tables.map(statement).join('; '));
   await queryOnce(url, 'create schema if not exists kept');
+  await each((table) => `drop table if exists kept."${table}"`);
   await each((table) => `create table kept."${table}" as table ${table}; alter table ${table} disable trigger user`);
   return () => each((table) => `truncate ${table}; insert into ${table} table kept."${table}"`);
 }
