@@ -1,5 +1,5 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -108,8 +108,8 @@ test('a database that accepts the connection and then stops responding does not 
 
 test('a step may take longer than other statements', async () => {
   const timeouts: unknown[] = [];
-  const findSteps: Store['findSteps'] = (client) => {
-    const noteTimeout = () => Promise.resolve(timeouts.push((client.connection.stream as Socket).timeout));
+  const findSteps: Store['findSteps'] = ({ connection: { stream } }) => {
+    const noteTimeout = () => Promise.resolve(timeouts.push(stream instanceof Socket && stream.timeout));
     return noteTimeout().then(() => [[{ name: 'slow', run: noteTimeout }]]);
   };
   const store = { ...destinationStore(noKinds), findSteps };

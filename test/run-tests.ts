@@ -69,7 +69,7 @@ async function runTests(form: Form): Promise<number> {
       // Running checks end with this process.
       if (!vitest) process.exit(130);
       // The terminal sends Ctrl-C to vitest too.
-      if (signal !== 'SIGINT') vitest?.kill(signal);
+      if (signal !== 'SIGINT') vitest.kill(signal);
     });
   }
   if (form === 'lint') return (await runChecks(ALL_CHECKS, env)) ? 0 : 1;

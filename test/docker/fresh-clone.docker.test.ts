@@ -47,7 +47,9 @@ describe('the demonstration', () => {
   const endput = <Row extends object>(text: string) =>
     queryOnce<Row>(system.settings.DESTINATION_DATABASE_URL ?? '', text);
   const expectBalance = async () => {
-    await eventually(async () => expect((await call(at(8000), 'GET', '/v0/balance')).body).toMatchObject({ quiet: true }));
+    await eventually(async () =>
+      expect((await call(at(8000), 'GET', '/v0/balance')).body).toMatchObject({ quiet: true }),
+    );
     expect(await terminal.run('make balance')).toContain('Balanced: every row is accounted for.');
   };
 
