@@ -35,10 +35,12 @@ COPY --from=build /build/node_modules ./node_modules/order-ingestion/node_module
 # because symbolic modes (a+rX) need Docker Engine 28.
 COPY --from=build --chmod=755 /build/package/package.json ./node_modules/order-ingestion/package.json
 COPY --from=build --chmod=755 /build/package/dist ./node_modules/order-ingestion/dist
-# The folders are mount points of volumes. A new volume takes over the owner and mode of the folder.
+# The folders are mount points of volumes. A new volume takes over the owner and mode of the folder. They have to be empty, and so
+# does /tmp: Docker copies their files into a new volume, which can fail if it creates two containers with that volume at once.
 RUN ln -s ../order-ingestion/dist/cli.js node_modules/.bin/order-ingestion && \
   echo "{ \"private\": true, \"type\": \"module\", \"dependencies\": { \"order-ingestion\": \"$VERSION\" } }" >package.json && \
-  install -d -m 700 -o node -g node /var/lib/order-ingestion/desk /var/lib/order-ingestion/payments
+  install -d -m 700 -o node -g node /var/lib/order-ingestion/desk /var/lib/order-ingestion/payments && \
+  find /tmp -mindepth 1 -delete
 ENV PATH=/app/node_modules/.bin:$PATH
 # The unprivileged user of the node image. The files above belong to root, so that a process cannot modify its own program.
 USER node

@@ -116,6 +116,14 @@ describe('the demonstration', () => {
     },
   );
 
+  test('the folder of the volume that both sources share is empty in the image, so Docker can create them at once', async () => {
+    const image = `"$(docker inspect --format '{{.Image}}' "$(docker compose ps --quiet api-system-1)")"`;
+    const listing = await terminal.run(
+      `docker run --rm --network none --entrypoint find ${image} /tmp -printf '%m %p\\n'`,
+    );
+    expect(listing).toBe('1777 /tmp');
+  });
+
   test('make stop removes the containers', async () => {
     await terminal.run('make stop');
     expect(await system.exited).toBe(SUCCESS);
