@@ -11,7 +11,7 @@ import type { OurService } from '../harness/processes.ts';
 import { queryOnce } from '../harness/query-once.ts';
 import { call, createSharedSystem } from '../harness/system.ts';
 import { printedBy } from '../faults/checker/program.fixture.ts';
-import { SETTLED_ONCE, whereabouts } from '../faults/checker/system.fixture.ts';
+import { SETTLED_ONCE, untilNoConsumers, whereabouts } from '../faults/checker/system.fixture.ts';
 
 let system: Awaited<ReturnType<typeof createSharedSystem>>;
 let provider: Awaited<ReturnType<typeof startPaymentProvider>>;
@@ -267,6 +267,8 @@ test('the checker balances the books of all these purchases, and finds faults am
   const check = async () =>
     (await printedBy([...whereabouts(system), ...SETTLED_ONCE, '--max-attempts', '3'])).deviations;
   await eventually(async () => expect(await check()).toEqual({}));
+  await consumer.stop();
+  await untilNoConsumers(system);
 
   const { endput, attemptLog } = system.urls;
   const [row] = await queryOnce<{ id: string }>(

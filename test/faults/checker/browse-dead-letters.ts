@@ -82,4 +82,9 @@ export async function browseDeadLetters(broker: Broker, into: Sorter<Letter>): P
       }
     }
   });
+  // The queue learns of the closed channel a moment later. Until then, it would look empty to the next check.
+  await onChannel(broker.url, async (channel) => {
+    const giveUpAt = Date.now() + PATIENCE;
+    while ((await channel.checkQueue(DEAD_LETTER_QUEUE)).consumerCount > 0 && Date.now() < giveUpAt) await sleep(PAUSE);
+  });
 }

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { createDatabase, queryOnce } from '../../harness/databases.ts';
 import { call } from '../../harness/system.ts';
 import { eventually } from '../../harness/eventually.ts';
-import { messagesIn } from '../../harness/vhosts.ts';
+import { messagesIn, withChannel } from '../../harness/vhosts.ts';
 import { keepTables, plantInQueue } from './planting.fixture.ts';
 import { printedBy, runProcess } from './program.fixture.ts';
 import {
@@ -12,6 +12,7 @@ import {
   REFUSED,
   ROWS,
   SETTLED_ONCE,
+  untilNoConsumers,
   whereabouts,
   type PublishedSystem,
 } from './system.fixture.ts';
@@ -37,6 +38,20 @@ describe('before a consumer runs', () => {
     expect(code).toBe(1);
     expect(deviations.under_way?.first).toEqual([{ about: 'primary_queue', detail: `it has ${2 * ROWS} messages` }]);
     expect(deviations.lost?.count).toBe(2 * ROWS);
+  });
+
+  test('unacknowledged messages count while their consumer has them, and not once they are back in the queue', async () => {
+    const queued = async () => (await printedBy([...where, ...SETTLED_ONCE])).deviations.under_way?.first;
+    const all = [{ about: 'primary_queue', detail: `it has ${2 * ROWS} messages` }];
+    await withChannel(system.urls.rabbitmq, async (channel) => {
+      let received = 0;
+      await channel.consume('primary_queue', () => (received += 1));
+      await eventually(() => expect(received).toBe(2 * ROWS));
+      await eventually(async () => expect(await queued()).toEqual(all));
+    });
+    // For some seconds, the statistics still count them as unacknowledged.
+    await untilNoConsumers(system);
+    expect(await queued()).toEqual(all);
   });
 
   test('more rows in flight than the queues can contain are reported as lost', async () => {
@@ -65,10 +80,7 @@ describe('after all messages have been processed', () => {
     const consumer = await system.startConsumer();
     await system.untilBalanced();
     await consumer.stop();
-    // The broker's statistics are a few seconds old.
-    await eventually(async () =>
-      expect(await printedBy([...where, ...SETTLED_ONCE])).toMatchObject({ deviations: {} }),
-    );
+    await untilNoConsumers(system);
   });
 
   /** Runs a check while three orders are missing. */
@@ -89,8 +101,7 @@ describe('after all messages have been processed', () => {
 
   test('the books balance and the reported totals are correct', async () => {
     const printed = await printedBy([...where, '--settled']);
-    // A busy broker may report old counts at first, which leads to a second look.
-    expect(printed).toMatchObject({ code: 0, balanced: true, deviations: {}, expired: 0, copies: 0 });
+    expect(printed).toMatchObject({ code: 0, balanced: true, looks: 1, expired: 0, copies: 0 });
     for (const index of [0, 1]) {
       expect(printed.sources[system.systemName(index)]).toEqual({
         rows: ROWS,
@@ -138,12 +149,9 @@ describe('after all messages have been processed', () => {
     );
     const undo = await plantInQueue(system.urls.rabbitmq, letter?.message_id ?? '', () => []);
     try {
-      // The broker's statistics may still include messages that an earlier check was reading.
-      await eventually(async () => {
-        const counted = await printedBy([...where, ...SETTLED_ONCE, '--dlq', 'count']);
-        expect(counted.code).toBe(1);
-        expect(counted.deviations.dead_letter_not_in_queue?.first.map(({ about }) => about)).toEqual(['dlq_queue']);
-      });
+      const counted = await printedBy([...where, ...SETTLED_ONCE, '--dlq', 'count']);
+      expect(counted.code).toBe(1);
+      expect(counted.deviations.dead_letter_not_in_queue?.first.map(({ about }) => about)).toEqual(['dlq_queue']);
       expect(await printedBy([...where, '--settled', '--dlq', 'none'])).toMatchObject({ code: 0, deviations: {} });
     } finally {
       await undo();

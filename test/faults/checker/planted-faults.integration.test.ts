@@ -1,8 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { mongo, onMongo } from '../../../db/attempt-log/stores.fixture.ts';
 import { queryOnce } from '../../harness/databases.ts';
-import { eventually } from '../../harness/eventually.ts';
 import type { DeviationKind } from './deviation.ts';
 import { keepTables, plantInQueue, type QueuedLetter } from './planting.fixture.ts';
 import { printedBy } from './program.fixture.ts';
@@ -13,6 +11,7 @@ import {
   POSITIVE,
   REFUSED,
   SETTLED_ONCE,
+  untilNoConsumers,
   whereabouts,
   type PublishedSystem,
 } from './system.fixture.ts';
@@ -30,9 +29,8 @@ beforeAll(async () => {
   const where = whereabouts(system);
   look = (...more) => printedBy([...where, ...SETTLED_ONCE, ...more]);
   await doTheWork(system);
-  // The broker's statistics are up to 5 s old. Without the pause, later ones could still show messages that are being processed.
-  await sleep(6_000);
-  await eventually(expectBalance);
+  await untilNoConsumers(system);
+  await expectBalance();
   restores.source = await keepTables(urls.source, ['orders']);
   restores.endput = await keepTables(endput, [
     'messages',

@@ -16,7 +16,10 @@ export interface Broker {
 export interface QueueDepth {
   /** The current number. */
   ready: number;
-  /** From the broker's statistics, which are a few seconds old. */
+  /**
+   * From the broker's statistics, which are a few seconds old, so it can rise after all work has ended. It is 0 if the queue has no
+   * consumer: stop the consumers to get a result that does not change.
+   */
   unacknowledged: number;
   /** The largest possible number of unacknowledged messages. */
   prefetched: number;
@@ -59,13 +62,15 @@ export async function readQueues(broker: Broker): Promise<QueueDepths> {
     const depths: QueueDepths = {};
     for (const { name, effective_policy_definition: policy = {}, ...queue } of queues) {
       if (!FOR_CONSUMERS.test(name) && !OTHERS.test(name)) continue;
-      const own = consumers.filter((consumer) => consumer.queue?.name === name);
+      // The management API only has older numbers.
+      const { messageCount, consumerCount } = await channel.checkQueue(name);
+      const isRead = consumerCount > 0;
+      const own = consumers.filter((consumer) => isRead && consumer.queue?.name === name);
       depths[name] = {
-        // The management API only has an older number.
-        ready: (await channel.checkQueue(name)).messageCount,
-        unacknowledged: queue.messages_unacknowledged ?? 0,
+        ready: messageCount,
+        unacknowledged: isRead ? (queue.messages_unacknowledged ?? 0) : 0,
         prefetched: own.reduce((sum, { prefetch_count = 0 }) => sum + prefetch_count, 0),
-        consumers: own.length,
+        consumers: consumerCount,
         arguments: queue.arguments ?? {},
         policy: Array.isArray(policy) ? {} : policy,
       };

@@ -2,6 +2,7 @@ import { queryOnce } from '../../harness/databases.ts';
 import { logIn } from '../../harness/desk-login.ts';
 import { eventually } from '../../harness/eventually.ts';
 import { call, createSharedSystem, type SystemUrls } from '../../harness/system.ts';
+import { readQueues } from './queues.ts';
 
 /** The rows of each source that succeed, never succeed, and are refused. Two are invalid, and one is refused by the destination. */
 export const POSITIVE = 20;
@@ -16,6 +17,7 @@ export async function createPublishedSystem() {
     // The first consumer creates the queues.
     const consumer = await system.startConsumer();
     await consumer.stop();
+    await untilNoConsumers(system);
     for (const index of [0, 1]) {
       const api = await system.embedSource(index);
       await call(api, 'POST', '/v0/insert-data', { positive_inserts: POSITIVE, negative_inserts: NEGATIVE });
@@ -82,5 +84,13 @@ export function whereabouts({
   ];
 }
 
-/** For a system without running processes, where one check is enough. */
+/** Resolves when the broker has noticed that all consumers have stopped. From then on, the checker ignores its outdated statistics. */
+export const untilNoConsumers = ({ urls }: { urls: SystemUrls }): Promise<void> =>
+  eventually(async () => {
+    const queues = await readQueues({ url: urls.rabbitmq, managementUrl: urls.management });
+    for (const [name, { consumers }] of Object.entries(queues))
+      if (consumers > 0) throw new Error(`${name} still has ${consumers} consumers`);
+  });
+
+/** Checks only once. Use it after `untilNoConsumers`, or inside `eventually`. */
 export const SETTLED_ONCE = ['--settled', '--again-after', '0s'];
