@@ -32,6 +32,8 @@ const project = (name: string, include: string[], more: object) => ({
     isolate: false,
     // Node loads the built package itself, as it does for users.
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
+    // The summary of CI quotes an assertion's message but not its diff. By default, the message shows only 40 characters of a value.
+    chaiConfig: { truncateThreshold: 500 },
     setupFiles: ['test/harness/each-file.ts'],
     ...more,
   },
