@@ -26,13 +26,10 @@ const CAUSES: [pattern: RegExp, cause: string, remedy: string][] = [
 
 const REASON = /(?<=(?:FATAL|PANIC|failed to solve|Error response from daemon): +)\S.*|(?<=# )Fatal error .+/;
 
-/** The error of a Docker build names only the command that failed. The command's own output comes before it, between two rules. */
-const FAILED_STEP = /^ > \[.*:\n([^]*?)^------$/m;
-
 /** Explains why the system did not start or stop. The full output of a server or process stays in its log file. */
 export function explainFailure(error: unknown, folder: string): string {
   if (!(error instanceof ProcessError)) return reasonOf(error);
-  const { process, how, output } = error;
+  const { process, how, output, details } = error;
   // Such as `db1: initdb`, which logs to the file of db1.
   const [name = process] = process.split(':');
   const file = join(logFolder(folder), `${name}.log`);
@@ -40,10 +37,8 @@ export function explainFailure(error: unknown, folder: string): string {
   const [, cause, remedy] = CAUSES.find(([pattern]) => pattern.test(output)) ?? [];
   if (cause !== undefined) return `${name} did not start, because ${cause}. ${remedy}.\n${log}`;
   const reason = findReason(output);
-  if (reason !== undefined) {
-    const step = FAILED_STEP.exec(output)?.[1] ?? '';
-    return [`${process} ${how}: ${reason.replace(/\.$/, '')}.`, ...quoteEnd(step), log].join('\n');
-  }
+  if (reason !== undefined)
+    return [`${process} ${how}: ${reason.replace(/\.$/, '')}.`, ...quoteEnd(details), log].join('\n');
   const end = quoteEnd(output);
   if (end.length === 0) return `${process} ${how}, without any output.`;
   return [`${process} ${how}. Its output ends with:`, ...end, log].join('\n');

@@ -15,6 +15,7 @@ import { apiTokenIn, type Launch, writeRunning } from '../running.ts';
 import { logFolder } from '../settings.ts';
 import { ProcessError } from '../services/process.ts';
 import { checkStore, STORE_QUERY } from '../store-check.ts';
+import { failedStepOutput } from './build-output.ts';
 import * as compose from './compose.ts';
 import { runDocker, warningsOf, type DockerRun } from './engine.ts';
 
@@ -148,20 +149,29 @@ const NO_NETWORK =
 
 /** Builds our images. A build needs the network even if nothing has changed, so without one the existing images are used. */
 async function buildImages(images: readonly string[], run: DockerRun, say: (text: string) => void): Promise<void> {
+  let lines: string[] = [];
+  const onLine = (line: string) => {
+    lines.push(line);
+    run.onLine?.(line);
+  };
   try {
     // The image of a project is built on that of the installed package. This repository builds both from its own Dockerfile.
     const installed = join(dirname(ownIndex()), '..');
     if (realpathSync(installed) !== realpathSync(ROOT)) {
       const tag = `order-ingestion:${manifest.version}`;
-      const { ok, lastLines } = await runDocker(['build', '--tag', tag, installed], run);
+      const { ok, lastLines } = await runDocker(['build', '--tag', tag, installed], { ...run, onLine });
       if (!ok) throw new Error(lastLines);
+      // The next build reuses the numbers of the steps.
+      lines = [];
     }
-    await compose.runCompose(['build'], run);
+    await compose.runCompose(['build'], { ...run, onLine });
   } catch (error) {
     const text = reasonOf(error);
-    if (!NO_NETWORK.test(text)) throw new ProcessError('docker', 'could not build the images', text);
+    const step = failedStepOutput(lines);
+    if (!NO_NETWORK.test(text)) throw new ProcessError('docker', 'could not build the images', text, step);
     const { ok } = await runDocker(['image', 'inspect', ...images], { env: run.env });
-    if (!ok) throw new ProcessError('docker', 'could not build the images, because the network seems to be down', text);
+    if (!ok)
+      throw new ProcessError('docker', 'could not build the images, because the network seems to be down', text, step);
     say(
       'Building needs the network, which seems to be down. Using the images of the last build, without later changes.',
     );

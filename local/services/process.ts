@@ -28,9 +28,11 @@ export class ProcessError extends Error {
   readonly process: string;
   readonly how: string;
   readonly output: string;
-  constructor(process: string, how: string, output: string) {
+  /** Lines that explain the reason in `output`, such as the output of a failed build step. */
+  readonly details: string;
+  constructor(process: string, how: string, output: string, details = '') {
     super(`${process} ${how}:\n${output}`);
-    [this.process, this.how, this.output] = [process, how, output];
+    [this.process, this.how, this.output, this.details] = [process, how, output, details];
   }
 }
 

@@ -159,9 +159,11 @@ describe('a project from init --docker', () => {
   });
 
   test('says in its last lines why a build has failed, and how to run without Docker', async () => {
-    edit(join(project, 'Dockerfile'), (text) => `${text}RUN cat missing-file\n`);
+    // Many commands write a line in parts, and Docker's own summary then shows only the last one.
+    const command = `printf 'a file '; sleep 1; echo 'is missing'; exit 1`;
+    edit(join(project, 'Dockerfile'), (text) => `${text}RUN ${command}\n`);
     await expect(terminal.start('npx order-ingestion start')).rejects.toThrow(
-      /missing-file: No such file or directory\n(.*\n){1,4}.*RUN_WITH=local npx order-ingestion start$/,
+      /\n {2}a file is missing\n(.*\n){1,4}.*RUN_WITH=local npx order-ingestion start$/,
     );
   });
 });
