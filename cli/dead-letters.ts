@@ -92,7 +92,8 @@ changing('redrive', 'processes letters again, with all their attempts')
       .preset('0')
       .argParser(readShare),
   )
-  .option('--rate <count>', 'the largest number of messages per second', readCount);
+  .option('--rate <count>', 'the largest number of messages per second', readCount)
+  .option('--again', 'selects the letters that were sent back to another program, and sends them once more');
 changing('discard', 'gives up on letters. They stay in the books');
 changing('restore', 'makes discarded letters dead letters again');
 

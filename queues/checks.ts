@@ -13,12 +13,13 @@ import {
 } from '../rabbitmq/connection.ts';
 import { brokerOf } from '../rabbitmq/declare.ts';
 import { readQueue } from '../rabbitmq/management.ts';
-import { findMissingToRead, mayPublish } from '../rabbitmq/permissions.ts';
+import { findMissingToRead, findMissingToRoute, mayPublish } from '../rabbitmq/permissions.ts';
 import { laneQueue, realName } from '../rabbitmq/topology.ts';
 import { inTime } from '../runtime/abort.ts';
 import { readConfiguration, splitUrls } from '../runtime/configuration.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../runtime/settings.ts';
+import { redriveExchangeOf } from './dead-letters/redrive-exchange.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
 import { connectTo } from './reader.ts';
 
@@ -63,6 +64,12 @@ async function checkQueue(
       return;
     }
     report.ok('permissions', `user ${user} may ${queue.binding ? 'declare, bind and read' : 'read'} queue ${name}`);
+    if (kind.sendsBack && (await findMissingToRoute(connection, redriveExchangeOf(name, '').name)).length > 0)
+      report.warning(
+        'redrive',
+        `user ${user} can only send back letters whose routing key is the name of their queue: give it all three permissions on ` +
+          'names that contain ingestion-redrive. The dry run of a redrive says what else it needs',
+      );
     if (queue.binding) await checkExchange(report, connection, queue.binding.exchange, target);
     const state = await readQueue(connection, name).catch(unlessMissing);
     if (state) {

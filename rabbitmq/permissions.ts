@@ -12,13 +12,7 @@ export async function findMissingPermissions(
   { exchanges, queues }: Topology,
 ): Promise<string[]> {
   const requests: Request[] = [
-    ...exchanges.flatMap(({ name, type }): Request[] => [
-      [
-        `configure exchange ${name}`,
-        (channel) => channel.assertExchange(name, type, { arguments: { 'alternate-exchange': true } }),
-      ],
-      [`write and read exchange ${name}`, (channel) => channel.unbindExchange(name, name, NOWHERE)],
-    ]),
+    ...exchanges.flatMap(({ name, type }) => ownExchange(name, type)),
     ...queues.flatMap(({ name }): Request[] => [
       configureQueue(name),
       [`write queue ${name}`, (channel) => channel.unbindQueue(name, realName(connection, ORDERS_EXCHANGE), NOWHERE)],
@@ -38,7 +32,29 @@ export function findMissingToRead(connection: BrokerConnection, queue: string, e
   ]);
 }
 
+/** Does the same for declaring an exchange. The user also has to bind `queue` to it, and to write to its `alternate` exchange. */
+export async function findMissingToRoute(
+  connection: BrokerConnection,
+  exchange: string,
+  queue?: string,
+  alternate?: string,
+): Promise<string[]> {
+  const targets: Request[] = [];
+  if (queue) targets.push([`write queue ${queue}`, (channel) => channel.unbindQueue(queue, exchange, NOWHERE)]);
+  if (alternate)
+    targets.push([`write exchange ${alternate}`, (channel) => channel.unbindExchange(alternate, exchange, NOWHERE)]);
+  return findRefused(connection, [...ownExchange(exchange, 'topic'), ...targets]);
+}
+
 type Request = [permission: string, send: (channel: Channel) => Promise<unknown>];
+
+const ownExchange = (name: string, type: string): Request[] => [
+  [
+    `configure exchange ${name}`,
+    (channel) => channel.assertExchange(name, type, { arguments: { 'alternate-exchange': true } }),
+  ],
+  [`write and read exchange ${name}`, (channel) => channel.unbindExchange(name, name, NOWHERE)],
+];
 
 const configureQueue = (name: string): Request => [
   `configure queue ${name}`,

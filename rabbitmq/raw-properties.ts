@@ -125,6 +125,12 @@ function withLength(size: 1 | 4, bytes: Buffer): Buffer {
   return Buffer.concat([length, bytes]);
 }
 
+/** Removes fields from the value of a header, if it is a table. */
+export const filterTable = (value: Buffer, keeps: (entry: [string, Buffer]) => boolean): Buffer =>
+  value.toString('latin1', 0, 1) === 'F'
+    ? Buffer.concat([Buffer.from('F'), joinTable(splitTable(value.subarray(5)).filter(keeps))])
+    : value;
+
 /** Encodes the value of a header: a text, or a list of texts. */
 export const headerValueOf = (value: Buffer | string | readonly string[]): Buffer =>
   typeof value === 'string' || Buffer.isBuffer(value)
@@ -132,12 +138,17 @@ export const headerValueOf = (value: Buffer | string | readonly string[]): Buffe
     : Buffer.concat([Buffer.from('A'), withLength(4, Buffer.concat(value.map(headerValueOf)))]);
 
 /**
- * Publishes a mandatory message to the default exchange, with exactly these properties. `confirmed` gets an error if the broker does not
+ * Publishes a mandatory message with exactly these properties. `confirmed` gets an error if the broker does not
  * accept it. Throws a `RangeError` if the routing key or the properties are too long, and another error if the channel is closed.
  */
 export function publishRaw(
   channel: ConfirmChannel,
-  { routingKey, properties, body }: { routingKey: string; properties: Buffer; body: Buffer },
+  {
+    exchange,
+    routingKey,
+    properties,
+    body,
+  }: { exchange: string; routingKey: string; properties: Buffer; body: Buffer },
   confirmed: (error: unknown) => void,
 ): void {
   const internals = channel as unknown as {
@@ -151,13 +162,18 @@ export function publishRaw(
     throw new RangeError(`its properties have ${properties.length} bytes, which do not fit into a frame of the broker`);
   const frameOf = (type: number, ...payload: Buffer[]) =>
     Buffer.concat([Buffer.of(type, number >> 8, number), withLength(4, Buffer.concat(payload)), Buffer.of(FRAME_END)]);
-  // A reserved field and the empty name of the exchange precede the routing key, and the flag `mandatory` follows it.
-  const method = Buffer.of(0, BASIC_CLASS, 0, PUBLISH_METHOD, 0, 0, 0);
+  // A reserved field precedes the exchange and the routing key, and the flag `mandatory` follows them.
+  const method = Buffer.of(0, BASIC_CLASS, 0, PUBLISH_METHOD, 0, 0);
   const header = Buffer.alloc(HEADER_START);
   header.writeUInt16BE(BASIC_CLASS);
   header.writeBigUInt64BE(BigInt(body.length), 4);
   const frames = [
-    frameOf(METHOD_FRAME, method, withLength(1, Buffer.from(routingKey)), Buffer.of(1)),
+    frameOf(
+      METHOD_FRAME,
+      method,
+      ...[exchange, routingKey].map((text) => withLength(1, Buffer.from(text))),
+      Buffer.of(1),
+    ),
     frameOf(HEADER_FRAME, header, properties),
   ];
   const buffer = connection.channels[number]?.buffer;

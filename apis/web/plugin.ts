@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
 import type { Pool } from '../../db/pool.ts';
-import type { Kinds, Query } from '../../messages/kind.ts';
+import type { AnyKind, Kinds, Query } from '../../messages/kind.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
 import type { ApiDescription } from '../http/documentation.ts';
 import type { HttpServer } from '../http/http-server.ts';
@@ -27,6 +27,11 @@ export interface WebPart {
   sourceListing?: SourceListing;
   /** The sources whose messages the plugin receives, so that the balance lists them before their first message. */
   sources?(kinds: Kinds): readonly ReceivingSource[];
+  /**
+   * Returns a function for one dry run, if the plugin can tell in advance why a letter of this kind would stay dead. That function takes a
+   * parsed body, and rejects if a server is unavailable.
+   */
+  checkRedrive?(kind: AnyKind, env: NodeJS.ProcessEnv): ((body: unknown) => Promise<string | undefined>) | undefined;
 }
 
 export interface ReceivingSource {

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Static } from 'typebox';
 import { EXIT } from '../../apis/web/client.ts';
-import type { DryRunAnswer } from '../../apis/web/dead-letters/commands.ts';
+import type { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { WaitOptions } from '../web-command.ts';
 import { jsonIn, type LetterDetails } from './letters.ts';
@@ -20,6 +20,7 @@ export interface ChangeOptions extends FilterOptions, WaitOptions {
   /** The share of a step that may die again. */
   canary?: number;
   rate?: number;
+  again?: boolean;
 }
 
 export type Act = 'redrive' | 'discard' | 'restore';
@@ -30,7 +31,7 @@ export async function changeLetters(
   given: readonly string[],
   options: ChangeOptions,
 ): Promise<number> {
-  const { all, dryRun, comment, canary, rate } = options;
+  const { all, dryRun, comment, canary, rate, again } = options;
   const ids = readIds(given, options);
   if (ids.length === 0 && !hasFilter(options) && !all && !dryRun)
     throw mistake(`Say which letters to ${act}: give their IDs, a filter such as --kind or --cause, or --all.`);
@@ -45,6 +46,7 @@ export async function changeLetters(
     ...(act === 'discard' ? { reason: comment ?? 'dry run' } : { comment }),
     ...(canary !== undefined && { canary: { max_dead_share: canary } }),
     rate,
+    again,
     dry_run: dryRun,
   };
   const path = `/v0/dead-letters/${act}`;
@@ -52,7 +54,7 @@ export async function changeLetters(
 
   const operation = await terminal.web.post<Operation>(path, command);
   const missing = ids.length - operation.messages.total;
-  const state = act === 'restore' ? 'discarded' : 'dead';
+  const state = act === 'restore' ? 'discarded' : again ? 'sent-back' : 'dead';
   if (missing > 0)
     terminal.note(`The ${act} leaves out ${number(missing)} of these IDs: they are not ${state} letters.`);
   const code = await reportChange(terminal, operation, options);
@@ -60,7 +62,8 @@ export async function changeLetters(
 }
 
 function printDryRun({ print, width }: Terminal, act: Act, answer: Static<typeof DryRunAnswer>): number {
-  const { count, kinds, sources, causes } = answer;
+  const { count, kinds, sources, causes, refusals = [], unchecked = 0 } = answer;
+  const refused = refusals.reduce((sum, refusal) => sum + refusal.count, 0);
   const letters = { title: 'letters', of: (row: { count: number }) => row.count };
   const effectOf = ({ sends_back: sendsBack }: (typeof kinds)[number]) =>
     sendsBack && act === 'redrive' ? 'They are sent back to the queues in which they died.' : '';
@@ -90,7 +93,15 @@ function printDryRun({ print, width }: Terminal, act: Act, answer: Static<typeof
         width,
       ),
     ),
-    `This would ${act} ${counted(count, 'letter')}. Nothing was changed.`,
+    // A table would shorten the advice at the end of each reason.
+    ...section(
+      'CANNOT BE SENT BACK',
+      refusals.map(({ reason, count }) => `${counted(count, 'letter')}: ${reason}`),
+    ),
+    ...(unchecked > 0
+      ? [`${counted(unchecked, 'letter')} could not be checked: they are too many, or their broker is unavailable.`]
+      : []),
+    `This would ${act} ${counted(count, 'letter')}${refused > 0 ? `, of which ${number(refused)} would stay dead` : ''}. Nothing was changed.`,
   ]);
   return EXIT.ok;
 }

@@ -66,7 +66,7 @@ export async function keepProgress(client: PoolClient, attempts: readonly Attemp
 
 const BODIES_AT_ONCE = 5_000;
 
-/** Deletes the bodies of messages that were stored more than `after` ms ago, except for those that are kept for repeats. */
+/** Deletes the bodies of messages that were stored more than `after` ms ago, except for those that are kept for repeats or for sending again. */
 export async function forgetBodies(pool: Pool, after: number, stop: AbortSignal): Promise<void> {
   for (let from: string | undefined = '00000000-0000-0000-0000-000000000000'; from !== undefined && !stop.aborted;) {
     const found: { rows: { last: string; looked: number }[] } = await pool.query({
@@ -77,7 +77,7 @@ export async function forgetBodies(pool: Pool, after: number, stop: AbortSignal)
         ), gone as (
           delete from ingestion.message_bodies b using page p join ingestion.messages m using (message_id)
            where b.message_id = p.message_id and m.state in ('stored', 'deleted') and m.changed_at < now() - $2 * interval '1 ms'
-             and b.kept_cycle is distinct from m.cycle
+             and b.kept_cycle is distinct from m.cycle and (b.kept_until > now()) is not true
         )
         select message_id as last, (select count(*)::int from page) as looked from page order by message_id desc limit 1`,
       values: [from, after],

@@ -3,6 +3,7 @@ import { NO_GROUP } from '../../messages/line.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
 import { askedFilter, type DeadLetterFilter } from './dead-letters.ts';
 import { type Act, conditionOfAct, type Operation, readOperation, TAKES } from './operations.ts';
+import { reopenSentLetters, SENT_BACK } from './sent-letters.ts';
 import { tableOf } from './sinks/table.ts';
 import { writeAudit } from './users.ts';
 
@@ -17,6 +18,8 @@ export interface Command {
   rate: number | null;
   maxDeadShare: number | null;
   body?: Buffer;
+  /** Selects among the letters that were sent back to another program and count as stored. */
+  again?: boolean;
 }
 
 /** An operation lists its largest kinds. Messages of unknown kinds can have any number of names. */
@@ -30,7 +33,11 @@ const conditionFor = (act: Act, { filter, messageIds }: Selection) =>
  * letters.
  */
 export const startOperation = (pool: Pool, command: Command): Promise<Operation | undefined> =>
-  inTransaction(pool, (client) => insertOperation(client, command));
+  inTransaction(pool, async (client) => {
+    if (!command.again) return insertOperation(client, command);
+    const messageIds = await reopenSentLetters(client, conditionFor(command.act, command.selection));
+    return insertOperation(client, { ...command, selection: { messageIds } });
+  });
 
 async function insertOperation(client: PoolClient, command: Command): Promise<Operation | undefined> {
   const { act, selection, actor, comment, rate, maxDeadShare, body = null } = command;
@@ -57,6 +64,7 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
     filter: filter && askedFilter(filter),
     rate,
     max_dead_share: maxDeadShare,
+    again: command.again ? true : null,
   }).filter(([, value]) => value !== null);
   await writeAudit(client, { actor, action: act, detail: { operation: id, total, ...Object.fromEntries(given) } });
   return readOperation(client, id);
@@ -134,8 +142,20 @@ export interface Preview {
   causes: { causeKey: string; reason: string; errorKind: string; errorMessage: string; count: number }[];
 }
 
+type Selecting = Pick<Command, 'act' | 'selection' | 'again'>;
+
+const lettersOf = ({ again }: Selecting): string => (again ? SENT_BACK : 'ingestion.messages');
+
+/** The IDs of the first letters of a kind that a command would select. */
+export async function readSelected(pool: Pool, command: Selecting, kind: string, limit: number): Promise<string[]> {
+  const { sql, values } = conditionFor(command.act, command.selection);
+  const text = `select m.message_id from ${lettersOf(command)} m where ${sql} and m.kind = $${values.length + 1}
+                 order by m.died_at limit ${limit}`;
+  return (await rowsOf<{ message_id: string }>(pool, text, [...values, kind])).map(({ message_id: id }) => id);
+}
+
 /** Describes the letters that a command would select now. Aborting `givenUp` cancels the query in the database too. */
-export const previewCommand = (pool: Pool, act: Act, selection: Selection, givenUp: AbortSignal): Promise<Preview> =>
+export const previewCommand = (pool: Pool, command: Selecting, givenUp: AbortSignal): Promise<Preview> =>
   inTransaction(pool, async (client) => {
     let ending: Promise<unknown> | undefined;
     const end = () => {
@@ -144,19 +164,19 @@ export const previewCommand = (pool: Pool, act: Act, selection: Selection, given
     };
     givenUp.addEventListener('abort', end, { once: true });
     try {
-      return await readPreview(client, act, selection);
+      return await readPreview(client, command);
     } finally {
       givenUp.removeEventListener('abort', end);
       await ending;
     }
   });
 
-async function readPreview(client: PoolClient, act: Act, selection: Selection): Promise<Preview> {
-  const { sql, values } = conditionFor(act, selection);
+async function readPreview(client: PoolClient, command: Selecting): Promise<Preview> {
+  const { sql, values } = conditionFor(command.act, command.selection);
   const { rows } = await client.query<Preview>(
     `with fitting as materialized (
        select m.source, m.kind, m.cause_key, count(*)::int as count, (array_agg(m.message_id))[1] as example
-         from ingestion.messages m where ${sql} group by 1, 2, 3
+         from ${lettersOf(command)} m where ${sql} group by 1, 2, 3
      )
      select coalesce(sum(count), 0)::int as count,
             coalesce((select json_agg(s order by s.source)
@@ -167,7 +187,7 @@ async function readPreview(client: PoolClient, act: Act, selection: Selection): 
               select f.cause_key as "causeKey", e.reason, e.error_kind as "errorKind", e.error_message as "errorMessage", f.count
                 from (select cause_key, sum(count)::int as count, (array_agg(example))[1] as example from fitting
                        group by 1 order by 2 desc, 1 limit 20) f
-                     join ingestion.messages e on e.message_id = f.example order by f.count desc, f.cause_key) c), '[]') as causes
+                     join ${lettersOf(command)} e on e.message_id = f.example order by f.count desc, f.cause_key) c), '[]') as causes
        from fitting`,
     values,
   );

@@ -198,7 +198,11 @@ test('an operation ignores messages that are not dead, and does not start if the
   expect(await startOperation(pool, { ...nothing, act: 'rebuild' })).toMatchObject({ total: 0 });
   const ids = await letters(3, { source: 'system_7' });
   expect(
-    await previewCommand(pool, 'redrive', { filter: { source: 'system_7' } }, new AbortController().signal),
+    await previewCommand(
+      pool,
+      { act: 'redrive', selection: { filter: { source: 'system_7' } } },
+      new AbortController().signal,
+    ),
   ).toMatchObject({
     count: 3,
     sources: [{ source: 'system_7', count: 3 }],

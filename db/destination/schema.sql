@@ -416,7 +416,7 @@ CREATE INDEX line_waiting ON ingestion.line USING btree (lane, group_key, place)
 
 CREATE TABLE ingestion.message_bodies (
   message_id uuid NOT NULL, traceparent text, body bytea NOT NULL, progress json, is_received boolean,
-  kept_cycle integer,
+  kept_cycle integer, kept_until timestamp with time zone,
   CONSTRAINT message_bodies_pkey PRIMARY KEY (message_id)
 );
 

@@ -3,8 +3,9 @@ import type { Arrived, Dead, KeptMessage } from '../../messages/message.ts';
 import { causeKey } from '../../messages/cause.ts';
 import type { Query } from '../../messages/steps.ts';
 import { bulkOf } from '../bulk.ts';
-import { inTransaction, type Pool, rowsOf } from '../pool.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
 import { replaceBodies } from './bodies.ts';
+import type { LetterCondition } from './dead-letters.ts';
 import { escapeDead, writeOrEscape } from './encoding.ts';
 import { failureLineOf, withFailure } from './failures.ts';
 
@@ -17,9 +18,15 @@ export interface LetterHashes {
   death: string;
 }
 
+/** The queue of a letter, and how it had arrived there, as far as that is known. */
 export interface Route {
   queue: string;
+  /** Why we believe that this is its queue: a header names it, it is its routing key, it has expired there, or nothing confirms it. */
+  basis?: 'named' | 'routingKey' | 'expiry' | 'guess' | undefined;
+  exchange?: string | undefined;
   routingKey?: string | undefined;
+  /** The further routing keys in the header `CC`. */
+  cc?: readonly string[] | undefined;
 }
 
 export interface SentLetter {
@@ -32,17 +39,24 @@ export interface SentLetter {
 
 const bytesOf = (route: Route): Buffer => Buffer.from(JSON.stringify(route));
 
-/** Resolves with the cycle of the message, or with undefined unless it waits after a redrive. */
+/** Also keeps the body for `keepFor` ms. Resolves with the cycle of the message, or with undefined unless it waits after a redrive. */
 export async function noteSending(
   query: Query,
   { messageId, hashes, route }: Omit<SentLetter, 'cycle'>,
+  keepFor: number,
 ): Promise<number | undefined> {
   const [row] = await query<{ cycle: number }>(
-    `insert into ingestion.sent_letters (message_id, cycle, body_hash, id_hash, death_hash, route)
-     select message_id, cycle, $2, $3, $4, $5 from ingestion.messages where message_id = $1 and state = 'waiting' and cycle > 0
+    `with letter as (
+       select message_id, cycle from ingestion.messages where message_id = $1 and state = 'waiting' and cycle > 0 for update
+     ), kept as (
+       update ingestion.message_bodies b set kept_until = coalesce(now() + $6::float8 * interval '1 ms', 'infinity')
+         from letter where b.message_id = letter.message_id
+     )
+     insert into ingestion.sent_letters (message_id, cycle, body_hash, id_hash, death_hash, route)
+     select message_id, cycle, $2, $3, $4, $5 from letter
          on conflict (message_id) do update set cycle = excluded.cycle, route = excluded.route
      returning cycle`,
-    [messageId, hashes.body, hashes.id ?? null, hashes.death, bytesOf(route)],
+    [messageId, hashes.body, hashes.id ?? null, hashes.death, bytesOf(route), keepFor === Infinity ? null : keepFor],
   );
   return row?.cycle;
 }
@@ -70,6 +84,36 @@ export async function readSentLetters(
     hashes: { body, id: id ?? undefined, death },
     route: JSON.parse(route.toString()) as Route,
   }));
+}
+
+const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it again';
+
+/**
+ * The stored letters that can be sent again, in the form of rows of `messages` that have died when they were stored. Filters for dead
+ * letters therefore apply to them.
+ */
+export const SENT_BACK = `(
+  select message_id, m.source, m.kind, m.title, 'dead' as state, m.changed_at as died_at, 'attempts_exhausted' as reason,
+         'transient' as error_kind, '${ASKED_AGAIN}' as error_message,
+         '${causeKey('attempts_exhausted', 'transient', ASKED_AGAIN)}'::uuid as cause_key
+    from ingestion.messages m join ingestion.message_bodies b using (message_id) where m.state = 'stored' and b.kept_until > now())`;
+
+/** Makes the selected letters of `SENT_BACK` dead again, and resolves with their IDs. */
+export async function reopenSentLetters(client: PoolClient, { sql, values }: LetterCondition): Promise<string[]> {
+  const rows = await rowsOf<{ message_id: string }>(
+    client,
+    `with died as (
+       update ingestion.messages m
+          set state = 'dead', attempt = m.attempt + 1, revision = m.revision + 1, changed_at = now(), died_at = now(),
+              reason = s.reason, error_kind = s.error_kind, error_message = s.error_message, cause_key = s.cause_key
+         from (select * from ${SENT_BACK} m where ${sql} order by message_id for update) s where m.message_id = s.message_id
+       returning m.message_id
+     )
+     update ingestion.message_bodies b set progress = null, kept_until = 'infinity'
+       from died where b.message_id = died.message_id returning b.message_id`,
+    values,
+  );
+  return rows.map(({ message_id: id }) => id);
 }
 
 export interface NextDeath extends Omit<SentLetter, 'cycle' | 'messageId'> {

@@ -1,104 +1,13 @@
-import type { ConfirmChannel, GetMessage, Options } from 'amqplib';
+import type { GetMessage } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { silent } from '../../apis/web/dead-letters/letters.fixture.ts';
-import { startOperation } from '../../db/destination/commands.ts';
+import { forgetBodies } from '../../db/destination/bodies.ts';
 import { readOperation } from '../../db/destination/operations.ts';
-import { createWebPool } from '../../db/destination/pool.ts';
-import {
-  deadLettersOf,
-  defineConfig,
-  defineKind,
-  importQueue,
-  previewImport,
-  startConsumer,
-  startWeb,
-  Type,
-} from '../../index.ts';
-import { openConnection } from '../../rabbitmq/connection.ts';
-import { keepRawProperties, rawPropertiesOf, splitProperties } from '../../rabbitmq/raw-properties.ts';
-import { createClosers } from '../../runtime/lifecycle.ts';
-import { createEndput } from '../../test/harness/databases.ts';
+import { importQueue, previewImport } from '../../index.ts';
+import { rawPropertiesOf, splitProperties } from '../../rabbitmq/raw-properties.ts';
 import { eventually } from '../../test/harness/eventually.ts';
-import { OPERATOR, SIGNING_SECRET } from '../../test/harness/secret.ts';
-import {
-  createSourceUser,
-  createVhost,
-  eachBroker,
-  messagesIn,
-  publishByHand,
-  type RunningBroker,
-} from '../../test/harness/vhosts.ts';
+import { createSourceUser, eachBroker, messagesIn, publishByHand } from '../../test/harness/vhosts.ts';
 import { LETTER_HEADER } from './letter.ts';
-
-interface Letter {
-  message_id: string;
-  state: string;
-  cycle: number;
-  error_message: string | null;
-}
-
-async function startSystem(broker: RunningBroker) {
-  const closers = createClosers(silent);
-  const [vhost, database] = await Promise.all([createVhost(broker), createEndput()]);
-  closers.push('servers', () => Promise.all([vhost.delete(), database.drop()]).then(() => undefined));
-  const pool = createWebPool(database.url, { name: 'test', logger: silent });
-  closers.push('pool', () => pool.end());
-  const connection = await openConnection(vhost.url, { heartbeat: 60, prefix: '', name: 'test', isForeign: true });
-  closers.push('connection', connection.close);
-  keepRawProperties(connection);
-  const channel: ConfirmChannel = await connection.model.createConfirmChannel();
-  for (const exchange of ['events', 'dlx']) await channel.assertExchange(exchange, 'direct');
-  for (const queue of ['brief.dlq', 'long.dlq']) await channel.assertQueue(queue);
-
-  const handled: unknown[] = [];
-  const config = defineConfig({
-    kinds: [
-      defineKind({ name: 'bill', data: Type.Object({ n: Type.Number() }), handle: (data) => void handled.push(data) }),
-      deadLettersOf('brief.dlq', { watch: '0s', errorHeader: 'error' }),
-      deadLettersOf('long.dlq', { watch: '1h' }),
-    ],
-  });
-  const env = {
-    RABBITMQ_URL: vhost.url,
-    RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
-    DESTINATION_DATABASE_URL: database.url,
-    ATTEMPT_LOG_URL: database.url,
-    DESK_SIGNING_SECRET: SIGNING_SECRET,
-    DESK_OPERATOR_PASSWORD: OPERATOR.password,
-    WEB_HTTP_PORT: '0',
-  };
-  for (const start of [startConsumer, startWeb]) {
-    const running = await start(config, { env, logger: silent });
-    closers.push(start.name, () => running.stop());
-  }
-  const letters = async (title: string) => {
-    const text = 'select * from ingestion.messages where starts_with(title, $1) order by title, error_message';
-    return (await pool.query<Letter>(text, [title])).rows;
-  };
-  const take = (queue: string) =>
-    eventually(async (): Promise<GetMessage> => (await channel.get(queue)) || Promise.reject(new Error('no message')));
-  return {
-    ...{ env, pool, channel, handled, take, letters, config, stop: () => closers.closeAll() },
-    /** Its dead letters only reach their queue if they still have the routing key of the producer. */
-    async declare(queue: string, deadLetterQueue: string, more: Options.AssertQueue = {}) {
-      await channel.assertQueue(queue, { deadLetterExchange: 'dlx', ...more });
-      await channel.bindQueue(queue, 'events', `to.${queue}`);
-      await channel.bindQueue(deadLetterQueue, 'dlx', `to.${queue}`);
-    },
-    async reject(queue: string) {
-      const message = await take(queue);
-      channel.reject(message, false);
-      return message;
-    },
-    untilLetters: (title: string, expected: Partial<Letter>[]) =>
-      eventually(async () => expect(await letters(title)).toMatchObject(expected)),
-    async redrive(title: string, maxDeadShare: number | null = null) {
-      const selection = { messageIds: (await letters(title)).map((letter) => letter.message_id) };
-      const command = { act: 'redrive', selection, actor: 'test', comment: null, rate: null, maxDeadShare } as const;
-      return (await startOperation(pool, command))?.id ?? '';
-    },
-  };
-}
+import { startSystem } from './system.fixture.ts';
 
 const typed = (type: string, value: unknown) => ({ '!': type, value });
 
@@ -138,7 +47,7 @@ for (const { title, broker } of eachBroker()) {
         return { ...split, headers: Object.fromEntries(split.headers?.filter(([name]) => name in headers) ?? []) };
       };
       expect(comparable(returned)).toEqual(comparable(sent));
-      expect(returned.properties.headers).toMatchObject({ 'x-original-CC': ['bystander'] });
+      expect(returned.properties.headers).toMatchObject({ CC: ['bystander'] });
       await system.untilLetters('exact', [{ state: 'stored' }]);
       expect(await messagesIn(system.env.RABBITMQ_URL, 'bystander')).toBe(0);
 
@@ -147,6 +56,131 @@ for (const { title, broker } of eachBroker()) {
       expect(await readOperation(system.pool, operation)).toMatchObject({ stored: 0, deadAgain: 1 });
       await system.redrive('exact');
       expect((await system.take('exact')).content.equals(body)).toBe(true);
+    });
+
+    /** Has the consumer of a queue reject a message, redrives it, and resolves with its delivery. */
+    async function roundTrip(queue: string) {
+      await system.reject(queue);
+      await system.untilLetters(queue, [{ state: 'dead' }]);
+      await system.redrive(queue);
+      return system.take(queue);
+    }
+    const EMPTY = Buffer.from('{}');
+
+    test('can be published to the exchange of their delivery, with exactly the permissions of the manual', async () => {
+      const { channel } = system;
+      await system.declare('billing', 'billing.dlq');
+      await system.declare('sibling', 'billing.dlq');
+      await channel.bindQueue('sibling', 'events', 'to.billing');
+      channel.publish('events', 'to.billing', EMPTY);
+      channel.ack(await system.take('sibling'));
+      const { fields } = await roundTrip('billing');
+      channel.publish(fields.exchange, fields.routingKey, Buffer.from('retry'));
+      channel.publish(fields.exchange, 'to.sibling', Buffer.from('event'));
+      expect((await system.take('billing')).content.toString()).toBe('retry');
+      expect((await system.reject('sibling')).content.toString()).toBe('event');
+
+      await system.untilLetters('sibling', [{ state: 'dead' }]);
+      const reason = expect.stringContaining('lacks permissions (write queue sibling)') as string;
+      expect(await system.requestRedrive('sibling', { dry_run: true })).toMatchObject({ refusals: [{ reason }] });
+      await system.redrive('sibling');
+      await system.untilLetters('sibling', [{ state: 'dead', error_message: reason }]);
+    });
+
+    test('survive a wait for a retry although they had expired in their queue', async () => {
+      const { channel } = system;
+      await channel.assertQueue('slow', { deadLetterExchange: '', deadLetterRoutingKey: 'brief.dlq' });
+      await channel.assertQueue('wait', { messageTtl: 0, deadLetterExchange: '', deadLetterRoutingKey: 'slow' });
+      channel.sendToQueue('slow', EMPTY, { expiration: '0', headers: { 'x-retry-count': 3, tenant: 7 } });
+      await system.untilLetters('slow', [{ state: 'dead' }]);
+      await system.redrive('slow');
+      const { content, fields, properties } = await system.take('slow');
+      expect(fields.exchange).toBe('');
+      expect(properties.headers).toEqual({
+        'x-retry-count': 0,
+        tenant: 7,
+        [LETTER_HEADER]: expect.any(String) as string,
+      });
+      channel.sendToQueue('wait', content, properties);
+      expect((await system.take('slow')).properties.headers).toMatchObject({ tenant: 7 });
+    });
+
+    test.each(['events', ''])(
+      'die again with exactly their old keys, if they came by CC through "%s"',
+      async (exchange) => {
+        const { channel } = system;
+        const queue = `copy.${exchange || 'default'}`;
+        const key = exchange ? `to.${queue}` : queue;
+        await system.declare(queue, 'brief.dlq');
+        await channel.bindQueue('brief.dlq', 'dlx', key);
+        await channel.assertQueue('unrelated');
+        await channel.bindQueue('unrelated', 'dlx', 'copy.events');
+        channel.publish(exchange, 'parcel.17.sent', EMPTY, { CC: key });
+        const first = await roundTrip(queue);
+        channel.reject(first, false);
+        await system.untilLetters(queue, [{ state: 'dead', cycle: 1 }]);
+        await system.redrive(queue);
+        const { fields } = await system.take(queue);
+        expect(fields).toMatchObject({ exchange: first.fields.exchange, routingKey: 'parcel.17.sent' });
+        expect(await messagesIn(system.env.RABBITMQ_URL, 'unrelated')).toBe(0);
+      },
+    );
+
+    test('return to returnTo each time that a listener of Spring AMQP reports them', async () => {
+      const { channel } = system;
+      await system.declare('listener', 'spring.dlq');
+      await channel.assertQueue('to.listener');
+      channel.publish('events', 'to.listener', EMPTY);
+      for (const [cycle, title] of ['spring.dlq', 'listener', 'listener'].entries()) {
+        const { fields, properties } = await system.take('listener');
+        expect(fields.routingKey).toBe('to.listener');
+        const route = { 'x-original-exchange': fields.exchange, 'x-original-routingKey': fields.routingKey };
+        const headers = { ...properties.headers, ...route, 'x-exception-message': 'closed' };
+        channel.sendToQueue('spring.dlq', EMPTY, { headers });
+        await system.untilLetters(title, [{ state: 'dead', cycle }]);
+        await system.redrive(title);
+      }
+      await system.untilLetters('listener', [{ state: 'stored' }]);
+      expect(await system.daysKept('listener')).toBe(30);
+    });
+
+    test('stay dead if their routing key is unknown, and the broker would drop them without it', async () => {
+      const { channel } = system;
+      await system.declare('keyless', 'brief.dlq');
+      await channel.bindQueue('keyless', 'events', 'second.key');
+      const headers = { 'NServiceBus.ExceptionInfo.Message': 'failed', 'NServiceBus.FailedQ': 'keyless' };
+      channel.sendToQueue('brief.dlq', EMPTY, { headers });
+      await system.untilLetters('keyless', [{ state: 'dead' }]);
+      await system.redrive('keyless');
+      await system.untilLetters('keyless', [{ error_message: expect.stringContaining('would drop it') as string }]);
+      await channel.bindQueue('brief.dlq', 'dlx', 'keyless');
+      await system.redrive('keyless');
+      await system.reject('keyless');
+      await system.untilLetters('keyless', [{ cycle: 2, error_message: 'a consumer of queue keyless rejected it' }]);
+    });
+
+    test('can be sent again for seven days, but only on request', async () => {
+      const { pool } = system;
+      const cleanUp = () => forgetBodies(pool, -60_000, new AbortController().signal);
+      await system.declare('twice', 'brief.dlq');
+      system.channel.publish('events', 'to.twice', Buffer.from('once more'));
+      await roundTrip('twice');
+      await system.untilLetters('twice', [{ state: 'stored' }]);
+      await cleanUp();
+      expect(await system.daysKept('twice')).toBe(7);
+      expect(await system.requestRedrive('twice', { dry_run: true })).toMatchObject({ count: 0 });
+      expect(await system.requestRedrive('twice', { again: true, dry_run: true })).toMatchObject({
+        count: 1,
+        refusals: [],
+      });
+      await system.requestRedrive('twice', { again: true });
+      expect((await system.take('twice')).content.toString()).toBe('once more');
+      await system.untilLetters('twice', [{ state: 'stored', cycle: 2 }]);
+
+      await pool.query(`update ingestion.message_bodies set kept_until = kept_until - interval '8 days'`);
+      await cleanUp();
+      expect(await system.daysKept('twice')).toBeUndefined();
+      expect(JSON.stringify(await system.requestRedrive('twice', { again: true }))).toContain('still has its body');
     });
 
     test('stop a canary if they die again, and that attempt is recorded', async () => {
@@ -189,6 +223,10 @@ for (const { title, broker } of eachBroker()) {
       system.channel.sendToQueue('brief.dlq', Buffer.from('{}'));
       await system.untilLetters('lost', [{ state: 'dead' }, { state: 'dead' }]);
       await system.untilLetters('brief.dlq', [{ state: 'dead' }]);
+      expect(await system.requestRedrive('lost', { dry_run: true })).toMatchObject({
+        ...{ count: 2, unchecked: 0 },
+        refusals: [{ reason: 'queue lost.missing does not exist', count: 1 }],
+      });
       await Promise.all([system.redrive('lost'), system.redrive('brief.dlq')]);
       const dead = (why: string) => ({ state: 'dead', error_message: expect.stringContaining(why) as string });
       await system.untilLetters('lost', [dead('lost.full rejected it'), dead('lost.missing does not exist')]);

@@ -1,19 +1,16 @@
 // Reads from the headers of a dead letter why it died, and in which queue.
+import type { Route } from '../../db/destination/sent-letters.ts';
 import { fieldsOf } from '../../messages/body.ts';
 
 type Headers = Readonly<Record<string, unknown>>;
 
-export interface Death {
+export interface Death extends Omit<Route, 'queue'> {
   message: string;
   stack?: string | undefined;
   /** The queue whose consumer gave up. */
   queue?: string | undefined;
-  /** The routing key with which the message had arrived there. */
-  routingKey?: string | undefined;
   /** The property that the broker removed when it dead-lettered the message. */
   expiration?: string | undefined;
-  /** The message is the broker's reason, because the consumer has not reported an error. */
-  isFromBroker: boolean;
   /** The headers say when it died, so they differ from those of any other death of the same message. */
   hasTime: boolean;
 }
@@ -26,7 +23,8 @@ export interface DeathOptions {
 }
 
 /** The error that a consumer has reported in the headers. */
-type Report = Partial<Record<'message' | 'stack' | 'queue' | 'routingKey' | 'time', string | undefined>>;
+type Report = Partial<Record<'message' | 'stack' | 'queue' | 'exchange' | 'routingKey' | 'time', string | undefined>> &
+  Pick<Route, 'basis'>;
 
 const textOf = (value: unknown): string | undefined =>
   (typeof value === 'string' && value.trim() !== '') || typeof value === 'number' ? String(value) : undefined;
@@ -37,11 +35,19 @@ const joined = (...parts: unknown[]): string | undefined =>
 /** `RepublishMessageRecoverer` does not name the queue, unless the message had come through the default exchange. */
 function spring(headers: Headers): Report {
   const stack = textOf(headers['x-exception-stacktrace']);
-  const routingKey = textOf(headers['x-original-routingKey']);
+  const [routingKey] = textsOf([headers['x-original-routingKey']]);
   // The stack begins with Spring's own wrapper, so the last cause says more.
   const root = stack && ([...stack.matchAll(/^Caused by: (.+)/gm)].at(-1)?.[1] ?? stack.split('\n', 1)[0]);
-  const queue = headers['x-original-exchange'] === '' ? routingKey : undefined;
-  return { message: textOf(headers['x-exception-message']) ?? root, stack, queue, routingKey };
+  const queue = headers['x-original-exchange'] === '' ? textOf(routingKey) : undefined;
+  const exchange = textOf(headers['x-original-exchange']);
+  return {
+    message: textOf(headers['x-exception-message']) ?? root,
+    stack,
+    queue,
+    basis: 'routingKey',
+    exchange,
+    routingKey,
+  };
 }
 
 /** MassTransit moves a message from `name` to `name_error`, or to `name_skipped` if no consumer wants its type. */
@@ -49,10 +55,12 @@ function massTransit(headers: Headers, deadLetterQueue: string): Report {
   const reason = textOf(headers['MT-Reason']);
   const address = textOf(headers['MT-Fault-InputAddress']);
   const skipped = reason === 'dead-letter' ? 'MassTransit skipped it, because no consumer handles its type' : undefined;
+  const named = address && queueOfAddress(address);
   return {
     message: skipped ?? joined(headers['MT-Fault-ExceptionType'], headers['MT-Fault-Message']),
     stack: textOf(headers['MT-Fault-StackTrace']),
-    queue: (address && queueOfAddress(address)) ?? (reason && /^(.+)_(?:error|skipped)$/.exec(deadLetterQueue)?.[1]),
+    basis: named ? 'named' : 'guess',
+    queue: named ?? (reason && /^(.+)_(?:error|skipped)$/.exec(deadLetterQueue)?.[1]),
     time: textOf(headers['MT-Fault-Timestamp']),
   };
 }
@@ -74,9 +82,14 @@ const nServiceBus = (headers: Headers): Report => ({
 });
 
 function rascal(headers: Headers): Report {
-  const { error, originalQueue, originalRoutingKey } = fieldsOf(headers.rascal);
+  const { error, originalQueue, originalExchange, originalRoutingKey } = fieldsOf(headers.rascal);
   const { code, message } = fieldsOf(error);
-  return { message: joined(code, message), queue: textOf(originalQueue), routingKey: textOf(originalRoutingKey) };
+  return {
+    message: joined(code, message),
+    queue: textOf(originalQueue),
+    exchange: textOf(originalExchange),
+    routingKey: textOf(originalRoutingKey),
+  };
 }
 
 function reportOf(headers: Headers, { deadLetterQueue, errorHeader }: DeathOptions): Report {
@@ -109,48 +122,39 @@ function describe({ reason, queue }: Record<string, unknown>): string {
   return `it was dead-lettered in ${where}`;
 }
 
-/** `headers` come from `plainHeaders`. `before` is the previous death of a message that was sent back. Never throws. */
-export function deathOf(
-  headers: Headers,
-  options: DeathOptions,
-  before?: { headers: Headers; isFromBroker: boolean },
-): Death {
+const textsOf = (list: unknown): string[] => (Array.isArray(list) ? list.filter((one) => typeof one === 'string') : []);
+
+/** `headers` come from `plainHeaders`. Never throws. */
+export function deathOf(headers: Headers, options: DeathOptions): Death {
   const entries = entriesOf(headers);
-  let report = reportOf(headers, options);
-  if (before && isLeftOver(report, entries, before, options)) report = {};
+  const report = reportOf(headers, options);
   // A message that waits for a retry expires in a queue without consumers. That queue is not where it died.
   const candidates = entries.filter(({ queue }) => report.queue === undefined || queue === report.queue);
   const entry = candidates.find(isGivenUp) ?? (report.message === undefined ? candidates[0] : undefined);
-  const keys = entry?.['routing-keys'];
-  const [key] = Array.isArray(keys) ? (keys as unknown[]) : [];
+  const [key, ...moreKeys] = textsOf(entry?.['routing-keys']);
+  const hasExpired = entry?.reason === 'expired';
   return {
     message: report.message ?? (entry ? describe(entry) : unexplained(options)),
     stack: report.stack,
     queue: report.queue ?? textOf(entry?.queue),
-    routingKey: report.routingKey ?? (typeof key === 'string' ? key : undefined),
+    basis: hasExpired ? 'expiry' : entry ? 'named' : (report.basis ?? 'named'),
+    routingKey: report.routingKey ?? key,
+    exchange: report.routingKey === undefined ? textOf(entry?.exchange) : report.exchange,
+    // Release 1.3.0 renamed the header when it sent a letter back.
+    cc: [...new Set([...moreKeys, ...textsOf(headers.CC ?? headers['x-original-CC'])])],
     // If it died because it expired, the operator who sends it back wants it processed all the same.
-    expiration: entry?.reason === 'expired' ? undefined : textOf(entry?.['original-expiration']),
-    isFromBroker: report.message === undefined,
+    expiration: hasExpired ? undefined : textOf(entry?.['original-expiration']),
     hasTime: entries.length > 0 || report.time !== undefined,
   };
 }
 
-/**
- * A message goes back with its error headers, so they are still there if the broker dead-letters it the next time. A consumer that has both
- * reported and rejected it before has probably done so again.
- */
-function isLeftOver(
-  report: Report,
-  entries: readonly Record<string, unknown>[],
-  before: { headers: Headers; isFromBroker: boolean },
-  options: DeathOptions,
-): boolean {
-  const earlier = entriesOf(before.headers);
-  return (
-    JSON.stringify(report) === JSON.stringify(reportOf(before.headers, options)) &&
-    JSON.stringify(entries) !== JSON.stringify(earlier) &&
-    (before.isFromBroker || !earlier.some(isGivenUp))
-  );
+/** Where a letter has died that we had sent along `sent`. We know that better than a guess from its headers. */
+export function routeAfter(sent: Route, { queue, basis, routingKey, exchange, cc }: Death): Route {
+  const known = { ...sent, basis: sent.basis ?? 'named' };
+  if (queue === undefined || basis !== 'named') return known;
+  return queue === sent.queue && routingKey === undefined
+    ? { ...known, basis }
+    : { queue, basis, routingKey, exchange, cc };
 }
 
 const unexplained = ({ errorHeader }: DeathOptions): string =>

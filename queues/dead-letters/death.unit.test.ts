@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { deathOf } from './death.ts';
+import { deathOf, routeAfter } from './death.ts';
 
 const options = { deadLetterQueue: 'billing_skipped', errorHeader: 'error' };
 const entry = (queue: string, reason: string, count = 1) => ({
@@ -73,9 +73,12 @@ test.each([
   expect(deathOf(headers, options)).toMatchObject(expected);
 });
 
-test('an error header is not the cause of a later death that the broker reports', () => {
-  const before = { headers: { error: 'no account' }, isFromBroker: false };
-  const headers = { ...before.headers, 'x-death': [entry('work', 'maxlen')] };
-  expect(deathOf(headers, options, before).message).toBe('it was dropped because queue work was full');
-  expect(deathOf(before.headers, options, before).message).toBe('no account');
+test('the queue to which a letter was sent wins over a guess, but not over the word of the broker', () => {
+  const sent = { queue: 'work', basis: 'named', routingKey: 'paid' } as const;
+  const after = (headers: Record<string, unknown>) => routeAfter(sent, deathOf(headers, options));
+  expect(after({ 'x-exception-message': 'no', 'x-original-exchange': '', 'x-original-routingKey': 'paid' })).toEqual(
+    sent,
+  );
+  expect(after({ 'x-death': [entry('wait', 'expired')] })).toEqual(sent);
+  expect(after({ 'x-death': [entry('next', 'rejected')] })).toMatchObject({ queue: 'next', routingKey: 'to.next' });
 });

@@ -1,4 +1,5 @@
 // The envelope keeps these parts of another program's dead letter, so that it can be sent back.
+import type { LetterHashes, Route } from '../../db/destination/sent-letters.ts';
 import { fieldsOf } from '../../messages/body.ts';
 import { type Metadata, receivedOf } from '../../messages/received.ts';
 
@@ -7,13 +8,7 @@ export interface KeptLetter extends Metadata {
   /** The body and the AMQP properties as they were on the wire, in Base64. */
   bytes: string;
   rawProperties: string;
-  death: {
-    queue?: string | undefined;
-    routingKey?: string | undefined;
-    expiration?: string | undefined;
-    isFromBroker: boolean;
-    hashes: { body: string; id: string | undefined; death: string };
-  };
+  death: Omit<Route, 'queue'> & { queue?: string | undefined; expiration?: string | undefined; hashes: LetterHashes };
 }
 
 export function keptLetterOf(body: unknown): KeptLetter | undefined {

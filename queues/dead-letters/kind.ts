@@ -93,4 +93,5 @@ const deadLettersPlugin: Plugin = {
     const load = async () => (await import('./send-back.ts')).createSendBack(kind, configuration);
     return { ...kind, handle: async (message, context) => (await (loading ??= load()))(message, context) };
   },
+  web: async () => (await import('./web.ts')).deadLettersPart,
 };

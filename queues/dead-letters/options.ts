@@ -13,13 +13,13 @@ export interface DeadLettersOptions {
   /** The header in which the other program writes its error. */
   errorHeader?: string;
   /**
-   * The queue to which a letter returns if its headers name none. A function decides for every letter: `diedIn` is the queue that the
+   * The queue to which a letter returns unless it is certain in which one it died. A function decides for every letter: `diedIn` is the queue that the
    * headers name, which is also used if it returns undefined.
    */
   returnTo?: ReturnTo;
   /** How long a letter that was sent back must not die again before it counts as stored. By default `10s`. */
   watch?: string;
-  /** How long letters stay after they were sent back or discarded. */
+  /** How long letters stay after they were sent back or discarded. `stored` is also how long they can be sent again, by default 7 days. */
   keep?: AnyKind['keep'];
 }
 

@@ -5,10 +5,11 @@ import { causeOf } from '../../messages/cause.ts';
 import { storableText } from '../../messages/failure.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../rabbitmq/connection.ts';
-import { type Management, managementOf } from '../../rabbitmq/management.ts';
+import type { Management } from '../../rabbitmq/management.ts';
 import { pause } from '../../runtime/abort.ts';
 import { incomingOf } from '../store.ts';
 import { deathOf } from './death.ts';
+import { managementOfQueue } from './lookups.ts';
 import { type OpenedQueue, withQueue } from './open.ts';
 import type { ImportOptions, ImportPreview } from './options.ts';
 
@@ -26,7 +27,7 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
   const { queue, signal = new AbortController().signal } = options;
   const preview: ImportPreview = { found, read: 0, hasDeliveryLimit: false, undecodable: 0, causes: [] };
   if (found === 0) return preview;
-  const management = foreign.url === undefined ? rabbitmq.replication.management : managementOf(foreign.url, '');
+  const management = managementOfQueue(foreign, rabbitmq);
   if (options.readQuorum !== true && (await mayLimitDeliveries(connection, queue, management)))
     return { ...preview, hasDeliveryLimit: true };
 

@@ -2,56 +2,50 @@
 import type { ConsumerConfiguration } from '../../consumer/configuration.ts';
 import { noteSending } from '../../db/destination/sent-letters.ts';
 import { InvalidMessageError, TransientError } from '../../messages/failure.ts';
-import type { SendingBack } from '../../messages/from.ts';
 import type { AnyKind } from '../../messages/kind.ts';
-import { metadataOf } from '../../messages/received.ts';
+import { retentionOf } from '../../messages/retention.ts';
 import { type HandlerContext, StepDone } from '../../messages/steps.ts';
-import { connectTo } from '../reader.ts';
-import { type KeptLetter, keptLetterOf } from './kept.ts';
+import { keptLetterOf } from './kept.ts';
 import { writeMark } from './letter.ts';
+import { planReturn } from './route.ts';
 import { createSender } from './sender.ts';
 
 /** The share of `HANDLER_TIMEOUT` after which the broker counts as unavailable. The timeout itself would cost an attempt. */
 const SHARE_OF_TIMEOUT = 2 / 3;
+/** How long a letter can be sent again unless its kind has `keep.stored`, in milliseconds. */
+const DEFAULT_KEEP = 7 * 24 * 3_600_000;
 
-export function createSendBack(
-  { name, reads, sendsBack }: AnyKind,
-  { rabbitmq, handlerTimeout }: ConsumerConfiguration,
-): AnyKind['handle'] {
+export function createSendBack(kind: AnyKind, { rabbitmq, handlerTimeout }: ConsumerConfiguration): AnyKind['handle'] {
+  const { name, reads, sendsBack, keep } = kind;
   if (!reads || !sendsBack) throw new TypeError(`kind "${name}" must be created by deadLettersOf`);
-  const { source } = reads.queue;
-  const connect = () => connectTo(reads.queue, rabbitmq, `consumer: sending back ${source}`);
-  const send = createSender(connect, `the broker of ${source}`, Math.ceil(handlerTimeout * SHARE_OF_TIMEOUT));
+  const sender = createSender(reads.queue, rabbitmq, Math.ceil(handlerTimeout * SHARE_OF_TIMEOUT));
+  const hasOwnKeep = keep === 'forever' || keep?.stored !== undefined;
+  const keepFor = sendsBack.watch + (hasOwnKeep ? retentionOf(new Map(), kind).stored : DEFAULT_KEEP);
+  const refuse = (why: string) => {
+    // The operator will now change something in the broker.
+    sender.clearCache();
+    return new TransientError(`it was not sent back: ${why}`);
+  };
 
   return async (message, { messageId, results, query, log }: HandlerContext) => {
     const letter = keptLetterOf(message);
     if (!letter || 'send' in results) return {};
-    const queue = targetOf(letter, sendsBack);
-    const { routingKey, expiration, hashes } = letter.death;
+    const broker = sender.begin();
+    const plan = await planReturn(letter, sendsBack, broker);
+    if ('refusal' in plan) throw refuse(plan.refusal);
+    const { route } = plan;
+    const { expiration, hashes } = letter.death;
     // This comes first, because the letter can die again before the broker has confirmed it.
-    const cycle = await noteSending(query, { messageId, hashes, route: { queue, routingKey } });
+    const cycle = await noteSending(query, { messageId, hashes, route }, keepFor);
     if (cycle === undefined) throw new InvalidMessageError('only a redrive sends a dead letter back');
-    const { refusal, warnings } = await send({
-      ...{ queue, routingKey, expiration },
+    const { refusal, warning } = await broker.send({
+      ...plan,
       rawProperties: Buffer.from(letter.rawProperties, 'base64'),
       body: Buffer.from(letter.bytes, 'base64'),
-      mark: writeMark(messageId, cycle),
+      changes: { mark: writeMark(messageId, cycle), cc: route.cc, expiration, errorHeader: sendsBack.errorHeader },
     });
-    if (refusal !== undefined) throw new TransientError(`it was not sent back: ${refusal}`);
-    for (const warning of warnings) log.warn({ queue }, `a dead letter was sent back, but ${warning}`);
-    return new StepDone('send', { queue }, sendsBack.watch);
+    if (refusal !== undefined) throw refuse(refusal);
+    if (warning !== undefined) log.warn({ queue: route.queue }, `a dead letter was sent back, but ${warning}`);
+    return new StepDone('send', { queue: route.queue }, sendsBack.watch);
   };
-}
-
-/** The option is applied only now, so that correcting it also helps the letters that are at the desk already. */
-function targetOf(letter: KeptLetter, { returnTo }: SendingBack): string {
-  const diedIn = letter.death.queue;
-  const queue: unknown =
-    typeof returnTo === 'function' ? (returnTo({ ...metadataOf(letter), diedIn }) ?? diedIn) : (diedIn ?? returnTo);
-  const refuse = (why: string) => new TransientError(`it was not sent back: ${why}. Set returnTo in deadLettersOf`);
-  if (queue === undefined) throw refuse('its headers do not name the queue in which it died');
-  if (typeof queue !== 'string' || queue === '' || Buffer.byteLength(queue) > 255)
-    throw refuse('the name of its queue is not a text of 1 to 255 bytes');
-  if (queue === letter.queue) throw refuse(`it would return to the dead-letter queue ${queue}`);
-  return queue;
 }

@@ -2,167 +2,162 @@
 import type { ConfirmChannel } from 'amqplib';
 import { Unavailable } from '../../messages/failure.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../rabbitmq/connection.ts';
-import {
-  headerValueOf,
-  joinProperties,
-  publishRaw,
-  splitProperties,
-  type SplitProperties,
-} from '../../rabbitmq/raw-properties.ts';
+import type { BrokerSettings } from '../../rabbitmq/declare.ts';
+import { joinProperties, publishRaw, splitProperties } from '../../rabbitmq/raw-properties.ts';
 import { reconnecting } from '../../rabbitmq/reconnect.ts';
 import { inTime } from '../../runtime/abort.ts';
-import { isDeliveryCount, LETTER_HEADER } from './letter.ts';
+import type { ForeignQueue } from '../queue.ts';
+import { connectTo } from '../reader.ts';
+import { cached, createLookups, type Lookups, managementOfQueue } from './lookups.ts';
+import { type Changes, propertiesFor } from './properties.ts';
+import { bindRedriveExchange, patternOf, type RedriveExchange } from './redrive-exchange.ts';
+import type { Plan } from './route.ts';
 
-export interface Return {
-  queue: string;
-  /** The routing key and the expiration that the message had in that queue, if they are known. */
-  routingKey: string | undefined;
-  expiration: string | undefined;
+interface Return extends Plan {
   rawProperties: Buffer;
   body: Buffer;
-  /** The value of our header. */
-  mark: string;
+  changes: Omit<Changes, 'keepsUser'>;
 }
 
-export interface Sent {
+interface Sent {
   /** Why the queue does not have the message. */
-  refusal?: string;
-  /** Describes each part of the message that had to be changed. */
-  warnings: string[];
+  refusal: string | undefined;
+  /** Describes a part of the message that had to be changed. */
+  warning?: string;
 }
 
-/** Milliseconds after which an unused connection is closed. Redrives are rare, and a handler is not told when its process stops. */
-const LINGER = 2_000;
-/** The number of routing keys whose lookup a connection remembers. */
-const MOST_KEYS = 1_000;
-
-/**
- * Returns a function that sends one message, and resolves once the broker has confirmed or refused it. It rejects with `Unavailable` if
- * that takes longer than `timeout` ms. The message may have arrived in that case.
- */
-export function createSender(connect: () => Promise<BrokerConnection>, service: string, timeout: number) {
-  const open = () => reconnecting(async () => sessionOf(await connect()));
-  let sessions = open();
-  let running = 0;
-  let idle: NodeJS.Timeout | undefined;
-  const close = () => {
-    void sessions.close();
-    sessions = open();
-  };
-  return async (letter: Return): Promise<Sent> => {
-    running += 1;
-    clearTimeout(idle);
-    const attempt = { hasEnded: false };
-    try {
-      const sending = sessions.use(async (session) => {
-        await session.isOpen;
-        return attempt.hasEnded || session.connection.isBlocked() ? 'blocked' : send(session, letter);
-      });
-      const sent = await inTime(sending, timeout);
-      if (sent === undefined) throw new Error(`it did not confirm a message within ${timeout} ms`);
-      if (sent === 'blocked') throw new Error('it blocks publishing because of a memory or disk alarm');
-      return sent;
-    } catch (error) {
-      throw new Unavailable(service, { cause: error });
-    } finally {
-      running -= 1;
-      attempt.hasEnded = true;
-      if (running === 0) idle = setTimeout(close, LINGER).unref();
-    }
-  };
+export interface Sender {
+  /**
+   * Returns the requests for one letter. They reject with `Unavailable` if they take longer than the timeout together. The letter may have
+   * arrived in that case.
+   */
+  begin(): Lookups & { send(letter: Return): Promise<Sent> };
+  clearCache(): void;
 }
 
 interface Session {
   connection: BrokerConnection;
   /** Channels without a message in flight. */
   channels: Set<ConfirmChannel>;
-  /** By routing key, whether no queue has that name. */
-  freeKeys: Map<string, Promise<boolean>>;
+  /** Resolves when the broker accepts messages. */
+  isOpen: Promise<unknown>;
+}
+
+interface Cache extends Lookups {
+  /** Resolves with the reason if the broker refuses. */
+  bind: (exchange: RedriveExchange, pattern: string) => Promise<string | undefined>;
   /** The values of `user_id` that the broker has refused. */
   refusedUsers: Set<string>;
-  /** Resolves when the broker accepts messages. */
-  isOpen?: Promise<unknown>;
+}
+
+/** Milliseconds after which an unused connection is closed. Redrives are rare, and a handler is not told when its process stops. */
+const LINGER = 2_000;
+
+/** `timeout` is in milliseconds. */
+export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, timeout: number): Sender {
+  const open = () =>
+    reconnecting(async () => sessionOf(await connectTo(queue, rabbitmq, `sending back ${queue.source}`)));
+  let sessions = open();
+  let caches = new WeakMap<Session, Cache>();
+  let running = 0;
+  let idle: NodeJS.Timeout | undefined;
+  const close = () => {
+    void sessions.close();
+    sessions = open();
+  };
+  const cacheOf = ({ connection }: Session): Cache => ({
+    // A letter may need two answers of the management API, and can do without them.
+    ...createLookups(connection, managementOfQueue(queue, rabbitmq), timeout / 4),
+    bind: cached((exchange, pattern) => bind(connection, exchange, pattern)),
+    refusedUsers: new Set(),
+  });
+
+  async function request<T>(deadline: number, work: (cache: Cache, session: Session) => Promise<T>): Promise<T> {
+    running += 1;
+    clearTimeout(idle);
+    try {
+      const working = sessions.use(async (session) => {
+        await session.isOpen;
+        if (session.connection.isBlocked()) return 'blocked';
+        if (performance.now() >= deadline) return undefined;
+        const cache = caches.get(session) ?? cacheOf(session);
+        caches.set(session, cache);
+        return { result: await work(cache, session) };
+      });
+      const done = await inTime(working, Math.max(0, deadline - performance.now()));
+      if (done === undefined) throw new Error(`it did not confirm a message within ${timeout} ms`);
+      if (done === 'blocked') throw new Error('it blocks publishing because of a memory or disk alarm');
+      return done.result;
+    } catch (error) {
+      throw new Unavailable(`the broker of ${queue.source}`, { cause: error });
+    } finally {
+      running -= 1;
+      if (running === 0) idle = setTimeout(close, LINGER).unref();
+    }
+  }
+
+  return {
+    begin() {
+      const deadline = performance.now() + timeout;
+      return {
+        consumersOf: (name) => request(deadline, (cache) => cache.consumersOf(name)),
+        routingOf: (name) => request(deadline, (cache) => cache.routingOf(name)),
+        missingPermissions: (through) => request(deadline, (cache) => cache.missingPermissions(through)),
+        send: (letter) => request(deadline, (cache, session) => send(session, cache, letter)),
+      };
+    },
+    clearCache: () => void (caches = new WeakMap()),
+  };
 }
 
 function sessionOf(connection: BrokerConnection): Session {
-  const session: Session = { connection, channels: new Set(), freeKeys: new Map(), refusedUsers: new Set() };
+  const channels = new Set<ConfirmChannel>();
   // During an alarm, the broker takes the first message of a connection without confirming it. That must not be a copy of a letter.
-  session.isOpen = publish(session, '', { routingKey: '', properties: joinProperties({}), body: Buffer.alloc(0) });
-  return session;
+  const empty = { exchange: '', routingKey: '', properties: joinProperties({}), body: Buffer.alloc(0) };
+  return { connection, channels, isOpen: publish({ connection, channels }, '', empty) };
 }
 
-async function send(session: Session, letter: Return): Promise<Sent> {
-  const { queue, routingKey = queue, body } = letter;
-  const warnings: string[] = [];
-  const keepsKey = routingKey !== queue && (await isFree(session, routingKey));
-  if (routingKey !== queue && !keepsKey)
-    warnings.push(`its routing key is now ${queue}, because ${routingKey} may be the name of another queue`);
+async function send(session: Session, { bind, refusedUsers }: Cache, letter: Return): Promise<Sent> {
+  const { route, through, body, changes } = letter;
+  const { queue, routingKey = queue } = route;
+  const unbound = through && (await bind(through, patternOf(routingKey)));
+  if (unbound !== undefined) return { refusal: unbound };
   const properties = splitProperties(letter.rawProperties);
   const user = properties.userId?.toString();
   const publishAs = (keepsUser: boolean) =>
     publish(session, queue, {
-      routingKey: keepsKey ? routingKey : queue,
-      properties: joinProperties(propertiesFor(letter, properties, { keepsKey, keepsUser })),
+      exchange: through?.name ?? '',
+      routingKey,
+      properties: joinProperties(propertiesFor(properties, { ...changes, keepsUser })),
       body,
     });
-  if (user === undefined || !session.refusedUsers.has(user)) {
+  if (user === undefined || !refusedUsers.has(user)) {
     const refusal = await publishAs(true);
-    if (user === undefined || !refusal?.includes('user_id property')) return { ...(refusal && { refusal }), warnings };
-    session.refusedUsers.add(user);
+    if (user === undefined || !refusal?.includes('user_id property')) return { refusal };
+    refusedUsers.add(user);
   }
-  warnings.push(`its user_id ${user} is now in a header. To keep it, give our RabbitMQ user the tag impersonator`);
-  const refusal = await publishAs(false);
-  return { ...(refusal && { refusal }), warnings };
+  const warning = `its user_id ${user} is now in a header. To keep it, give our RabbitMQ user the tag impersonator`;
+  return { refusal: await publishAs(false), warning };
 }
 
-/**
- * The default exchange routes a message to the queues that its routing key and its headers `CC` and `BCC` name, and removes `BCC`. So a
- * message can keep its routing key, on which its consumer and the bindings of its dead-letter exchange may depend.
- */
-function propertiesFor(
-  { queue, expiration, mark }: Return,
-  given: SplitProperties,
-  { keepsKey, keepsUser }: { keepsKey: boolean; keepsUser: boolean },
-): SplitProperties {
-  const { userId, headers = [], ...others } = given;
-  const added: [string, Buffer][] = [[LETTER_HEADER, headerValueOf(mark)]];
-  if (keepsKey) added.push(['BCC', headerValueOf([queue])]);
-  if (userId && !keepsUser) added.push(['x-original-user-id', headerValueOf(userId)]);
-  for (const [name, value] of headers) if (name === 'CC') added.push(['x-original-CC', value]);
-  const dropped = ['CC', 'BCC', ...added.map(([name]) => name)];
-  return {
-    ...(expiration !== undefined && /^\d{1,20}$/.test(expiration) && { expiration: Buffer.from(expiration) }),
-    ...others,
-    ...(userId && keepsUser && { userId }),
-    headers: [...headers.filter(([name]) => !dropped.includes(name) && !isDeliveryCount(name)), ...added],
-  };
-}
+const bind = (connection: BrokerConnection, exchange: RedriveExchange, pattern: string): Promise<string | undefined> =>
+  onChannel(connection, (channel) => bindRedriveExchange(channel, exchange, pattern)).then(
+    () => undefined,
+    (error: unknown) => {
+      if (error instanceof Error && replyCodeOf(error) !== undefined) return refusalOf(error);
+      throw error;
+    },
+  );
 
-/** Whether it is certain that no queue has this name. */
-function isFree({ connection, freeKeys }: Session, routingKey: string): Promise<boolean> {
-  if (routingKey === '') return Promise.resolve(true);
-  if (Buffer.byteLength(routingKey) > 255) return Promise.resolve(false);
-  if (freeKeys.size > MOST_KEYS) freeKeys.clear();
-  const answer =
-    freeKeys.get(routingKey) ??
-    onChannel(connection, (channel) => channel.checkQueue(routingKey)).then(
-      () => false,
-      (error: unknown) => {
-        if (replyCodeOf(error) === undefined) throw error;
-        // A queue whose node is down has the same code, but another text.
-        return replyCodeOf(error) === 404 && String(error).includes('no queue');
-      },
-    );
-  freeKeys.set(routingKey, answer);
-  return answer;
-}
+const refusalOf = ({ message }: Error): string =>
+  `the broker refused it: ${/with message "(.*)"$/s.exec(message)?.[1] ?? message}`;
 
 /**
  * Resolves with the reason if the broker refuses the message, and rejects if the connection fails. A channel carries one message at a time,
  * because some refusals close it without saying which message was meant.
  */
 async function publish(
-  { connection, channels }: Session,
+  { connection, channels }: Pick<Session, 'connection' | 'channels'>,
   queue: string,
   message: Parameters<typeof publishRaw>[1],
 ): Promise<string | undefined> {
@@ -176,7 +171,7 @@ async function publish(
     const onReturn = () => (isReturned = true);
     const onError = (error: Error) => {
       hasEnded = true;
-      resolve(`the broker refused it: ${/with message "(.*)"$/s.exec(error.message)?.[1] ?? error.message}`);
+      resolve(refusalOf(error));
     };
     const onClose = () => {
       hasEnded = true;

@@ -3,15 +3,14 @@ import type { ConsumeMessage } from 'amqplib';
 import { readMessages } from '../../db/destination/messages.ts';
 import { type LetterHashes, type NextDeath, readSentLetters, settleDeaths } from '../../db/destination/sent-letters.ts';
 import { type Arrival, arrivalOf, type Incoming } from '../../messages/arrival.ts';
-import { parsedOfKept } from '../../messages/body.ts';
 import { namesOf } from '../../messages/kind.ts';
 import { type KeptMessage, messageAfter } from '../../messages/message.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
 import { recordInQueue } from '../../rabbitmq/attempt-records.ts';
 import { rawPropertiesOf } from '../../rabbitmq/raw-properties.ts';
 import { incomingOf, receiveAll, type Stored, type StoreOptions } from '../store.ts';
-import { type Death, deathOf } from './death.ts';
-import { type KeptLetter, keptLetterOf } from './kept.ts';
+import { type Death, deathOf, routeAfter } from './death.ts';
+import type { KeptLetter } from './kept.ts';
 import { deadOf, hashesOf, readMark } from './letter.ts';
 import { type Candidate, recognize, type Seen } from './recognize.ts';
 
@@ -20,6 +19,7 @@ interface Letter extends Omit<Seen, 'isStored'> {
   delivery: ConsumeMessage;
   incoming: Incoming;
   arrival: Arrival;
+  death: Death;
 }
 
 type Sent = Candidate & { row: KeptMessage };
@@ -48,7 +48,10 @@ export async function storeLetters(
 function letterOf(delivery: ConsumeMessage, options: StoreOptions): Letter {
   const incoming = incomingOf(delivery, options.kind, options);
   const headers = incoming.metadata.headers ?? {};
-  const death = deathOf(headers, deathOptionsOf(options));
+  const death = deathOf(headers, {
+    deadLetterQueue: options.queueName,
+    errorHeader: options.kind.sendsBack?.errorHeader,
+  });
   const hashes = hashesOf(delivery);
   // A message ID alone could merge different letters, and without one, two equal deliveries may be two messages.
   const key = hashes.id === undefined ? undefined : hashes.death;
@@ -56,16 +59,11 @@ function letterOf(delivery: ConsumeMessage, options: StoreOptions): Letter {
   return { delivery, incoming, arrival, hashes, death, mark: readMark(headers) };
 }
 
-const deathOptionsOf = ({ kind, queueName }: StoreOptions) => ({
-  deadLetterQueue: queueName,
-  errorHeader: kind.sendsBack?.errorHeader,
-});
-
 function deadIncoming(delivery: ConsumeMessage, incoming: Incoming, death: Death, hashes: LetterHashes): Incoming {
-  const { queue, routingKey, expiration, isFromBroker } = death;
+  const { queue, basis, exchange, routingKey, cc, expiration } = death;
   const metadata: Omit<KeptLetter, 'bytes'> = {
     ...incoming.metadata,
-    death: { queue, routingKey, expiration, isFromBroker, hashes },
+    death: { queue, basis, exchange, routingKey, cc, expiration, hashes },
     rawProperties: rawPropertiesOf(delivery).toString('base64'),
   };
   // The data is only there to be shown at the desk, so a body that is not JSON is not an error.
@@ -107,7 +105,7 @@ async function sortOut(
     unrecorded.push(row);
     if (verdict.is === 'duplicate') arrivals.push({ ...letter.arrival, messageId, formerIds: [] });
     else if (deaths.has(messageId)) open.push(letter);
-    else deaths.set(messageId, { ...nextDeathOf(letter, verdict.letter, options), letter });
+    else deaths.set(messageId, { ...nextDeathOf(letter, verdict.letter), letter });
   }
 
   const recording = { kinds, maxAttemptsOf: () => 1, record: recordInQueue(publish, attemptLogTtl) };
@@ -124,15 +122,12 @@ async function sortOut(
   return { arrivals, open };
 }
 
-function nextDeathOf({ delivery, incoming, hashes }: Letter, { row, route }: Sent, options: StoreOptions): NextDeath {
+function nextDeathOf({ delivery, incoming, hashes, death: found }: Letter, { row, route: sent }: Sent): NextDeath {
   const { messageId: id, source } = row;
-  const body = row.body();
-  const kept = body && keptLetterOf(parsedOfKept(id, body));
-  const earlier = kept && { headers: kept.headers ?? {}, isFromBroker: kept.death.isFromBroker };
-  const found = deathOf(incoming.metadata.headers ?? {}, deathOptionsOf(options), earlier);
-  const { queue = route.queue, routingKey = queue === route.queue ? route.routingKey : undefined } = found;
-  const death = { ...found, queue, routingKey };
+  const route = routeAfter(sent, found);
+  const { message, stack, expiration, hasTime } = found;
+  const death = { message, stack, expiration, hasTime, ...route };
   const arrived = arrivalOf({ ...deadIncoming(delivery, incoming, death, hashes), id, source });
   const dead = arrived.dead ?? { ...deadOf(death), title: undefined };
-  return { before: row, arrived, dead, hashes, route: { queue, routingKey } };
+  return { before: row, arrived, dead, hashes, route };
 }

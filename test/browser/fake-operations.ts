@@ -4,12 +4,12 @@ import { ApiError } from '../../apis/http/errors.ts';
 import type { HttpServer } from '../../apis/http/http-server.ts';
 import {
   DiscardCommand,
-  DryRunAnswer,
   EditCommand,
   editOf,
   RedriveCommand,
   RestoreCommand,
 } from '../../apis/web/dead-letters/commands.ts';
+import { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
 import {
   Operation,
   OperationMessagePage,

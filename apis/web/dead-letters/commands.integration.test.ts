@@ -8,7 +8,8 @@ import { kindsOf } from '../../../messages/kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { installedBroker, messagesIn } from '../../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../../http/errors.ts';
-import { DryRunAnswer, registerCommands } from './commands.ts';
+import { registerCommands } from './commands.ts';
+import { DryRunAnswer } from './dry-run.ts';
 import { bodyOf, createDeskWithLetters, kinds, openGuard, serve } from './letters.fixture.ts';
 import { Operation, OperationMessagePage, OperationPage, registerOperations } from './operations.ts';
 

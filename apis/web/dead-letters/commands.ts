@@ -3,7 +3,6 @@ import {
   type Command,
   type Edit,
   type EditRefusal,
-  previewCommand,
   readStates,
   type Selection,
   startEdit,
@@ -13,7 +12,6 @@ import { readMessages, withLargeBody } from '../../../db/destination/messages.ts
 import { TAKES } from '../../../db/destination/operations.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { claimedMessageId, fieldsOf, isBodyError, MAX_BODY_BYTES, parsedOfKept } from '../../../messages/body.ts';
-import { causeUnder } from '../../../messages/cause.ts';
 import { type Hide, maskOf, restoreHidden } from '../../../messages/hide.ts';
 import type { AnyKind, Kinds } from '../../../messages/kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
@@ -22,10 +20,10 @@ import { type Received, receivedOf } from '../../../messages/received.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Services } from '../services.ts';
-import { byKind, sumOf } from '../by-kind.ts';
+import { dryRun, DryRunAnswer } from './dry-run.ts';
 import { LetterFilter, readLetterFilter } from './filter.ts';
 import { bodyOf, onDestination, plainText } from '../requests.ts';
-import { MessageParams, named, shown, strict, Uuid } from '../schemas.ts';
+import { MessageParams, strict, Uuid } from '../schemas.ts';
 import { Operation, shownOperation } from './operations.ts';
 import { groupOfLetter } from './placements.ts';
 
@@ -69,6 +67,13 @@ export const RedriveCommand = strict('RedriveCommand', {
       },
     ),
   ),
+  again: Type.Optional(
+    Type.Boolean({
+      description:
+        'Selects among the letters that were sent back to another program and count as stored, instead of the dead letters. ' +
+        'The times of a filter then apply to when they were stored.',
+    }),
+  ),
   comment,
   dry_run,
 });
@@ -83,24 +88,6 @@ const COMMANDS = [
   { act: 'discard', body: DiscardCommand, summary: 'Discard dead letters, with a reason' },
   { act: 'restore', body: RestoreCommand, summary: 'Restore discarded letters' },
 ] as const;
-
-/** The response to a dry run. */
-export const DryRunAnswer = named('DryRunAnswer', {
-  count: Type.Integer({ description: 'Number of selected dead letters.' }),
-  sources: Type.Array(Type.Object({ source: Type.String(), count: Type.Integer() })),
-  kinds: Type.Array(
-    Type.Object({
-      kind: Type.String(),
-      count: Type.Integer(),
-      sends_back: Type.Boolean({
-        description: 'True if a redrive sends these messages back to the queues in which they died.',
-      }),
-    }),
-  ),
-  causes: Type.Array(Type.Object({ cause_key: Type.String(), cause: Type.String(), count: Type.Integer() }), {
-    description: 'The 20 most frequent causes.',
-  }),
-});
 
 export const EditCommand = strict('EditCommand', {
   body: Type.Object(
@@ -137,7 +124,7 @@ const bodyLimit = 2 * MAX_BODY_BYTES;
 /** `POST /v0/dead-letters/redrive`, `discard`, `restore`, `rebuild` and `{message_id}/edit` start operations. */
 export function registerCommands(
   app: HttpServer,
-  { kinds, deskPool: pool, guard }: Pick<Services, 'kinds' | 'deskPool' | 'guard'>,
+  { kinds, deskPool: pool, guard, env }: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env'>,
 ): void {
   const onRequest = guard.requireRole('operator');
   const start = (command: Command) =>
@@ -158,22 +145,16 @@ export function registerCommands(
         comment: 'reason' in asked ? plainText('reason', asked.reason) : plainText('comment', asked.comment),
         rate: 'rate' in asked ? (asked.rate ?? null) : null,
         maxDeadShare: 'canary' in asked ? (asked.canary.max_dead_share ?? 0) : null,
+        again: 'again' in asked && asked.again,
       };
+      if (command.again && (command.selection.filter?.cause_key ?? command.selection.filter?.reason))
+        throw invalidRequest(
+          'Letters that were sent back have no cause or reason. Select them by kind, title or time.',
+        );
       if (asked.dry_run !== true) return reply.code(202).send(await start(command));
       const givenUp = new AbortController();
       reply.raw.once('close', () => givenUp.abort());
-      const { causes, ...counted } = await onDestination(() =>
-        previewCommand(pool, act, command.selection, givenUp.signal),
-      );
-      return {
-        ...counted,
-        kinds: byKind(counted.kinds, kinds).map(([kind, own]) => ({
-          kind,
-          count: sumOf(own, 'count'),
-          sends_back: kinds.get(kind)?.sendsBack !== undefined,
-        })),
-        causes: causes.map((cause) => ({ ...shown(cause), cause: causeUnder(cause.causeKey, cause) })),
-      };
+      return onDestination(() => dryRun(command, { kinds, pool, env, logger: request.log }, givenUp.signal));
     });
   }
 
@@ -223,7 +204,11 @@ function selectionOf(asked: Static<typeof selection>, kinds: Kinds): Selection {
   );
 }
 
-async function nothingFits(pool: Pool, { act, selection }: Command, kinds: Kinds): Promise<ApiError> {
+async function nothingFits(pool: Pool, { act, selection, again }: Command, kinds: Kinds): Promise<ApiError> {
+  if (again) {
+    const which = 'a letter of deadLettersOf that was sent back, counts as stored and still has its body';
+    return new ApiError(400, 'NOTHING_SELECTED', `Only ${which} can be sent again, and none is selected.`);
+  }
   if ('filter' in selection) {
     return new ApiError(
       400,
@@ -239,7 +224,10 @@ async function nothingFits(pool: Pool, { act, selection }: Command, kinds: Kinds
       `None of these messages exists. Check the IDs.${retentionHint(kinds, 'them')}`,
     );
   const message = `To ${act} letters, they have to be ${TAKES[act]}, but these are ${states.sort().join(', ')}.`;
-  return new ApiError(409, 'LETTER_STATE', message);
+  const maySendAgain =
+    act === 'redrive' && states.includes('stored') && [...kinds.values()].some((kind) => kind.sendsBack);
+  const hint = maySendAgain ? ' To send the letter of another program once more, use the option "again".' : '';
+  return new ApiError(409, 'LETTER_STATE', message + hint);
 }
 
 function refusalOf(messageId: string, cycle: number, refusal: EditRefusal): ApiError {

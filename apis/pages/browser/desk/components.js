@@ -11,7 +11,7 @@ import { ask } from '../view/request.js';
 /**
  * `scope` and `inWords` describe the selected dead letters and their filter to the user.
  * @typedef {{ kind: 'redrive' | 'discard' | 'restore', selection: RedriveCommand['selection'], scope: string,
- *   inWords?: readonly string[], onStarted?: () => void }} Command
+ *   again?: boolean, inWords?: readonly string[], onStarted?: () => void }} Command
  */
 
 /** @typedef {import('../view/page.js').Page<import('../text/desk-texts.js').DeskTexts>} DeskPage */

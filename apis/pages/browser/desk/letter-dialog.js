@@ -44,6 +44,12 @@ export function createLetterDialog(page, loadLine) {
   /** @param {LetterDetails} letter */
   function actions(letter) {
     const { state, message_id: id } = letter;
+    const command = { selection: { message_ids: [id] }, scope: text('scope.this') };
+    if (state === 'stored' && letter.sends_back && letter.body)
+      return html`<div class="letter-actions cluster">
+        ${operatorButton(page, 'redrive', () => page.openCommand({ ...command, kind: 'redrive', again: true }))}
+        <p class="note wide">${text('letter.send-again')}</p>
+      </div>`;
     if ((state !== 'dead' && state !== 'discarded') || letter.reason === 'canceled' || letter.reason === 'erased')
       return nothing;
     const edit = () => operatorButton(page, 'edit', () => void openEdit(page, letter), { className: 'is-primary' });
@@ -53,8 +59,7 @@ export function createLetterDialog(page, loadLine) {
     </button>`;
     return html`
       <div class="letter-actions cluster">
-        ${state === 'dead' && !letter.sends_back ? edit() : nothing}
-        ${commandButtons(page, state, { selection: { message_ids: [id] }, scope: text('scope.this') })}
+        ${state === 'dead' && !letter.sends_back ? edit() : nothing} ${commandButtons(page, state, command)}
         ${letter.sends_back ? html`<p class="note wide">${text('letter.sends-back')}</p>` : nothing}
         ${reason && html`<p class="note wide">${reason} ${page.session.current() === undefined ? logIn : nothing}</p>`}
       </div>

@@ -12,7 +12,7 @@ import { extension } from './extension.js';
 /** @import { Command, Desk, LetterDetails } from './components.js' */
 /** @import { Values } from '../view/forms.js' */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/commands.ts').RedriveCommand>} RedriveCommand */
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/commands.ts').DryRunAnswer>} DryRunAnswer */
+/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dry-run.ts').DryRunAnswer>} DryRunAnswer */
 
 /** Errors that no edit can resolve. @type {Set<string | undefined>} */
 const IN_VAIN = new Set(['LETTER_IS_COPY', 'ORDER_STORED', 'STEPS_DONE']);
@@ -25,7 +25,7 @@ function whyNotStarted({ text: texts }, error) {
 }
 
 /** @param {Desk} page @param {Command} command */
-export function openCommand(page, { kind, selection, scope, inWords = [], onStarted }) {
+export function openCommand(page, { kind, selection, again, scope, inWords = [], onStarted }) {
   page.addTexts(commandTexts);
   const { formats } = page;
   const { text, count } = page.text;
@@ -41,7 +41,7 @@ export function openCommand(page, { kind, selection, scope, inWords = [], onStar
     form.draw();
     try {
       // The API requires a reason for a discard even in a dry run, which runs before the user has entered one.
-      const wanted = { selection, dry_run: true, ...(isDiscard && { reason: '–' }) };
+      const wanted = { selection, again, dry_run: true, ...(isDiscard && { reason: '–' }) };
       counted = /** @type {DryRunAnswer} */ (await page.withLogin(() => post(path, wanted)));
     } catch (error) {
       failure = text('dry-run.failed', { why: whyItFailed(error, page.text) });
@@ -62,10 +62,13 @@ export function openCommand(page, { kind, selection, scope, inWords = [], onStar
     const kinds = counted.kinds.map((of) => [foreignText(of.kind), formats.number(of.count)]);
     const sentBack =
       kind === 'redrive' ? counted.kinds.reduce((sum, of) => sum + (of.sends_back ? of.count : 0), 0) : 0;
+    const refusals = (counted.refusals ?? []).map((of) => [foreignText(of.reason), formats.number(of.count)]);
     const number = text('letters.title');
     return html`
       <p><strong class="big">${formats.number(counted.count)}</strong> ${count(`${kind}.would`, counted.count)}</p>
       ${sentBack > 0 ? html`<p class="firm">${count('redrive.sends-back', sentBack)}</p>` : nothing}
+      ${refusals.length > 0 ? table([text('dry-run.refusals'), number], refusals) : nothing}
+      ${counted.unchecked ? hint(count('dry-run.unchecked', counted.unchecked)) : nothing}
       <div class="pair" ?hidden=${counted.count === 0}>
         ${table([text('dry-run.sources'), number], sources)} ${table([text('dry-run.causes'), number], causes)}
         ${kinds.length > 1 ? table([text('dry-run.kinds'), number], kinds) : nothing}
@@ -127,6 +130,7 @@ export function openCommand(page, { kind, selection, scope, inWords = [], onStar
     async send({ rate, share, comment }) {
       await page.startOperation(path, {
         selection,
+        again,
         [isDiscard ? 'reason' : 'comment']: comment?.trim() || undefined,
         rate: rate ? Number(rate) : undefined,
         canary: hasCanary ? { max_dead_share: Number(share) / 100 } : undefined,

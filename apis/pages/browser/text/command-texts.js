@@ -9,6 +9,11 @@ export const commandTexts = {
   'dry-run.sources': ['By source', 'Por origem'],
   'dry-run.kinds': ['By kind', 'Por tipo'],
   'dry-run.causes': ['By cause', 'Por causa'],
+  'dry-run.refusals': ['Cannot be sent back, and will stay dead', 'Não podem ser devolvidas e continuarão mortas'],
+  'dry-run.unchecked': [
+    '{n} {message was|messages were} not checked. There are too many, or the broker is unavailable.',
+    '{n} {mensagem não foi verificada|mensagens não foram verificadas}. São muitas, ou o broker está indisponível.',
+  ],
   'dry-run.frozen': [
     'Messages that die from now on are not included.',
     'Mensagens que morrerem a partir de agora não entram.',

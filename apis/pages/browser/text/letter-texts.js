@@ -25,6 +25,10 @@ export const letterTexts = {
   'letter.routing_key': ['Routing key', 'Chave de roteamento'],
   'letter.download': ['Download', 'Baixar'],
   'letter.download.failed': ['The download failed: {why}', 'Não foi possível baixar: {why}'],
+  'letter.send-again': [
+    'The other program may have processed it. Redrive it only if that program has lost it.',
+    'O outro programa pode tê-la processado. Reenvie-a apenas se ele a perdeu.',
+  ],
   'letter.sends-back': [
     'This message belongs to another program. A redrive sends it back, unchanged, to the queue in which it died.',
     'Esta mensagem pertence a outro programa. O reenvio a devolve, sem alterações, à fila em que morreu.',
