@@ -29,7 +29,9 @@ function readFilter(text: string, earlier: string | undefined): string {
 
 /** The API checks a date, and this machine's clock decides when a duration began. */
 const readTime = (text: string, earlier: string | undefined): string =>
-  /^\d{4}-/.test(readFilter(text, earlier)) ? text : new Date(Date.now() - readDuration(text)).toISOString();
+  /^\d{4}-/.test(readFilter(text, earlier))
+    ? text
+    : new Date(Math.max(0, Date.now() - readDuration(text))).toISOString();
 
 function readShare(text: string): number {
   const share = /^\d*\.?\d+%?$/.test(text) ? Number.parseFloat(text) / (text.endsWith('%') ? 100 : 1) : NaN;

@@ -1,5 +1,6 @@
-// What all commands that ask the web process share. It loads nothing else before a command runs, so that --help answers at once.
+// What all commands that ask the web process share. It loads no client before a command runs, so that --help answers at once.
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { isDuration, parseDuration } from '../runtime/configuration.ts';
 import type { Terminal, WebOptions } from './desk/terminal.ts';
 
 export type { WebOptions };
@@ -43,12 +44,9 @@ export function readCount(text: string): number {
   throw new InvalidArgumentError('It must be a whole number of at least 1.');
 }
 
-const MILLISECONDS: Record<string, number> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
-
 /** Converts a duration such as `90s` or `7d` to milliseconds. */
 export function readDuration(text: string): number {
-  const [, count, unit = ''] = /^(\d{1,5})([smhd])$/.exec(text) ?? [];
-  if (count !== undefined) return Number(count) * (MILLISECONDS[unit] ?? 0);
+  if (isDuration(text)) return parseDuration(text);
   throw new InvalidArgumentError('It must be a duration such as 30s, 15m, 1h or 7d.');
 }
 

@@ -1,5 +1,5 @@
 import type { Lane, Rate } from '../messages/lanes.ts';
-import { backoffDelay } from '../runtime/abort.ts';
+import { backoffDelay, MAX_TIMER } from '../runtime/abort.ts';
 
 /** Milliseconds between attempts to reach a service that is unavailable. */
 export const PROBES = { shortest: 1_000, longest: 30_000 };
@@ -88,7 +88,7 @@ export function createGate<Item>(options: {
     const milliseconds = starts?.nextIn() ?? 0;
     if (milliseconds > 0) {
       clearTimeout(rateTimer);
-      rateTimer = setTimeout(startNext, milliseconds);
+      rateTimer = setTimeout(startNext, Math.min(milliseconds, MAX_TIMER));
     }
     return milliseconds === 0;
   };

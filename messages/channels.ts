@@ -1,6 +1,6 @@
 // The channels in the option `notify`. The web process sends to them (apis/web/notifications/).
 import { fieldsOf } from './body.ts';
-import { DURATION_PATTERN, faultOfDuration, parseDuration } from '../runtime/configuration.ts';
+import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
 import { faultOfOptions, optionsOf } from '../runtime/options.ts';
 import { isSecret, isStandardSecret } from '../runtime/signatures.ts';
 
@@ -68,7 +68,7 @@ export function faultsOfChannels(notify: unknown, isKind: (name: string) => bool
 function faultsOfValues(options: unknown, isKind: (name: string) => boolean): string[] {
   const { every = '15m', name = 'default', kinds } = fieldsOf(options);
   const faults: string[] = [];
-  if (typeof every !== 'string' || !new RegExp(DURATION_PATTERN).test(every) || faultOfDuration(every, '10s', '24h'))
+  if (typeof every !== 'string' || !isDuration(every) || faultOfDuration(every, '10s', '24h'))
     faults.push('every must be a duration from 10s to 24h, such as 15m');
   if (typeof name !== 'string' || !/^[\w-]{1,63}$/.test(name))
     faults.push('name must consist of up to 63 letters, digits, _ and -');

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import { parseDuration } from '../runtime/configuration.ts';
+import { isDuration, parseDuration, parseTime } from '../runtime/configuration.ts';
 
 export type FailureKind =
   'transient' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed' | 'canceled' | 'erased';
@@ -68,14 +68,23 @@ export class RetryLater extends StacklessError {
   readonly delay: number;
   readonly scope: HoldOptions['scope'];
 
-  /** `delay` is a duration such as `30s`, or the value of a `Retry-After` header: seconds or a date. Throws a `RangeError` for other texts. */
-  constructor(delay: string, message?: string, options?: HoldOptions);
-  constructor(delay: string, options: HoldOptions);
-  constructor(delay: string, second?: string | HoldOptions, third?: HoldOptions) {
-    const [message = `the handler asked for another attempt after ${delay}`, options] =
+  /**
+   * `delay` is a duration such as `30s`, a number of seconds, or a point in time: a `Date`, an HTTP date, ISO 8601 with a time zone, or a Unix
+   * time. Throws a `RangeError` for other texts. A delay of more than a year is shortened, and the message says so.
+   */
+  constructor(delay: string | Date, message?: string, options?: HoldOptions);
+  constructor(delay: string | Date, options: HoldOptions);
+  constructor(delay: string | Date, second?: string | HoldOptions, third?: HoldOptions) {
+    const text = delay instanceof Date ? delay.toISOString() : delay;
+    const [message = `the handler asked for another attempt after ${text}`, options] =
       typeof second === 'object' ? [undefined, second] : [second, third];
-    super(message, options);
-    this.delay = Math.min(LONGEST_DELAY, millisecondsOf(delay));
+    const wanted = parseRetryAfter(text);
+    if (wanted === undefined)
+      throw new RangeError(
+        `"${text}" is not a duration or a time: give RetryLater a text such as 30s, 1 hour or 2027-03-01T09:00:00Z, or a Date`,
+      );
+    super(wanted > MAX_TIME_AHEAD ? `${message} (shortened to a year, the longest delay)` : message, options);
+    this.delay = Math.min(MAX_TIME_AHEAD, wanted);
     this.scope = scopeOf(options);
   }
 }
@@ -100,10 +109,22 @@ export class Unavailable extends StacklessError {
 /** In milliseconds, 49 days: the longest delay that the delayed-message exchange of RabbitMQ supports. */
 export const LONGEST_DELAY = 2 ** 32 - 1;
 
-function millisecondsOf(delay: string): number {
-  if (/^\s*\d+(\.\d+)?\s*$/.test(delay)) return Math.round(Number(delay) * 1_000);
-  const time = /^[A-Z][a-z]{2,8}, /.test(delay) ? Date.parse(delay) : NaN;
-  return Number.isNaN(time) ? parseDuration(delay) : Math.max(0, time - Date.now());
+/** How far ahead a message can be due, in milliseconds: a year, with room for a leap day and for clocks that differ. */
+export const MAX_TIME_AHEAD = parseDuration('367d');
+
+/** As a delay, this many seconds would be 31 years. As a Unix time, they are in 2001. */
+const MIN_UNIX_TIME = 1e9;
+
+/** Converts a duration, a number of seconds or a point in time to milliseconds from `now`. Returns undefined for other texts. */
+export function parseRetryAfter(text: string, now = Date.now()): number | undefined {
+  if (isDuration(text)) return parseDuration(text);
+  let time: number;
+  if (/^\s*-?\d+(\.\d+)?\s*$/.test(text)) {
+    const count = Number(text);
+    // Some services give their Unix times in milliseconds.
+    time = count >= MIN_UNIX_TIME * 1_000 ? count : count * 1_000 + (count < MIN_UNIX_TIME ? now : 0);
+  } else time = /^[A-Z][a-z]{2,8}, /.test(text) ? Date.parse(text) : parseTime(text);
+  return Number.isNaN(time) ? undefined : Math.max(0, Math.round(time - now));
 }
 
 /** In characters. */

@@ -45,7 +45,7 @@ test.each<[string, object, object, RegExp]>([
   ['mail', { to: 5 }, {}, /data\.to must be string/],
   ['mail', { to: '' }, {}, /the function group/],
   ['mail', { to, text: 'x'.repeat(300_000) }, {}, /the limit is 262144/],
-  ['mail', { to }, { delay: '2y' }, /delay must be/],
+  ['mail', { to }, { delay: '2 months' }, /delay must be/],
   ['mail', { to }, { dealy: '1h' }, /Did you mean delay/],
   ['mail', { to }, { key: 5 }, /key must be a text/],
 ])('a mistake is refused at the call (%#)', (kind, data, options, error) => {

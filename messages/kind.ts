@@ -180,7 +180,7 @@ export interface LaneOptions {
   name?: string;
   /** The largest number of handlers that a consumer runs at the same time. By default, one for each message in flight. */
   concurrency?: number;
-  /** The largest number of handlers that a consumer starts per second, minute or hour, such as `50/s`, `1000/m` or `10000/h`. */
+  /** The largest number of handlers that a consumer starts in a period, such as `50/s`, `100/10s` or `1000/d`. */
   rate?: string;
   /** The limits of the lane for all consumers together. */
   total?: LimitOptions;
@@ -200,7 +200,7 @@ export interface RetryOptions {
   jitter?: number;
 }
 
-/** How long finished messages stay in the destination. Each time is `forever`, or a number with a unit, such as `30d`, `12h`, `5m` or `90s`. */
+/** How long finished messages stay in the destination. Each time is `forever`, or a duration such as `30d`, `12h`, `5m` or `90s`. */
 export interface KeepOptions {
   /** For messages that have succeeded. */
   stored?: string | undefined;

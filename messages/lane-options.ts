@@ -1,4 +1,6 @@
 // Reads and checks the options of a kind that concern its lane.
+import { isDeepStrictEqual } from 'node:util';
+import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
 import { faultOfOptions, isSynchronous } from '../runtime/options.ts';
 import type { AnyKind, LaneOptions, LimitOptions } from './kind.ts';
 
@@ -13,7 +15,6 @@ export interface Rate {
   milliseconds: number;
 }
 
-const MILLISECONDS: Record<string, number> = { s: 1_000, m: 60_000, h: 3_600_000 };
 const NAME = /^[\w.-]{1,100}$/;
 const LIMITS = ['concurrency', 'rate'] as const;
 const SHARED = ['total', 'perGroup'] as const;
@@ -30,8 +31,17 @@ export const limitsOf = (all: readonly (LimitOptions | undefined)[]): Limits => 
 });
 
 function rateOf(text: string | undefined): Rate | undefined {
-  const [, starts, unit = ''] = /^([1-9]\d{0,6})\/([smh])$/.exec(text ?? '') ?? [];
-  return starts === undefined ? undefined : { starts: Number(starts), milliseconds: MILLISECONDS[unit] ?? 1_000 };
+  const [, starts, per = ''] = /^([1-9]\d{0,6}) ?\/ ?(.+)$/.exec(text ?? '') ?? [];
+  const period = /^[a-z]+$/.test(per) ? `1${per}` : per;
+  if (!isDuration(period) || faultOfDuration(period, '1ms', '1y')) return undefined;
+  return { starts: Number(starts), milliseconds: parseDuration(period) };
+}
+
+/** Writes a rate with the largest unit that fits, such as `1000/d` or `100/10s`. */
+export function formatRate({ starts, milliseconds }: Rate): string {
+  const unit = ['d', 'h', 'm', 's'].find((one) => milliseconds % parseDuration(`1${one}`) === 0) ?? 'ms';
+  const count = milliseconds / parseDuration(`1${unit}`);
+  return `${starts}/${count === 1 ? '' : count}${unit}`;
 }
 
 /** Returns the first mistake in the options of a single kind. */
@@ -58,7 +68,7 @@ function faultOfLimits(path: string, { concurrency, rate }: LimitOptions): strin
   if (concurrency !== undefined && !(Number.isInteger(concurrency) && concurrency > 0))
     return `${path}.concurrency must be an integer of at least 1`;
   if (rate !== undefined && rateOf(rate) === undefined)
-    return `${path}.rate must be a number per second, minute or hour, such as 50/s, 1000/m or 10000/h, and not "${rate}"`;
+    return `${path}.rate must be a number per duration of up to a year, such as 50/s, 100/10s or 1000/d, and not "${rate}"`;
   return undefined;
 }
 
@@ -96,6 +106,9 @@ export function faultOfSharing(kind: AnyKind, lane: string, users: readonly AnyK
 }
 
 const differ = (a: LimitOptions = {}, b: LimitOptions = {}): boolean =>
-  LIMITS.some((name) => a[name] !== undefined && b[name] !== undefined && a[name] !== b[name]);
+  LIMITS.some(
+    (name) =>
+      a[name] !== undefined && b[name] !== undefined && !isDeepStrictEqual(limitsOf([a])[name], limitsOf([b])[name]),
+  );
 
 const orderOf = ({ ordered, onDead = 'block' }: AnyKind): string => (ordered ? onDead : 'none');

@@ -52,7 +52,7 @@ test('all mistakes are reported at once', () => {
     new RegExp(
       [
         'kind "a": lane.concurrency must be an integer of at least 1',
-        'kind "b": lane.rate must be a number per second, minute or hour, such as 50/s.* and not "50"',
+        'kind "b": lane.rate must be a number per duration of up to a year, such as 50/s.* and not "50"',
         'kind "c": the name of a lane .* "a lane".*',
         'kind "e": another kind sets a different concurrency or rate for lane "shared".*',
       ].join('\n'),
@@ -107,7 +107,7 @@ test.each([
   [{ lane: { perGroup: { rate: '5/s' } } }, 'no kind of lane "primary" has groups'],
   [{ group, ordered: true, lane: { perGroup: { concurrency: 2 } } }, 'an ordered group runs one message at a time'],
   [{ lane: { total: { rat: '5/s' } } }, 'lane.total.rat is not an option. Did you mean rate?'],
-  [{ lane: { total: { rate: '5' } } }, 'lane.total.rate must be a number per second'],
+  [{ lane: { total: { rate: '5' } } }, 'lane.total.rate must be a number per duration'],
   [{ lane: { total: 5 } }, 'lane.total must be an object'],
   [{ lane: { name: 'x', total: { concurrency: 2 } } }, 'another kind sets a different total for lane "x"'],
   [{ group, lane: 'x' }, 'both need the same ordered and onDead'],

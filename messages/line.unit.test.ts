@@ -55,7 +55,7 @@ test.each([
 
 test.each([
   [{ delay: '1h', at: new Date() }, 'both set'],
-  [{ delay: '3 days' }, 'delay must be'],
+  [{ delay: '3 months' }, 'delay must be'],
   [{ delay: 5_000 as unknown as string }, 'delay must be'],
   [{ delay: '400d' }, 'delay is more than a year ahead'],
   [{ at: '2027-03-01T09:00:00' }, 'with a time zone'],

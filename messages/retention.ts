@@ -1,6 +1,5 @@
 // Reads and checks the option `keep` of a project and of its kinds.
-import ms, { type StringValue } from 'ms';
-import { ConfigurationError, parseDuration, readConfiguration } from '../runtime/configuration.ts';
+import { ConfigurationError, isDuration, parseDuration, readConfiguration } from '../runtime/configuration.ts';
 import { faultOfOptions } from '../runtime/options.ts';
 import { consumerSettings, webSettings } from '../runtime/settings.ts';
 import { fieldsOf } from './body.ts';
@@ -8,7 +7,6 @@ import type { AnyKind, KeepOptions, Kinds, ProjectKeepOptions } from './kind.ts'
 import { ordinaryRouteOf } from './plugin.ts';
 
 const FOREVER = 'forever';
-const DURATION = /^[1-9]\d{0,8}(s|m|h|d)$/;
 /** RabbitMQ refuses a longer expiration. */
 const LONGEST = '3650d';
 const OF_KIND = ['stored', 'discarded'] as const;
@@ -20,7 +18,7 @@ export type Retention = Record<keyof KeepOptions, number>;
 const textOf = (keep: ProjectKeepOptions | typeof FOREVER | undefined, field: keyof ProjectKeepOptions) =>
   keep === FOREVER ? FOREVER : keep?.[field];
 
-const millisecondsOf = (text = FOREVER): number => (text === FOREVER ? Infinity : ms(text as StringValue));
+const millisecondsOf = (text = FOREVER): number => (text === FOREVER ? Infinity : parseDuration(text));
 
 /** The retention of a kind, or that of the project if no kind is given. */
 export function retentionOf({ keep }: Kinds, kind?: AnyKind): Retention {
@@ -74,9 +72,11 @@ function faultsOfFields(keep: unknown, fields: readonly string[]): string[] {
   if (fault !== undefined) return [fault];
   return Object.entries(fieldsOf(keep)).flatMap(([field, text]) => {
     if (text === undefined || text === FOREVER) return [];
-    if (typeof text !== 'string' || !DURATION.test(text))
-      return `keep.${field} must be '${FOREVER}', or a number with the unit d, h, m (minutes) or s, such as '30d'`;
-    return millisecondsOf(text) > ms(LONGEST) ? `keep.${field} must be at most '${LONGEST}', or else '${FOREVER}'` : [];
+    if (typeof text !== 'string' || !isDuration(text) || parseDuration(text) < 1_000)
+      return `keep.${field} must be '${FOREVER}', or a duration of at least 1s, such as '30d'`;
+    return millisecondsOf(text) > parseDuration(LONGEST)
+      ? `keep.${field} must be at most '${LONGEST}', or else '${FOREVER}'`
+      : [];
   });
 }
 

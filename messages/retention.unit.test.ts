@@ -42,8 +42,8 @@ test.each([
   ['30d', "keep must be 'forever', or an object"],
   [{ store: '30d' }, 'keep.store is not an option. Did you mean stored?'],
   [{ dead: '30d' }, 'dead letters stay'],
-  [{ stored: 30 }, "keep.stored must be 'forever', or a number with the unit"],
-  [{ stored: '0d' }, "keep.stored must be 'forever', or a number with the unit"],
+  [{ stored: 30 }, "keep.stored must be 'forever', or a duration of at least 1s"],
+  [{ stored: '0d' }, "keep.stored must be 'forever', or a duration of at least 1s"],
   [{ discarded: '4000d' }, "keep.discarded must be at most '3650d'"],
 ])('keep: %j is refused', (keep, fault) => {
   expect(() => kindsWith(keep)).toThrow(fault);

@@ -60,7 +60,7 @@ function faultOf({ attempts, delays, jitter }: RetryOptions): string | undefined
 /** Milliseconds before attempt number `next`. `random` returns a number from 0 to 1. */
 export function delayBefore(next: number, { delays, jitter }: RetryPolicy, random: () => number = Math.random): number {
   const delay = delays[next - 2] ?? delays.at(-1) ?? 0;
-  return jitter === 0 ? delay : Math.min(LONGEST_DELAY, Math.round(delay * (1 + jitter * (2 * random() - 1))));
+  return jitter === 0 ? delay : Math.round(delay * (1 + jitter * (2 * random() - 1)));
 }
 
 /** All delays in milliseconds after which messages of these kinds are retried. */

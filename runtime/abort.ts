@@ -86,7 +86,11 @@ export function backoffDelay(
   return Math.round(full * (1 - random() / 4));
 }
 
+/** In milliseconds, almost 25 days. Node fires a longer timer at once. */
+export const MAX_TIMER = 2 ** 31 - 1;
+
 /** Waits for `milliseconds` or until `signal` is aborted. Never rejects. */
 export async function pause(milliseconds: number, signal: AbortSignal): Promise<void> {
-  await sleep(milliseconds, undefined, { signal }).catch(() => undefined);
+  await sleep(Math.min(milliseconds, MAX_TIMER), undefined, { signal }).catch(() => undefined);
+  if (milliseconds > MAX_TIMER && !signal.aborted) await pause(milliseconds - MAX_TIMER, signal);
 }

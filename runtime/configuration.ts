@@ -144,19 +144,27 @@ function faultOf(url: string, schemes: string): string | undefined {
   return hostname.includes(',') ? 'has a comma in its host: every URL in a list needs its own scheme' : undefined;
 }
 
-export const DURATION_PATTERN = '^[0-9]{1,9}(ms|s|m|h)$';
+// Units are lowercase, because 1M could mean a month. Helm checks these patterns, too, so they must also be valid in Go.
+const UNIT = '(millisecond|msec|second|sec|minute|min|hour|hr|day|week|year)s?|ms|[smhdwy]';
+const PART = `[0-9]{1,12}(\\.[0-9]{1,9})? ?(${UNIT})`;
+const DURATION = `\\s*(${PART}\\s*)+`;
+export const DURATION_PATTERN = `^${DURATION}$`;
+export const DURATIONS_PATTERN = `^${DURATION}(,${DURATION})*$`;
 const MATCHES = new RegExp(DURATION_PATTERN);
+const PARTS = new RegExp(PART, 'g');
 
-/** Converts a duration such as `10s` to milliseconds. Throws a `RangeError` if the text is not a duration. */
+export const isDuration = (text: unknown): boolean => typeof text === 'string' && MATCHES.test(text);
+
+/** Converts a duration such as `10s`, `1 hour` or `6m0s` to whole milliseconds. Throws a `RangeError` if the text is not a duration. */
 export function parseDuration(text: string): number {
-  if (!MATCHES.test(text))
-    throw new RangeError(`"${text}" is not a duration: write a number and a unit, such as 250ms, 10s, 2m or 1h`);
-  return ms(text as StringValue);
+  if (!isDuration(text))
+    throw new RangeError(`"${text}" is not a duration: write a number and a unit, such as 250ms, 10s, 1h30m or 2 days`);
+  return Math.round([...text.matchAll(PARTS)].reduce((sum, [part]) => sum + ms(part as StringValue), 0));
 }
 
 /** Explains why a duration is out of range. Returns undefined if it is not. Texts that are not durations are checked elsewhere. */
 export function faultOfDuration(text: string, shortest: string, longest: string): string | undefined {
-  if (!MATCHES.test(text)) return undefined;
+  if (!isDuration(text)) return undefined;
   const isWithin = parseDuration(text) >= parseDuration(shortest) && parseDuration(text) <= parseDuration(longest);
   return isWithin ? undefined : `must be from ${shortest} to ${longest}`;
 }
@@ -164,6 +172,16 @@ export function faultOfDuration(text: string, shortest: string, longest: string)
 /** Converts a comma-separated list of durations to milliseconds. Throws a `RangeError` that quotes the invalid entry. */
 export function parseDurations(list: string): number[] {
   return list.split(',').map((entry) => parseDuration(entry.trim()));
+}
+
+const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:?\d\d)?)$/;
+
+/** Reads a time in ISO 8601, or returns NaN. `Date.parse` alone would take a time without a zone as local, and February 30 as a day in March. */
+export function parseTime(text: string): number {
+  const day = TIME.exec(text)?.[1];
+  const midnight = new Date(`${day}T00:00Z`);
+  const exists = day !== undefined && !Number.isNaN(midnight.getTime()) && midnight.toISOString().startsWith(day);
+  return exists ? Date.parse(text.replace(' ', 'T').replace(/([+-]\d\d)$/, '$1:00')) : NaN;
 }
 
 /** A number of bytes as Kubernetes writes it, such as 500M or 1.5Gi. A final B is allowed. */

@@ -1,6 +1,7 @@
 // What a command needs to ask the web process, and to show the answer to a person or a program.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createWebClient, EXIT, type WebClient, WebError, webUrlIn } from '../../apis/web/client.ts';
+import { pause } from '../../runtime/abort.ts';
 import { readProjectSettings, readRunningSettings } from '../../runtime/data-folder.ts';
 import { createProgress } from '../../runtime/progress.ts';
 import { overriding } from '../../runtime/released-names.ts';
@@ -118,14 +119,14 @@ export function createTerminal(web: WebClient, { json = false, url }: WebOptions
         }
       };
       process.once('SIGINT', interrupt);
-      const timer = timeout === undefined ? undefined : setTimeout(interrupt, Math.min(timeout, 2 ** 31 - 1));
+      if (timeout !== undefined) void pause(timeout, stop.signal).then(interrupt);
       let hasEnded: unknown;
       try {
         hasEnded = await Promise.race([interrupted, poll()]);
         return last;
       } finally {
         process.off('SIGINT', interrupt);
-        clearTimeout(timer);
+        stop.abort();
         progress.clear();
         if (hasEnded !== true) note(onInterrupt);
       }

@@ -1,5 +1,6 @@
 import Type, { type Static } from 'typebox';
 import { type LaneState, pauseLane, readLanes } from '../../../db/destination/lanes.ts';
+import { formatRate } from '../../../messages/lane-options.ts';
 import { type Lane as KnownLane, laneOf, type Limits as KnownLimits } from '../../../messages/lanes.ts';
 import { intakeQueue, laneQueue } from '../../../rabbitmq/topology.ts';
 import { shareReading } from '../../../runtime/abort.ts';
@@ -148,11 +149,9 @@ export function registerLanes(app: HttpServer, services: LaneServices): void {
   }
 }
 
-const UNITS: Record<number, string> = { 1_000: 's', 60_000: 'm', 3_600_000: 'h' };
-
 const shownLimits = ({ concurrency, rate }: KnownLimits) => ({
   concurrency: concurrency === Infinity ? null : concurrency,
-  rate: rate ? `${rate.starts}/${UNITS[rate.milliseconds] ?? `${rate.milliseconds}ms`}` : null,
+  rate: rate ? formatRate(rate) : null,
 });
 
 const shownLine = (

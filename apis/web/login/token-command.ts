@@ -1,11 +1,10 @@
 // The command `token`. Like `desk-user`, it works through the database, so the first token needs no login.
 import { userInfo } from 'node:os';
-import ms, { type StringValue } from 'ms';
 import { type ApiToken, listTokens } from '../../../db/destination/api-tokens.ts';
 import { USER_NAME } from '../../../db/destination/users.ts';
 import { isDatabaseError } from '../../../db/errors.ts';
 import { createPool, type Pool } from '../../../db/pool.ts';
-import { ConfigurationError, readConfiguration } from '../../../runtime/configuration.ts';
+import { ConfigurationError, isDuration, parseDuration, readConfiguration } from '../../../runtime/configuration.ts';
 import { CodedError, createLogger, inColumns } from '../../../runtime/logger.ts';
 import { destinationSettings } from '../../../runtime/settings.ts';
 import { createToken, revokeToken } from './tokens.ts';
@@ -48,8 +47,8 @@ export async function printNewToken(
     throw new ConfigurationError(
       `"${name}" is not a valid name. Use 1 to 63 letters, digits and . _ @ -, starting with a letter or digit.`,
     );
-  const lifetime = /^\d{1,9}[smhdwy]$/.test(expires) ? ms(expires as StringValue) : 0;
-  if (lifetime <= 0 || lifetime > ms('10y'))
+  const lifetime = isDuration(expires) ? parseDuration(expires) : 0;
+  if (lifetime <= 0 || lifetime > parseDuration('10y'))
     throw new ConfigurationError('--expires must be a number and a unit, such as 12h, 90d or 1y, and at most 10y.');
   const expiresAt = new Date(Date.now() + lifetime);
   const token = await withTokens(env, (pool, actor) => createToken(pool, { name, role, expiresAt }, actor));

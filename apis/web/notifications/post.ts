@@ -2,6 +2,7 @@
 import { unescape } from 'node:querystring';
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import { fieldsOf } from '../../../messages/body.ts';
+import { parseRetryAfter } from '../../../messages/failure.ts';
 import { follow } from '../../../runtime/abort.ts';
 import { isSecret, signatureOf, standardKeyOf } from '../../../runtime/signatures.ts';
 import type { Report } from './report.ts';
@@ -88,16 +89,11 @@ async function explanationIn({ ok, body }: Response, { type }: ConfiguredChannel
 
 function failureOf({ status, headers }: Response, explanation: string): Posted {
   const problem = `the receiver responded with status ${status}${explanation}`;
-  const retryAfter = parseRetryAfter(headers.get('retry-after'), Date.now());
+  const wanted = parseRetryAfter(headers.get('retry-after') ?? '');
+  const retryAfter = wanted && Math.min(wanted, LONGEST_RETRY_AFTER);
   if (status >= 500 || [408, 425, 429].includes(status)) return { outcome: 'unavailable', problem, retryAfter };
   if (status < 400)
     return { outcome: 'refused', problem: `${problem}. Redirects are not followed, so use the final URL` };
   const outcome = [400, 413, 422].includes(status) ? 'rejected' : 'refused';
   return { outcome, problem: `${problem}. Check the URL of the channel, and its secret if it has one`, retryAfter };
-}
-
-/** Converts seconds or a date to milliseconds from `now`. */
-function parseRetryAfter(header: string | null, now: number): number | undefined {
-  const wait = /^\d+(\.\d+)?$/.test(header ?? '') ? Number(header) * 1_000 : Date.parse(header ?? '') - now;
-  return Number.isNaN(wait) ? undefined : Math.min(Math.max(0, Math.ceil(wait)), LONGEST_RETRY_AFTER);
 }

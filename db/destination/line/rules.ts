@@ -99,6 +99,7 @@ const BURST_TIME = 100;
 
 /** The spacing leaves room for the burst, so that no period has more starts than the rate allows. */
 function pacingOf({ starts, milliseconds }: Rate): { burst: number; spacing: number } {
-  const burst = Math.ceil((starts * BURST_TIME) / milliseconds);
+  // The burst is taken from the steady rate, so it must stay a small part of a short period.
+  const burst = Math.ceil((starts * Math.min(BURST_TIME, milliseconds / 10)) / milliseconds);
   return { burst, spacing: Math.ceil((milliseconds * 1_000) / (starts - burst + 1)) };
 }
