@@ -3,7 +3,7 @@
 import type { VerifyOptions, VerifyReport } from './apis/verify/command.ts';
 import type { RepublishOptions, RepublishReport } from './apis/verify/republish.ts';
 import { type Config, environmentOf, environmentOfSource } from './config/define.ts';
-import { environmentFor, environmentForSource, type StartOptions } from './config/start-options.ts';
+import { configFor, environmentFor, environmentForSource, type StartOptions } from './config/start-options.ts';
 import type { StoreSteps } from './db/migrate-stores.ts';
 import type { Finding } from './doctor/finding.ts';
 import type { Kinds } from './messages/kind.ts';
@@ -75,13 +75,13 @@ export type RunningWeb = RunningServer & { intake?: Address };
 export async function startConsumer(config: Config, options: StartOptions = {}): Promise<RunningConsumer> {
   const { consumerService } = await import('./consumer/process.ts');
   const env = environmentFor(config, options);
-  return embed(consumerService(env, config.kinds, config.listeners, forConsumer(config)), options);
+  return embed(consumerService(env, config.kinds, config.listeners, forConsumer(configFor(config, options))), options);
 }
 
 /** Starts the web process inside your application, on a port of its own. See `startConsumer`. */
 export async function startWeb(config: Config, options: StartOptions = {}): Promise<RunningWeb> {
   const { webService } = await import('./apis/web/process.ts');
-  return embed(webService(environmentFor(config, options), config.kinds, config), options);
+  return embed(webService(environmentFor(config, options), config.kinds, configFor(config, options)), options);
 }
 
 export type { HostUser };
@@ -104,14 +104,18 @@ export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env'> {
 export async function deskPlugin(app: object, options: DeskOptions): Promise<void> {
   const { mountWeb } = await import('./apis/web/mount.ts');
   // The types of the package must not need those of Fastify.
-  mountWeb(app as Parameters<typeof mountWeb>[0], { ...options, env: environmentFor(options.config, options) });
+  mountWeb(app as Parameters<typeof mountWeb>[0], {
+    ...options,
+    config: configFor(options.config, options),
+    env: environmentFor(options.config, options),
+  });
 }
 
 /** Starts one of the sources in the config inside your application. See `startConsumer`. */
 export async function startSource(config: Config, name: string, options: StartOptions = {}): Promise<RunningServer> {
   const { sourceService } = await import('./apis/source/process.ts');
   const env = environmentForSource(config, name, options);
-  return embed(sourceService(env, config.kinds, originOf(config, name), config.warnings), options);
+  return embed(sourceService(env, config.kinds, originOf(config, name), configFor(config, options).warnings), options);
 }
 
 const embed = async <Handle extends object>(service: Service<Handle>, options: StartOptions) =>

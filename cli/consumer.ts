@@ -1,11 +1,11 @@
 import { Command } from 'commander';
-import { openProject } from './project.ts';
+import { openProjectForProcess } from './project.ts';
 
 export const consumer = new Command('consumer')
   .description('runs a consumer, which processes messages; start several to process more at once')
   .option('--lanes <names>', 'processes only these lanes, separated by commas, such as payments')
   .action(async ({ lanes }: { lanes?: string }) => {
-    const { env, config } = await openProject();
+    const { env, config } = await openProjectForProcess();
     if (lanes !== undefined) env.LANES = lanes;
     const program = (await import('../released/clone.ts')).findOwnConsumer();
     if (program === undefined) return (await import('../index.ts')).runConsumer(env, config);

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { loadProjectSettings } from '../runtime/data-folder.ts';
+import { loadProjectSettings } from '../config/project-settings.ts';
 
 export const deskUser = new Command('desk-user')
   .description('manages the users of the dead-letter desk')

@@ -1,6 +1,7 @@
 import { styleText } from 'node:util';
 import { Command } from 'commander';
 import type { Config } from '../config/define.ts';
+import { readDotEnv } from '../config/project-settings.ts';
 import type { Finding } from '../doctor/finding.ts';
 import { openProject } from './project.ts';
 
@@ -12,7 +13,13 @@ export const doctor = new Command('doctor')
     '\nChanges nothing. Exit code: 0 if there are no problems, 1 if something has to be fixed. Warnings do not count.',
   )
   .action(async ({ json = false }: { json?: boolean }) => {
-    const findings = await examineProject();
+    const ofFile = readDotEnv().warnings.map((message): Finding => ({
+      subject: 'settings',
+      check: 'settings',
+      status: 'warning',
+      message,
+    }));
+    const findings = [...ofFile, ...(await examineProject())];
     const ok = findings.every(({ status }) => status !== 'problem');
     process.stdout.write(json ? `${JSON.stringify({ ok, findings }, undefined, 2)}\n` : textOf(findings));
     process.exitCode = ok ? 0 : 1;
@@ -33,7 +40,7 @@ const NO_CONFIG: Config = {
 async function examineProject(): Promise<Finding[]> {
   const { runDoctor } = await import('../doctor/doctor.ts');
   try {
-    const { env, config } = await openProject();
+    const { env, config } = await openProject(false, { isQuiet: true });
     return await runDoctor(env, config);
   } catch (error) {
     if (!(error instanceof Error && 'code' in error && error.code === 'CONFIGURATION_INVALID')) throw error;

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { loadProjectSettings } from '../runtime/data-folder.ts';
+import { loadProjectSettings } from '../config/project-settings.ts';
 
 export const logs = new Command('logs')
   .description('follows the logs of the system that start runs')

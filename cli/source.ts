@@ -1,13 +1,13 @@
 import { Command } from 'commander';
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { openProject } from './project.ts';
+import { openProjectForProcess } from './project.ts';
 
 export const source = new Command('source')
   .description('runs the API of a source system, which publishes the rows of its tables')
   .argument('[name]', 'name of the source in the config (default: the setting SYSTEM)')
   .action(async (name: string | undefined) => {
     const ownDatabase = process.env.SOURCE_DATABASE_URL;
-    const { env, config } = await openProject();
+    const { env, config } = await openProjectForProcess();
     const system = name ?? env.SYSTEM ?? '';
     const { attached } = config.sources[system] ?? {};
     if (attached && !attached.url)

@@ -21,7 +21,7 @@ export const start = new Command('start')
 
 /** `start --watch` runs this command after each change. */
 export const describeConfig = new Command('describe-config').action(async () => {
-  const { config } = await openProject(true);
+  const { config } = await openProject(true, { isQuiet: true });
   const watch = await import('../local/watch.ts');
   process.stdout.write(watch.describeConfig(config), () => process.exit(0));
 });

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { loadProjectSettings } from '../runtime/data-folder.ts';
+import { loadProjectSettings } from '../config/project-settings.ts';
 
 export const stop = new Command('stop')
   .description('stops the system that start runs, from another terminal; keeps the data')

@@ -1,6 +1,6 @@
 import { Command, Option } from 'commander';
+import { loadProjectSettings } from '../config/project-settings.ts';
 import type { ApiToken } from '../db/destination/api-tokens.ts';
-import { loadProjectSettings } from '../runtime/data-folder.ts';
 
 function load() {
   loadProjectSettings();

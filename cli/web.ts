@@ -1,8 +1,8 @@
 import { Command } from 'commander';
-import { openProject } from './project.ts';
+import { openProjectForProcess } from './project.ts';
 
 async function run(): Promise<void> {
-  const { env, config } = await openProject();
+  const { env, config } = await openProjectForProcess();
   const { runWeb } = await import('../index.ts');
   await runWeb(env, config);
 }

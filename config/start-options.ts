@@ -1,9 +1,9 @@
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { readProjectSettings } from '../runtime/data-folder.ts';
 import type { HostLogger } from '../runtime/logger.ts';
 import { suggest } from '../runtime/options.ts';
 import { overriding } from '../runtime/released-names.ts';
 import { type Config, type ConfigDefinition, environmentOf, environmentOfSource } from './define.ts';
+import { readProjectSettings, withEnvWarnings } from './project-settings.ts';
 import { findSetting, unknownSetting } from './settings.ts';
 
 /** The options of `startConsumer`, `startWeb` and `startSource`. */
@@ -46,6 +46,9 @@ export function environmentForSource(config: Config, name: string, options: Star
     SYSTEM: name,
   });
 }
+
+/** Adds the warnings about `.env` to those of the config, if the service reads that file. */
+export const configFor = (config: Config, { env }: StartOptions): Config => (env ? config : withEnvWarnings(config));
 
 function layersOf({ env, settings = {} }: StartOptions): Record<'files' | 'own', NodeJS.ProcessEnv> {
   const faults = Object.keys(settings)

@@ -1,5 +1,5 @@
 import { mkdir } from 'node:fs/promises';
-import config from '../ingestion.config.ts';
+import { loadProjectSettings } from '../config/project-settings.ts';
 import { installForProject } from '../local/install.ts';
 import { dataFolder } from '../runtime/data-folder.ts';
 import { loadSample } from './sample.ts';
@@ -7,7 +7,7 @@ import { UserError } from '../local/user-error.ts';
 
 /** Commands of this repository's Makefile that are not part of the package. */
 const COMMANDS: Record<string, () => Promise<void>> = {
-  sample: () => loadSample(process.env, config),
+  sample: async () => loadSample(process.env, (await import('../ingestion.config.ts')).default),
   // Tests and benchmarks run servers without Docker, even if the system itself runs in Docker.
   requirements: async () => {
     const folder = dataFolder({});
@@ -17,6 +17,7 @@ const COMMANDS: Record<string, () => Promise<void>> = {
   },
 };
 
+loadProjectSettings(true);
 try {
   await COMMANDS[process.argv[2] ?? '']?.();
 } catch (error) {

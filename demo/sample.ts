@@ -1,8 +1,8 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { parseEnv } from 'node:util';
 import type { Config } from '../config/define.ts';
 import { ADDRESS_FILE, dataFolder } from '../runtime/data-folder.ts';
+import { readEnvFile } from '../runtime/env-file.js';
 import { reasonOf } from '../runtime/logger.ts';
 import { servicesOf } from '../local/layout.ts';
 import { UserError } from '../local/user-error.ts';
@@ -13,7 +13,7 @@ const NEGATIVE = 60;
 /** `make sample`: inserts orders through both APIs and publishes them. Throws a `UserError` if an API refuses. */
 export async function loadSample(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
   const file = join(dataFolder(env), ADDRESS_FILE);
-  const running = existsSync(file) ? parseEnv(readFileSync(file, 'utf8')) : env;
+  const running = existsSync(file) ? readEnvFile(file).values : env;
   const neverFails = running.SIMULATED_FAILURES === 'off';
   const inserted = neverFails
     ? `inserted ${POSITIVE + NEGATIVE} orders without simulated failures (SIMULATED_FAILURES=off)`

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { readEnvFile } from '../runtime/env-file.js';
 
 const root = resolve(import.meta.dirname ?? '.', '..');
 process.chdir(root);
@@ -14,7 +15,8 @@ if (process.platform === 'win32')
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 if (major < 20 || (major === 20 && minor < 19))
   fail(`Node ${process.versions.node} is too old. Install 24, or at least 20.19.`);
-if (existsSync(join(root, '.env'))) process.loadEnvFile(join(root, '.env'));
+// The command loads .env itself, and reports doubtful lines.
+const env = { ...readEnvFile(join(root, '.env'), (name) => name !== 'LOCAL_DIR').values, ...process.env };
 
 // Commands that only query a running system must not replace its packages. They run with the installed ones.
 const installed = packagesOf(join('node_modules', '.package-lock.json'));
@@ -57,7 +59,7 @@ function installPackages() {
   const npm = process.env.npm_execpath;
   const [file, ...before] = npm?.endsWith('.js') ? [process.execPath, npm] : ['npm'];
   const args = [...before, 'ci', '--include=dev', '--no-audit', '--no-fund'];
-  const { status, error } = spawnSync(file, args, { cwd: root, stdio: 'inherit' });
+  const { status, error } = spawnSync(file, args, { cwd: root, env, stdio: 'inherit' });
   if (error) fail(`npm could not be started (${error.message}). Install npm.`);
   if (status !== 0) fail('npm ci failed, see above.');
 }
@@ -65,7 +67,7 @@ function installPackages() {
 /** Whether the system runs from this checkout. Tests and benchmarks refuse to run on outdated packages. */
 function isRunning() {
   try {
-    const file = resolve(root, process.env.LOCAL_DIR || '.local', 'launcher.json');
+    const file = resolve(root, env.LOCAL_DIR || '.local', 'launcher.json');
     process.kill(JSON.parse(readFileSync(file, 'utf8')).pid, 0);
   } catch {
     return false;

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -10,8 +10,7 @@ const makefile = readFileSync('Makefile', 'utf8');
 test('in a fresh clone, npm ci runs before a command that needs packages', () => {
   const folder = mkdtempSync(join(tmpdir(), 'order-ingestion-bootstrap-'));
   try {
-    mkdirSync(join(folder, 'local'));
-    copyFileSync('local/bootstrap.js', join(folder, 'local', 'bootstrap.js'));
+    for (const file of ['package.json', 'local/bootstrap.js', 'runtime/env-file.js']) cpSync(file, join(folder, file));
     writeFileSync(join(folder, 'package-lock.json'), '{"packages":{"":{},"node_modules/a":{"version":"1.0.0"}}}');
     const npm =
       '#!/bin/sh\nmkdir -p node_modules && cp package-lock.json node_modules/.package-lock.json\necho npm "$@"\n';

@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto';
-import { appendFileSync, chmodSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import Type from 'typebox';
-import { parseEnv } from 'node:util';
 import { type Config, environmentOf } from '../config/define.ts';
+import { readDotEnv } from '../config/project-settings.ts';
 import { findSetting, settingsFor } from '../config/settings.ts';
 import { readConfiguration } from '../runtime/configuration.ts';
 import { dataFolder, GIVEN_BY_LAUNCHER, ROOT } from '../runtime/data-folder.ts';
+import { appendToEnvFile } from '../runtime/env-file.js';
 import { reasonOf } from '../runtime/logger.ts';
 import { namesOf, RELEASED_NAMES } from '../runtime/released-names.ts';
 import { type Project, servicesInDocker, servicesOf } from './layout.ts';
@@ -71,14 +71,11 @@ export const newPassword = (): string => randomBytes(12).toString('hex');
  * which Docker Compose reads too, and makes the file readable by its owner only. It throws a `UserError` if that fails.
  */
 export function serversPassword(env: NodeJS.ProcessEnv, file = join(ROOT, '.env')) {
-  const text = existsSync(file) ? readFileSync(file, 'utf8') : '';
-  const known = env.SERVERS_PASSWORD || parseEnv(text).SERVERS_PASSWORD;
+  const known = env.SERVERS_PASSWORD || readDotEnv(file).values.SERVERS_PASSWORD;
   const password = known || newPassword();
   const savePassword = () => {
     try {
-      if (existsSync(file)) chmodSync(file, 0o600);
-      const newLine = text === '' || text.endsWith('\n') ? '' : '\n';
-      if (!known) appendFileSync(file, `${newLine}SERVERS_PASSWORD=${password}\n`, { mode: 0o600 });
+      appendToEnvFile(file, known ? '' : `SERVERS_PASSWORD=${password}\n`);
     } catch (error) {
       if (known) return;
       throw new UserError(

@@ -1,7 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { parseEnv } from 'node:util';
-import { overriding } from './released-names.ts';
+import { readEnvFile } from './env-file.js';
 
 /** The project's folder, in which commands are run. It contains `ingestion.config.ts` and `.env`. */
 export const ROOT = process.cwd();
@@ -15,29 +14,9 @@ export const dataFolder = (env: NodeJS.ProcessEnv): string => resolve(ROOT, env.
 /** In this file in the data folder, the launcher saves the addresses and passwords of running services as settings. */
 export const ADDRESS_FILE = 'running.env';
 
-const readSettings = (file: string): NodeJS.ProcessEnv =>
-  existsSync(file) ? parseEnv(readFileSync(file, 'utf8')) : {};
-
-/**
- * Loads settings from `.env` and then, unless `isLauncher`, from the services that run on this machine. Variables that are already set
- * stay as they are.
- */
-export function loadProjectSettings(isLauncher = false): void {
-  Object.assign(
-    process.env,
-    overriding(isLauncher ? readSettings(join(ROOT, '.env')) : readProjectSettings(process.env), process.env),
-  );
-}
-
-/** Returns the settings in the same files, and leaves `process.env` as it is. `env` may name another data folder. */
-export function readProjectSettings(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  const own = readSettings(join(ROOT, '.env'));
-  return overriding(readRunningSettings({ ...own, ...env }), own);
-}
-
-/** Returns only the settings of the services that run on this machine. */
+/** Returns the settings of the services that run on this machine. */
 export const readRunningSettings = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
-  readSettings(join(dataFolder(env), ADDRESS_FILE));
+  readEnvFile(join(dataFolder(env), ADDRESS_FILE)).values;
 
 /** Name of the folder for the desk's secrets in the data folder. */
 export const DESK_FOLDER = 'desk';

@@ -2,9 +2,10 @@
 import { EXIT } from '../../apis/web/client.ts';
 import type { Erasure, ErasureProgress } from '../../apis/web/erasure/routes.ts';
 import type { Selection } from '../../apis/web/erasure/selection.ts';
+import { readProjectSettings } from '../../config/project-settings.ts';
 import { eraseFromLogs } from '../../local/log-files.ts';
 import { logFolder } from '../../local/settings.ts';
-import { dataFolder, readProjectSettings } from '../../runtime/data-folder.ts';
+import { dataFolder } from '../../runtime/data-folder.ts';
 import { CodedError, reasonOf } from '../../runtime/logger.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { Terminal } from './terminal.ts';

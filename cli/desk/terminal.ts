@@ -1,8 +1,9 @@
 // What a command needs to ask the web process, and to show the answer to a person or a program.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createWebClient, EXIT, type WebClient, WebError, webUrlIn } from '../../apis/web/client.ts';
+import { printEnvWarnings, readProjectSettings } from '../../config/project-settings.ts';
 import { pause } from '../../runtime/abort.ts';
-import { readProjectSettings, readRunningSettings } from '../../runtime/data-folder.ts';
+import { readRunningSettings } from '../../runtime/data-folder.ts';
 import { createProgress } from '../../runtime/progress.ts';
 import { overriding } from '../../runtime/released-names.ts';
 import { escapedJson, plain } from './text.ts';
@@ -45,6 +46,7 @@ export async function runInTerminal(
 
 /** The settings of the project in the current folder, if there is one. The token of its running system is not sent to any other. */
 export function settingsFor(url: string | undefined): NodeJS.ProcessEnv {
+  printEnvWarnings();
   const env = overriding(readProjectSettings(process.env), process.env);
   const running = readRunningSettings(env);
   const isElsewhere = (url ?? webUrlIn(env)).replace(/\/+$/, '') !== running.BALANCE_URL;

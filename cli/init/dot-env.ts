@@ -1,14 +1,11 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
-import { appendFile, chmod } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseEnv } from 'node:util';
+import { readDotEnv } from '../../config/project-settings.ts';
 import { outputOf } from '../../local/services/process.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
+import { appendToEnvFile } from '../../runtime/env-file.js';
 
-const textOf = (file: string): string => (existsSync(file) ? readFileSync(file, 'utf8') : '');
-
-export const readDotEnv = (folder: string): NodeJS.ProcessEnv => parseEnv(textOf(join(folder, '.env')));
+export const savedSettings = (folder: string): NodeJS.ProcessEnv => readDotEnv(join(folder, '.env')).values;
 
 /** The file has no way to escape a quote, but a URL does. */
 const escaped = (url: string): string => url.replaceAll("'", '%27');
@@ -17,11 +14,8 @@ const escaped = (url: string): string => url.replaceAll("'", '%27');
  * Resolves with a function that adds URLs to `.env`, and makes the file readable by its owner only. Rejects with a `ConfigurationError` if one
  * of the variables has another value, or if Git would publish the file.
  */
-export async function planSecrets(
-  folder: string,
-  urls: Readonly<Record<string, string>>,
-): Promise<() => Promise<void>> {
-  const saved = readDotEnv(folder);
+export async function planSecrets(folder: string, urls: Readonly<Record<string, string>>): Promise<() => void> {
+  const saved = savedSettings(folder);
   for (const [name, url] of Object.entries(urls))
     for (const [place, value] of Object.entries({ '.env': saved[name], 'the environment': process.env[name] }))
       if (value && escaped(value) !== escaped(url)) {
@@ -33,24 +27,17 @@ export async function planSecrets(
     throw new ConfigurationError(
       'Git tracks .env, so it would publish the passwords in it. Run git rm --cached .env, or use another folder',
     );
-  return () => append(folder, lines.join(''));
+  return () => appendToEnvFile(join(folder, '.env'), lines.join(''));
 }
 
 /** Adds a token for the APIs of sources to `.env`, unless there is one or Git would publish it. Resolves with what to tell the user. */
 export async function saveSourceToken(folder: string): Promise<string | undefined> {
-  if (readDotEnv(folder).SOURCE_API_TOKEN) return undefined;
+  if (savedSettings(folder).SOURCE_API_TOKEN) return undefined;
   if (await isTracked(folder))
     return 'did not generate SOURCE_API_TOKEN, because Git tracks .env: set it before you add a source';
-  await append(folder, `SOURCE_API_TOKEN=${randomBytes(32).toString('hex')}\n`);
+  appendToEnvFile(join(folder, '.env'), `SOURCE_API_TOKEN=${randomBytes(32).toString('hex')}\n`);
   return 'generated SOURCE_API_TOKEN in .env, which protects the APIs of sources';
 }
 
 const isTracked = async (folder: string): Promise<boolean> =>
   (await outputOf('git', ['ls-files', '.env'], { cwd: folder })) !== '';
-
-async function append(folder: string, lines: string): Promise<void> {
-  const file = join(folder, '.env');
-  const text = textOf(file);
-  if (existsSync(file)) await chmod(file, 0o600);
-  await appendFile(file, `${text === '' || text.endsWith('\n') ? '' : '\n'}${lines}`, { mode: 0o600 });
-}

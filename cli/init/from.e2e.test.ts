@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createDatabase, queryOnce } from '../../test/harness/databases.ts';
-import { readDotEnv } from './dot-env.ts';
+import { savedSettings } from './dot-env.ts';
 import { type FromOptions, initFrom } from './from.ts';
 
 async function setUp() {
@@ -37,7 +37,7 @@ test('init --from names tables without a key and secrets, and keeps the password
   expect(output()).toMatch(/'public\.users': .* except: \['passwordHash'\]/);
   expect(config).toContain("'public.log': [],");
   expect(output() + config).not.toContain(new URL(url).password);
-  expect(readDotEnv(folder)).toEqual({
+  expect(savedSettings(folder)).toEqual({
     PORT: '3000',
     APP_DATABASE_URL: from,
     SOURCE_API_TOKEN: expect.stringMatching(/^\w{64}$/) as string,

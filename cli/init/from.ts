@@ -16,7 +16,7 @@ import { CodedError, inColumns, reasonOf } from '../../runtime/logger.ts';
 import { counted } from '../../runtime/progress.ts';
 import { onDatabase } from '../connection.ts';
 import * as copyConfig from './copy-config.ts';
-import { planSecrets, readDotEnv } from './dot-env.ts';
+import { planSecrets, savedSettings } from './dot-env.ts';
 import { findConfig, initCopyProject } from './project.ts';
 
 export interface FromOptions {
@@ -55,7 +55,7 @@ export async function initFrom(folder: string, options: FromOptions): Promise<bo
       `${existing} exists, and init never overwrites a file. Use another folder, or add the database yourself: --dry-run shows the lines for ` +
         'the config, and the command attach prepares the database',
     );
-  const to = options.to ?? (process.env.DESTINATION_DATABASE_URL || readDotEnv(folder).DESTINATION_DATABASE_URL);
+  const to = options.to ?? (process.env.DESTINATION_DATABASE_URL || savedSettings(folder).DESTINATION_DATABASE_URL);
   if (to && options.docker)
     throw new ConfigurationError(
       'The Compose file runs its own destination. Leave out --to and DESTINATION_DATABASE_URL, and change the destination in that file. Or leave out --docker',

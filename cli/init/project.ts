@@ -54,16 +54,12 @@ export async function initProject(folder: string): Promise<string> {
 }
 
 /** The same for a project that copies a database. The folder may be that of the application, so its type of modules stays as it is. */
-export async function initCopyProject(
-  folder: string,
-  config: string,
-  saveSecrets: () => Promise<void>,
-): Promise<string> {
+export async function initCopyProject(folder: string, config: string, saveSecrets: () => void): Promise<string> {
   const { done, create, createTsconfig, createToken, ignore, report } = createWriter(folder);
   if (!existsSync(join(folder, 'package.json'))) await create('package.json', declareModules);
   await createTsconfig();
   await ignore();
-  await saveSecrets();
+  saveSecrets();
   done.push('saved the connection settings in .env');
   await createToken();
   await create(CONFIG, (path) => writeFile(path, config));
