@@ -1,6 +1,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import pg from 'pg';
+import { ConfigurationError } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/logger.ts';
+import { faultOfLogin, STRAY_PERCENT } from '../runtime/url-login.ts';
 
 /** The TLS parameters of a URL do not fit the server or this machine. The message says how to change them. */
 export class TlsError extends Error {
@@ -15,13 +17,14 @@ type Connected = (error: Error | null, client?: pg.Client) => void;
  */
 export class Client extends pg.Client {
   readonly #parameters: URLSearchParams;
-  readonly #unreadable: TlsError | undefined;
+  readonly #unreadable: Error | undefined;
 
   constructor({ connectionString: url = '', ...config }: pg.ClientConfig = {}) {
     const parameters = new URLSearchParams(/\?([^#]*)/.exec(url)?.[1]);
-    const unreadable = findUnreadable(parameters);
+    const fault = faultOfLogin(url);
+    const unreadable = fault ? new ConfigurationError(`the URL of the database ${fault}`) : findUnreadable(parameters);
     // node-postgres would throw here, where a pool does not expect it.
-    super({ ...config, connectionString: unreadable ? '' : forDriver(url, parameters) });
+    super({ ...config, connectionString: unreadable ? '' : forDriver(escaped(url), parameters) });
     this.#parameters = parameters;
     this.#unreadable = unreadable;
     // A listener that a pool or a caller adds comes too late for an error that arrives with the previous response, such as the one that
@@ -54,6 +57,9 @@ const STRICTER_THAN_LIBPQ = ['allow', 'prefer', 'require', 'verify-ca'];
 
 const isStricter = (parameters: URLSearchParams): boolean =>
   STRICTER_THAN_LIBPQ.includes(parameters.get('sslmode') ?? '') && parameters.get('uselibpqcompat') !== 'true';
+
+/** If a URL has one of these characters anywhere, node-postgres encodes all of it again, including an encoded password. */
+const escaped = (url: string): string => url.replaceAll(STRAY_PERCENT, '%25').replaceAll(' ', '%20');
 
 /** Edits the text of the URL, because `URL` would encode other parts differently. */
 function forDriver(url: string, parameters: URLSearchParams): string {

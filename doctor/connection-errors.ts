@@ -1,3 +1,4 @@
+import { unescape } from 'node:querystring';
 import { TlsError } from '../db/client.ts';
 import { reasonOf } from '../runtime/logger.ts';
 
@@ -23,10 +24,7 @@ export function targetOf(env: NodeJS.ProcessEnv, setting: string, text: string, 
     .map((host) => (/:\d+$/.test(host) ? host : `${host}:${port}`))
     .join(', ');
   const [user = ''] = login.split(':');
-  return {
-    ...{ setting, isSet: Boolean(env[setting]), address },
-    ...{ user: decodeURIComponent(user), name: decodeURIComponent(path) },
-  };
+  return { ...{ setting, isSet: Boolean(env[setting]), address }, ...{ user: unescape(user), name: unescape(path) } };
 }
 
 type Rule = [error: RegExp, explanation: (target: Target) => string];
@@ -78,7 +76,7 @@ const RULES: Rule[] = [
   [
     /28P01|password must be a string|ACCESS.REFUSED|WRONGPASS|NOAUTH|AuthenticationFailed|Authentication failed|responded with 401/,
     ({ setting, address, user }) =>
-      `${address} refuses the login${user && ` of user ${user}`}: correct user and password in ${setting}`,
+      `${address} refuses the login${user && ` of user ${user}`}: correct user and password in ${setting}, with special characters percent-encoded`,
   ],
   [
     /requires authentication/i,

@@ -18,6 +18,7 @@ import { type Logger, reasonOf } from '../runtime/logger.ts';
 import { withBothNames } from '../runtime/released-names.ts';
 import { kafkaRelaySettings, launcherSettings } from '../runtime/settings.ts';
 import { collectorOf } from '../runtime/tracing.ts';
+import { faultOfLogin } from '../runtime/url-login.ts';
 import { checkAttached } from './attached.ts';
 import { checkCopies } from './copies.ts';
 import { checkDesk } from './desk.ts';
@@ -203,15 +204,17 @@ async function checksOf(
   }));
 
   const at = (port: number, host = web.http.host) => (port === 0 ? [] : [`http://${addressOf(host)}:${port}`]);
-  const running = (name: string, setting: string, urls: readonly string[], token?: string): Check[] =>
-    urls.map((url) => ({ subject: name, run: (report) => checkProcess(report, { name, url, setting, token }) }));
-  const webUrl = [env.INGESTION_URL, env.BALANCE_URL].find((url = '') => /^https?:/.test(url) && URL.canParse(url));
+  const running = (name: string, setting: string, urls: readonly string[], access = {}): Check[] =>
+    urls.map((url) => ({ subject: name, run: (report) => checkProcess(report, { name, url, setting, ...access }) }));
+  const webUrl = [env.INGESTION_URL, env.BALANCE_URL].find(
+    (url = '') => /^https?:/.test(url) && (URL.canParse(url) || faultOfLogin(url)),
+  );
   /** The command start has its own setting for the port of a process. */
   const runningAt = (name: string, own: string, port: number, ofStart: 'CONSUMER_PORT' | 'WEB_PORT') =>
     env[ofStart] && !env[own] ? running(name, ofStart, at(launcher[ofStart])) : running(name, own, at(port));
   const sourceToken = env.SOURCE_API_TOKEN ?? '';
-  const apis = listSourceApis(env.SOURCE_API_URLS ?? '').flatMap(({ system: name, url }) =>
-    running(`source ${name}`, isHere(url) ? 'HTTP_PORT' : 'SOURCE_API_URLS', [url], sourceToken),
+  const apis = listSourceApis(env.SOURCE_API_URLS ?? '').flatMap(({ system: name, url, ...login }) =>
+    running(`source ${name}`, isHere(url) ? 'HTTP_PORT' : 'SOURCE_API_URLS', [url], { ...login, token: sourceToken }),
   );
   const exposure = Object.keys(sources).length > 0 ? exposureOfSource(web.http.host, sourceToken) : undefined;
   const exposed = (exposure ? [exposure] : []).map((warning): Check => ({

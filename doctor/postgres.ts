@@ -6,6 +6,7 @@ import { rowsOf, TIMEOUTS } from '../db/pool.ts';
 import { closeClient, requireSession } from '../db/pooler.ts';
 import { CodedError, reasonOf } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
+import { faultOfLogin } from '../runtime/url-login.ts';
 import { checkClock } from './clock.ts';
 import { explainConnectionError, type Target, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
@@ -32,6 +33,8 @@ export interface Database {
 /** Checks one of our databases in PostgreSQL. */
 export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, database: Database): Promise<void> {
   const { setting, url, store, whenReady } = database;
+  const fault = faultOfLogin(url);
+  if (fault) return report.problem('connection', `${setting} ${fault}`);
   const target = targetOf(env, setting, url, 5432);
   const client = new Client({
     ...{ connectionString: url, application_name: 'doctor' },

@@ -1,6 +1,7 @@
 import { findPortHolder } from '../local/services/ports.ts';
 import { reasonOf } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
+import { faultOfLogin, splitLogin } from '../runtime/url-login.ts';
 import { explainConnectionError, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
 
@@ -14,6 +15,8 @@ export interface OurProcess {
   url: string;
   /** The setting with the port or the URL. */
   setting: string;
+  /** The login for a proxy, unless it is in the URL. */
+  authorization?: string;
   /** For a source: SOURCE_API_TOKEN, which may be empty. */
   token?: string | undefined;
 }
@@ -22,11 +25,17 @@ export interface OurProcess {
 export const isHere = (url: string): boolean => /^(127\.|localhost$|\[::1\]$)/.test(new URL(url).hostname);
 
 /** Asks a process whether it is ready. If it does not run on this machine, checks that its port is free. */
-export async function checkProcess(report: Report, { name, url, setting, token }: OurProcess): Promise<void> {
+export async function checkProcess(report: Report, given: OurProcess): Promise<void> {
+  const fault = faultOfLogin(given.url);
+  if (fault) return report.problem(given.name, `its URL ${fault}`);
+  const { name, url, setting, token, authorization } = { ...given, ...splitLogin(given.url) };
   const { port } = new URL(url);
   let answer: { status?: string; reason?: string; message?: string } | undefined;
   try {
-    const response = await fetch(`${url}/health/ready`, { signal: AbortSignal.timeout(responseTimeout(TIMEOUT)) });
+    const response = await fetch(`${url}/health/ready`, {
+      headers: authorization ? { authorization } : {},
+      signal: AbortSignal.timeout(responseTimeout(TIMEOUT)),
+    });
     answer = (await response.json().catch(() => undefined)) as typeof answer;
   } catch (error) {
     const target = targetOf({ [setting]: 'set' }, setting, url, 80);
@@ -36,7 +45,7 @@ export async function checkProcess(report: Report, { name, url, setting, token }
     else report.warning(name, explanation);
     return;
   }
-  if (token !== undefined && answer?.status !== undefined && (await isRefused(url, token)))
+  if (token !== undefined && (token || !authorization) && answer?.status !== undefined && (await isRefused(url, token)))
     report.problem(
       'access',
       `requires ${token ? 'another' : 'a'} token: set SOURCE_API_TOKEN to the same value as for the source`,

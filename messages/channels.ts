@@ -1,4 +1,5 @@
 // The channels in the option `notify`. The web process sends to them (apis/web/notifications/).
+import { faultOfLogin } from '../runtime/url-login.ts';
 import { fieldsOf } from './body.ts';
 import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
 import { faultOfOptions, optionsOf } from '../runtime/options.ts';
@@ -100,7 +101,9 @@ export function faultsOfCredentials({ type, name, credentials }: ConfiguredChann
   const missing = (what: string) =>
     `its ${what} is missing or empty. Set the variable that it comes from for the web process, or remove the channel`;
   const faults: string[] = [];
+  const ofLogin = isSecret(url) && faultOfLogin(url);
   if (!isSecret(url)) faults.push(missing('URL'));
+  else if (ofLogin) faults.push(`its URL ${ofLogin}`);
   else if (!/^https?:\/\//.test(url) || !URL.canParse(url))
     faults.push('its URL is not a valid http:// or https:// URL');
   if (type === 'webhook' && !isSecret(secrets[0])) faults.push(missing('secret'));

@@ -13,7 +13,7 @@ import {
   realName,
   type Topology,
 } from '../rabbitmq/topology.ts';
-import { ConfigurationError, splitUrls } from '../runtime/configuration.ts';
+import { ConfigurationError, faultOfUrl, splitUrls } from '../runtime/configuration.ts';
 import type { Decoding } from './decode.ts';
 import type { StoreDeliveries } from './store.ts';
 
@@ -62,8 +62,7 @@ const isKey = (value: unknown): value is string =>
   typeof value === 'string' && Buffer.byteLength(value) <= LONGEST_NAME;
 const isName = (value: unknown): value is string => isKey(value) && value !== '';
 
-/** A password with an unescaped slash or number sign would be taken for a part of the address, and would be logged. */
-const isBrokerUrl = (url: string): boolean => /^amqps?:\/\/[^/?#]+[^@]*$/.test(url) && URL.canParse(url);
+const isBrokerUrl = (url: string): boolean => /^amqps?:\/\/[^/?#]/.test(url) && !faultOfUrl(url);
 
 /** Checks the options that name a queue. A queue of ours is named after the first name of its kind. Throws a `TypeError`. */
 export function foreignQueueOf(options: object, kindName: string, firstName = kindName): ForeignQueue {

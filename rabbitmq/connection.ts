@@ -1,9 +1,10 @@
 import type { Duplex } from 'node:stream';
-import { type Channel, type ChannelModel, connect } from 'amqplib';
+import { type Channel, type ChannelModel, connect, credentials } from 'amqplib';
 import { inTime, pause } from '../runtime/abort.ts';
 import { splitUrls } from '../runtime/configuration.ts';
 import { reasonOf, withoutPassword } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
+import { loginIn } from '../runtime/url-login.ts';
 import { ORDER_ROUTING_KEY, ORDERS_EXCHANGE, PRIMARY_QUEUE, realName } from './topology.ts';
 
 /** The broker does not respond, or closed a connection or channel. A later attempt may succeed. */
@@ -46,8 +47,7 @@ export interface BrokerConnection {
 }
 
 /** The user that a list of URLs names, as the broker knows it. */
-export const userOf = (urls: string): string =>
-  decodeURIComponent(new URL(splitUrls(urls)[0] ?? '').username) || 'guest';
+export const userOf = (urls: string): string => loginIn(new URL(splitUrls(urls)[0] ?? ''))?.[0] || 'guest';
 
 /** The settings that all connections of a process share. */
 export interface BrokerAccess {
@@ -89,7 +89,10 @@ export async function openConnection(urls: string, options: ConnectionOptions): 
 async function openNode(url: string, timeout: number, options: ConnectionOptions): Promise<BrokerConnection> {
   const target = new URL(url);
   target.searchParams.set('heartbeat', String(options.heartbeat));
+  const login = loginIn(target);
   const model = await connect(target.toString(), {
+    // amqplib would decode the login as Latin-1.
+    ...(login && { credentials: credentials.plain(...login) }),
     timeout,
     ...SOCKET,
     clientProperties: { connection_name: options.name },

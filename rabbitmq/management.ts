@@ -1,6 +1,7 @@
 import { splitUrls } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
+import { basicAuthorization, loginIn } from '../runtime/url-login.ts';
 import { type BrokerConnection, onChannel } from './connection.ts';
 import { type Name, realName } from './topology.ts';
 
@@ -40,7 +41,7 @@ export function managementOf(rabbitmqUrl: string, managementUrl: string): Manage
   const user = brokers[0];
   const targets = (given.length > 0 ? given : brokers.flatMap(besideBroker)).map((url) => ({
     base: `${url.origin}${url.pathname.replace(/\/+$/, '')}`,
-    authorization: authorizationOf(url.username === '' && user ? user : url),
+    authorization: basicAuthorization(loginIn(url.username === '' && user ? user : url) ?? ['guest', 'guest']),
   }));
   const path = user?.pathname.slice(1) ?? '';
   return {
@@ -68,11 +69,6 @@ function besideBroker(broker: URL): URL[] {
   const isTls = broker.protocol === 'amqps:';
   const port = Number(broker.port || (isTls ? 5671 : 5672)) + PORT_DISTANCE;
   return port > 65_535 ? [] : [new URL(`${isTls ? 'https' : 'http'}://${broker.hostname}:${port}`)];
-}
-
-function authorizationOf({ username, password }: URL): string {
-  const user = username === '' ? 'guest:guest' : `${decodeURIComponent(username)}:${decodeURIComponent(password)}`;
-  return `Basic ${Buffer.from(user).toString('base64')}`;
 }
 
 async function request(

@@ -2,6 +2,7 @@ import ms, { type StringValue } from 'ms';
 import Type, { type Static, type TProperties, type TSchema } from 'typebox';
 import { Value } from 'typebox/value';
 import { conflictsIn, nameIn } from './released-names.ts';
+import { faultOfLogin } from './url-login.ts';
 
 /** A setting is missing or invalid. The message lists every fault, not only the first one. */
 export class ConfigurationError extends Error {
@@ -114,9 +115,9 @@ const BETWEEN_URLS = /\s*,\s*(?=[a-z][a-z0-9+.-]*:\/\/)/i;
 /** Splits a setting that can have several URLs. */
 export const splitUrls = (text: string): string[] => text.trim().split(BETWEEN_URLS);
 
-/** Explains why a URL is invalid. Returns undefined if it is valid. MongoDB URLs are not checked, because they can have several hosts. */
+/** Explains why a URL is invalid. Returns undefined if it is valid. Only the login of a MongoDB URL is checked, because it can have several hosts. */
 export const faultOfUrl = (url: string): string | undefined =>
-  url.startsWith('mongodb') || URL.canParse(url) ? undefined : 'is not a valid URL';
+  faultOfLogin(url) ?? (url.startsWith('mongodb') || URL.canParse(url) ? undefined : 'is not a valid URL');
 
 /**
  * Explains why a list of URLs is invalid. Returns undefined if it is valid. The result never quotes a URL, because it can contain a password.
@@ -138,7 +139,8 @@ function faultOf(url: string, schemes: string): string | undefined {
     // `amqps?` becomes `amqp:// or amqps`.
     return `does not begin with ${schemes.replace(/^(\w+)s\?$/, '$1:// or $1s')}://`;
   }
-  if (!URL.canParse(url)) return 'is not a valid URL';
+  const fault = faultOfUrl(url);
+  if (fault !== undefined) return fault;
   const { hostname } = new URL(url);
   if (hostname === '') return 'has no host';
   return hostname.includes(',') ? 'has a comma in its host: every URL in a list needs its own scheme' : undefined;

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
 import { destination, type DestinationStream, pino, type Logger } from 'pino';
+import { faultOfLogin } from './url-login.ts';
 
 export type { Logger } from 'pino';
 
@@ -76,6 +77,7 @@ export function reasonOf(error: unknown): string {
 
 /** Hides the password in a URL for log lines and error messages. */
 export function withoutPassword(url: string): string {
+  if (faultOfLogin(url)) return 'an invalid URL';
   try {
     const parsed = new URL(url);
     if (parsed.password) parsed.password = '***';

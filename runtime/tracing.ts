@@ -4,6 +4,7 @@ import type { SpanExporter } from '@opentelemetry/sdk-trace-base';
 import { inTime } from './abort.ts';
 import type { Closers } from './lifecycle.ts';
 import { type Logger, reasonOf } from './logger.ts';
+import { faultOfLogin } from './url-login.ts';
 
 /** Records spans. Every `traceparent` is a W3C Trace Context. */
 export interface Tracing {
@@ -73,6 +74,8 @@ export function collectorOf(env: NodeJS.ProcessEnv): Collector | undefined {
     (name) =>
       `${name}=${textOf(name)} is not supported: traces are sent to ${setting} with OTLP over HTTP (http/protobuf)`,
   );
+  const fault = faultOfLogin(url, true);
+  if (fault) return { setting, url: '', warnings: [`no traces are sent: ${setting} ${fault}`] };
   if (!/^https?:\/\//i.test(url) || !URL.canParse(url))
     return {
       setting,

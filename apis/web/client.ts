@@ -1,8 +1,8 @@
 // The client of the web API, for commands.
-import { unescape } from 'node:querystring';
 import { readConfiguration } from '../../runtime/configuration.ts';
 import { CodedError, reasonOf } from '../../runtime/logger.ts';
 import { launcherSettings, webSettings } from '../../runtime/settings.ts';
+import { faultOfLogin, splitLogin } from '../../runtime/url-login.ts';
 
 /** The exit codes of all commands that ask the web process. `failed`: it is unreachable, or it has refused the command. */
 export const EXIT = { ok: 0, wrong: 1, inProgress: 2, failed: 3 } as const;
@@ -111,14 +111,15 @@ export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): 
 
 /** A user and a password in the URL are meant for a proxy. Errors never quote the URL, because it may contain them. */
 function readUrl(text: string): { url: string; proxyLogin: string | undefined } {
+  const fault = faultOfLogin(text);
+  if (fault) throw new CodedError('INGESTION_URL_INVALID', `The URL of the web process ${fault}.`);
   if (!/^https?:\/\//.test(text) || !URL.canParse(text))
     throw new CodedError(
       'INGESTION_URL_INVALID',
       'The URL of the web process is not valid. Set --url or INGESTION_URL to a URL such as https://ingestion.example.',
     );
-  const { origin, pathname, username, password } = new URL(text);
-  const login = Buffer.from(unescape(`${username}:${password}`)).toString('base64');
-  return { url: `${origin}${pathname.replace(/\/+$/, '')}`, proxyLogin: username ? `Basic ${login}` : undefined };
+  const { origin, pathname } = new URL(text);
+  return { url: `${origin}${pathname.replace(/\/+$/, '')}`, proxyLogin: splitLogin(text).authorization };
 }
 
 /** `fetch` would quote a malformed token in its error. */

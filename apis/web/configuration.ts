@@ -13,6 +13,7 @@ import {
   sourceSettings,
   webSettings,
 } from '../../runtime/settings.ts';
+import { splitLogin } from '../../runtime/url-login.ts';
 import { createSsoDoor, faultOfSso } from './login/sso.ts';
 
 /** Reads the settings of a web process; durations become milliseconds. Throws a `ConfigurationError` with all faults. */
@@ -99,13 +100,15 @@ export interface SourceApi {
   url: string;
   /** Setting SOURCE_API_TOKEN. */
   token?: string;
+  /** The login from the URL, for a proxy. The token needs the same header, and takes precedence. */
+  authorization?: string;
 }
 
 /** The APIs in setting SOURCE_API_URLS. If a name is repeated, the first URL wins. */
 export function listSourceApis(setting: string, token = ''): SourceApi[] {
   const all = setting.split(',').flatMap((part) => {
     const [system = '', url = ''] = part.trim().split('=');
-    return url === '' ? [] : [{ system, url: url.replace(/\/+$/, ''), ...(token && { token }) }];
+    return url === '' ? [] : [{ system, ...splitLogin(url.replace(/\/+$/, '')), ...(token && { token }) }];
   });
   return all.filter((api, at) => all.findIndex(({ system }) => system === api.system) === at);
 }

@@ -72,7 +72,7 @@ export async function readSources(
 
 /** Rejects with an `ApiError` (503) if the API does not respond within `timeout` milliseconds, or if the response does not match the schema. */
 export async function ask<S extends TSchema>(
-  { url, token }: SourceApi,
+  { url, token, authorization }: SourceApi,
   path: string,
   schema: S,
   { body, timeout = 3_000, stop }: { body?: object; timeout?: number; stop?: AbortSignal } = {},
@@ -83,6 +83,7 @@ export async function ask<S extends TSchema>(
   try {
     const headers = {
       ...(body && { 'content-type': 'application/json' }),
+      ...(authorization && { authorization }),
       ...(token && { authorization: `Bearer ${token}` }),
     };
     const request = body && { method: 'POST', body: JSON.stringify(body) };
@@ -92,7 +93,9 @@ export async function ask<S extends TSchema>(
     const { message } = fieldsOf(content);
     const said = typeof message === 'string' ? ` (${message})` : '';
     why = answer.ok ? 'is not the API of a source' : `responds with status ${answer.status}${said}`;
-    isRefused = answer.status === 401;
+    isRefused = answer.status === 401 && !authorization;
+    if (answer.status === 401 && authorization)
+      why += '. Check the login in SOURCE_API_URLS, which is only sent if SOURCE_API_TOKEN is empty';
   } catch (error) {
     why = `does not respond: ${reasonOf(error)}`;
   } finally {

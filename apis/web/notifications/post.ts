@@ -1,10 +1,10 @@
 // Posts a report to a channel. No result and no error contains its URL, which is a secret.
-import { unescape } from 'node:querystring';
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import { parseRetryAfter } from '../../../messages/failure.ts';
 import { follow } from '../../../runtime/abort.ts';
 import { isSecret, signatureOf, standardKeyOf } from '../../../runtime/signatures.ts';
+import { splitLogin } from '../../../runtime/url-login.ts';
 import type { Report } from './report.ts';
 import { slackMessageOf } from './slack.ts';
 
@@ -59,12 +59,8 @@ export async function post(
 
 function requestOf({ type, credentials }: ConfiguredChannel, report: Report, { id, createdAt }: Envelope) {
   const { url: given = '', secrets } = credentials();
-  const url = new URL(given);
-  const headers: Record<string, string> = { 'content-type': 'application/json', 'user-agent': 'order-ingestion' };
-  // fetch refuses a URL that contains a login.
-  if (url.username || url.password)
-    headers.authorization = `Basic ${Buffer.from(unescape(`${url.username}:${url.password}`)).toString('base64')}`;
-  url.username = url.password = '';
+  const { url, ...login } = splitLogin(given);
+  const headers = { 'content-type': 'application/json', 'user-agent': 'order-ingestion', ...login };
   if (type === 'slack') return { url, headers, body: JSON.stringify(slackMessageOf(report)) };
 
   const { event, title, items, more } = report;

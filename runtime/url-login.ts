@@ -1,0 +1,50 @@
+// The user and the password in a URL. Drivers differ in how they decode them, and their errors may quote them.
+import { unescape } from 'node:querystring';
+
+/** A percent sign that does not begin an escape. */
+export const STRAY_PERCENT = /%(?![\da-f]{2})/gi;
+
+const NOT_ENCODED =
+  'has a user or password that is not percent-encoded. Write / as %2F, ? as %3F, # as %23, @ as %40, : as %3A and % as %25, or use encodeURIComponent';
+
+/**
+ * Explains that the login in a URL has to be encoded, or returns undefined if it can be read as it is. Never quotes the URL. `isStrict` is
+ * for drivers that refuse a stray percent sign.
+ */
+export function faultOfLogin(url: string, isStrict = /^(mongodb|redis)/.test(url)): string | undefined {
+  const [, scheme = '', login = '', host = '', tail = ''] =
+    /^([\w+]+):\/\/(?:([^/?#]*)@)?([^/?#]*)(.*)$/s.exec(url) ?? [];
+  const refused = scheme.startsWith('mongodb') ? /[@[\]]|:.*:/ : scheme.startsWith('http') ? /[\\\t\r\n]/ : /[\t\r\n]/;
+  if (refused.test(login) || isCutShort(login, host, tail)) return NOT_ENCODED;
+  try {
+    decodeURIComponent(isStrict ? login : login.replaceAll(STRAY_PERCENT, '%25'));
+    return undefined;
+  } catch {
+    return NOT_ENCODED;
+  }
+}
+
+/**
+ * A /, ? or # in a password ends the address early, so a part of the password is taken for the host or the port, and an @ follows it. But
+ * paths and parameters may contain an @, too.
+ */
+function isCutShort(login: string, host: string, tail: string): boolean {
+  if (!tail.includes('@') || !`${login}${host}`.includes(':')) return false;
+  if (/:(?!\d{1,5}(,|$))/.test(host.replaceAll(/\[.*?\]/g, '')) || /#.*@/.test(tail)) return true;
+  const isParameter = /^\/[^@?]*\?[\w.-]+=/.test(tail);
+  const isLikelyHost = /\.|^localhost\b|^\[/.test(host) || (login !== '' && /:\d+$/.test(host));
+  return !isParameter && (!isLikelyHost || /@[^/]*:\d+([/?]|$)/.test(tail));
+}
+
+/** Decodes the user and the password as UTF-8. Returns undefined if the URL has neither. */
+export const loginIn = ({ username, password }: URL): [user: string, password: string] | undefined =>
+  username || password ? [unescape(username), unescape(password)] : undefined;
+
+export const basicAuthorization = (login: readonly string[]): string =>
+  `Basic ${Buffer.from(login.join(':')).toString('base64')}`;
+
+/** Moves the login of an HTTP URL to a header, because `fetch` refuses such a URL with an error that quotes it. */
+export function splitLogin(text: string): { url: string; authorization?: string } {
+  const login = URL.canParse(text) ? loginIn(new URL(text)) : undefined;
+  return login ? { url: text.replace(/\/\/[^/?#]*@/, '//'), authorization: basicAuthorization(login) } : { url: text };
+}
