@@ -12,6 +12,7 @@ import { adaptKinds } from './released/kind.ts';
 import { originOf } from './released/source.ts';
 import type { ConsumerHandle, HostUser, Running } from './runtime/embedded.ts';
 import type { Address, Service } from './runtime/lifecycle.ts';
+import { refuseInBundle, requireFilesInBundle } from './runtime/package-files.ts';
 
 export { default as Type, type Static } from 'typebox';
 export { type Channel, type ChannelOptions, slack, webhook, type WebhookChannelOptions } from './messages/channels.ts';
@@ -80,6 +81,7 @@ export async function startConsumer(config: Config, options: StartOptions = {}):
 
 /** Starts the web process inside your application, on a port of its own. See `startConsumer`. */
 export async function startWeb(config: Config, options: StartOptions = {}): Promise<RunningWeb> {
+  refuseInBundle('startWeb');
   const { webService } = await import('./apis/web/process.ts');
   return embed(webService(environmentFor(config, options), config.kinds, configFor(config, options)), options);
 }
@@ -102,6 +104,7 @@ export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env'> {
  * application closes. Rejects with a `ConfigurationError` if settings are invalid.
  */
 export async function deskPlugin(app: object, options: DeskOptions): Promise<void> {
+  refuseInBundle('deskPlugin');
   const { mountWeb } = await import('./apis/web/mount.ts');
   // The types of the package must not need those of Fastify.
   mountWeb(app as Parameters<typeof mountWeb>[0], {
@@ -113,6 +116,7 @@ export async function deskPlugin(app: object, options: DeskOptions): Promise<voi
 
 /** Starts one of the sources in the config inside your application. See `startConsumer`. */
 export async function startSource(config: Config, name: string, options: StartOptions = {}): Promise<RunningServer> {
+  refuseInBundle('startSource');
   const { sourceService } = await import('./apis/source/process.ts');
   const env = environmentForSource(config, name, options);
   return embed(sourceService(env, config.kinds, originOf(config, name), configFor(config, options).warnings), options);
@@ -138,6 +142,7 @@ export async function runConsumer(env: NodeJS.ProcessEnv, config: Config | Kinds
 
 /** Runs the API of the source system that `env.SYSTEM` names. See `runConsumer`. It uses `url` and `port` from the config, if they are set. */
 export async function runSource(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
+  refuseInBundle('runSource');
   const { runSource: run } = await import('./apis/source/process.ts');
   const own = environmentOfSource(config, env);
   return run(own, config.kinds, originOf(config, own.SYSTEM ?? ''), config.warnings);
@@ -145,6 +150,7 @@ export async function runSource(env: NodeJS.ProcessEnv, config: Config): Promise
 
 /** Runs the web process, which serves the pages, the desk and the HTTP API. See `runConsumer`. */
 export async function runWeb(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
+  refuseInBundle('runWeb');
   const { runWeb: run } = await import('./apis/web/process.ts');
   return run(environmentOf(config, env), adaptKinds(config.kinds), config);
 }
@@ -154,6 +160,7 @@ export const runStorefront = runWeb;
 
 /** Runs the relay that publishes every attempt to Kafka. See `runConsumer`. */
 export async function runKafkaRelay(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
+  refuseInBundle('runKafkaRelay');
   const { runKafkaRelay: run } = await import('./kafka-relay/process.ts');
   return run(environmentOf(config, env), config.warnings);
 }
@@ -171,6 +178,7 @@ export async function runDoctor(env: NodeJS.ProcessEnv, config: Config): Promise
  * Runs the whole system on this machine until SIGINT, SIGTERM or SIGHUP, as `order-ingestion start` does. Resolves with the exit code.
  */
 export async function start(env: NodeJS.ProcessEnv, config: Config): Promise<number> {
+  refuseInBundle('start');
   return (await import('./local/start.ts')).start(env, config);
 }
 
@@ -202,6 +210,7 @@ export async function migrate(env: NodeJS.ProcessEnv, config: Config): Promise<S
 }
 
 async function forMigrations(env: NodeJS.ProcessEnv, config: Config) {
+  requireFilesInBundle(config.kinds.values());
   const { createLogger } = await import('./runtime/logger.ts');
   const logger = createLogger('migrate', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
   return { env: environmentOf(config, env), kinds: config.kinds, logger };
@@ -262,5 +271,6 @@ export async function deskUser(env: NodeJS.ProcessEnv, args: string[]): Promise<
 
 /** Creates a project in a folder, or adds what is missing there. Resolves with a text that says what was done. */
 export async function init(folder: string): Promise<string> {
+  refuseInBundle('init');
   return (await import('./cli/init/project.ts')).initProject(folder);
 }

@@ -30,6 +30,13 @@ const EXAMPLE = ['ingestion.config.ts', 'kinds/reading.ts', 'kinds/reading.sql']
  */
 export async function buildPrograms(): Promise<string[]> {
   const packages = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
+  const assets = [...(await Promise.all(WITH_ASSETS.map(assetsIn))).flat(), ...EXAMPLE];
+  const sql = await Promise.all(
+    assets
+      .filter((path) => path.endsWith('.sql'))
+      .sort()
+      .map(async (path) => [path, await readFile(join(ROOT, path), 'utf8')]),
+  );
   const { outputFiles } = await build({
     ...{ absWorkingDir: ROOT, entryPoints: ENTRY_POINTS, outdir: DIST, write: false },
     // Each command loads only what it needs. TypeBox is bundled too, because it consists of hundreds of small files.
@@ -38,11 +45,14 @@ export async function buildPrograms(): Promise<string[]> {
     ...{ platform: 'node', format: 'esm', target: 'node20.19', logLevel: 'warning' },
     // Stack traces name the sources, which are not part of the package.
     ...{ sourcemap: true, sourcesContent: false },
-    banner: { js: String.raw`const dist = import.meta.url.replace(/chunks\/[^/]+$/, '');` },
-    define: { 'import.meta.url': 'urlOfSource' },
+    banner: { js: REQUIRE_CHECK },
+    define: {
+      'import.meta.url': 'urlOfSource',
+      urlOfChunk: 'import.meta.url',
+      EMBEDDED_SQL: JSON.stringify(JSON.stringify(sql)),
+    },
     plugins: [PLACES],
   });
-  const assets = [...(await Promise.all(WITH_ASSETS.map(assetsIn))).flat(), ...EXAMPLE];
   const copyOf = async (from: string, to = from) => ({
     path: join(DIST, to),
     contents: await readFile(join(ROOT, from)),
@@ -69,13 +79,21 @@ async function assetsIn(folder: string): Promise<string[]> {
   return files.map(({ parentPath, name }) => relative(ROOT, join(parentPath, name)));
 }
 
+/** In an ESM bundle, esbuild replaces `require` with a function that throws. A banner runs before the first dependency calls it. */
+const REQUIRE_CHECK = `if (typeof require === 'function') try { require('node:os'); } catch { throw new Error('order-ingestion needs require in an ESM bundle. Bundle as CommonJS, or add the banner from its docs/embedding.md'); }`;
+
+const PACKAGE_FILES = join(ROOT, 'runtime', 'package-files.ts');
+
 const PLACES: Plugin = {
   name: 'places',
   setup: (compiler) => {
     // In `dist`, assets are in the folders of their sources. A constant in the first line holds the URL that the source would have there.
     compiler.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
       const code = await readFile(path, 'utf8');
-      const place = `const urlOfSource = new URL(${JSON.stringify(relative(ROOT, path))}, dist).href;`;
+      const place =
+        path === PACKAGE_FILES
+          ? 'const urlOfSource = urlOfChunk;'
+          : `import { PACKAGE_URL } from ${JSON.stringify(PACKAGE_FILES)}; const urlOfSource = new URL(${JSON.stringify(relative(ROOT, path))}, PACKAGE_URL).href;`;
       return { contents: code.includes('import.meta.url') ? place + code : code, loader: 'ts' };
     });
   },

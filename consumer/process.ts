@@ -20,6 +20,7 @@ import {
   startHealthServer,
 } from '../runtime/lifecycle.ts';
 import { createMetricsRegistry } from '../runtime/meters.ts';
+import { requireFilesInBundle } from '../runtime/package-files.ts';
 import { openTracing } from '../runtime/tracing.ts';
 import { createActivity } from './observers/activity.ts';
 import { createAnnouncer } from './observers/announcer.ts';
@@ -74,6 +75,7 @@ export function consumerService(
   listeners: readonly Listener[],
   { warnings, attached }: OfConfig,
 ): Service<ConsumerHandle> {
+  requireFilesInBundle(kinds.values());
   const setup = setUpConsumer(env, kinds, listeners);
   const { configuration, lanes } = setup;
   const { stopTimeout, destinationUrl, attemptLogUrl, attemptLogTtl: ttl, rabbitmq } = configuration;

@@ -1,10 +1,10 @@
-import { readdir, readFile } from 'node:fs/promises';
 import { Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type pg from 'pg';
 import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
 import { CodedError, type Logger, reasonOf } from '../runtime/logger.ts';
+import { listSqlFolder, readSqlFile } from '../runtime/package-files.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { Client } from './client.ts';
 import { buildIndex, concurrentIndexOf } from './concurrent-index.ts';
@@ -200,7 +200,7 @@ export async function findFiles(
   { folder, schema, searchPath, shownAs, after }: Migrations,
   run: ReadonlySet<string>,
 ): Promise<Step[]> {
-  const names = (await readdir(folder)).flatMap((file) => /^([^.].*)\.sql$/.exec(file)?.[1] ?? []);
+  const names = (await listSqlFolder(folder)).flatMap((file) => /^([^.].*)\.sql$/.exec(file)?.[1] ?? []);
   const stepOf = async (name: string): Promise<Step> => {
     const file = join(folder, `${name}.sql`);
     const index = concurrentIndexOf(await readSql(file));
@@ -236,7 +236,7 @@ export async function runFile(client: pg.Client, file: URL | string, searchPath?
 
 async function readSql(file: URL | string): Promise<string> {
   // Files in the format of node-pg-migrate may also say how to undo them.
-  const [text = ''] = (await readFile(file, 'utf8')).split(/^\s*--[\s-]*down\s+migration/im);
+  const [text = ''] = (await readSqlFile(file)).split(/^\s*--[\s-]*down\s+migration/im);
   return text;
 }
 
@@ -270,7 +270,7 @@ export async function requireFormat(client: pg.Client, table: string): Promise<v
  * then fail at every statement, for example after a migration was edited that the database had already run.
  */
 export async function requireColumns(client: pg.Client, schemaFile: string): Promise<void> {
-  const tables = (await readFile(schemaFile, 'utf8')).matchAll(/^CREATE TABLE ([\w.]+) \(\n([^]*?)\n\)/gm);
+  const tables = (await readSqlFile(schemaFile)).matchAll(/^CREATE TABLE ([\w.]+) \(\n([^]*?)\n\)/gm);
   const columns = [...tables].flatMap(([, table = '', body = '']) =>
     [...body.replaceAll(/^ +CONSTRAINT .*/gm, '').matchAll(/(?:^ +|, )([a-z_]+) [a-z]/gm)].map(
       ([, column = '']) => `${table}.${column}`,

@@ -15,6 +15,7 @@ import { addressOf } from '../local/services/node-program.ts';
 import { inTime } from '../runtime/abort.ts';
 import { readConfiguration } from '../runtime/configuration.ts';
 import { type Logger, reasonOf } from '../runtime/logger.ts';
+import { refuseInBundle } from '../runtime/package-files.ts';
 import { withBothNames } from '../runtime/released-names.ts';
 import { kafkaRelaySettings, launcherSettings } from '../runtime/settings.ts';
 import { collectorOf } from '../runtime/tracing.ts';
@@ -176,7 +177,10 @@ async function checksOf(
   );
   const kafka: Check = {
     subject: 'Kafka',
-    run: async (report) => (await import('./kafka.ts')).checkKafka(report, env, KAFKA_URL),
+    run: async (report) => {
+      refuseInBundle('the Kafka client');
+      return (await import('./kafka.ts')).checkKafka(report, env, KAFKA_URL);
+    },
   };
   const collector = collectorOf(env);
   const traces: Check[] = collector

@@ -1,6 +1,6 @@
-import { readFile } from 'node:fs/promises';
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
+import { readSqlFile } from '../../runtime/package-files.ts';
 import { hasRow, rowsOf } from '../pool.ts';
 import { KEEP_PUBLIC_FIRST, PREFERS_OUR_SCHEMA } from '../search-path.ts';
 import {
@@ -67,7 +67,7 @@ const hasComment = (client: pg.ClientBase, table: string, comment: string): Prom
   hasRow(client, `select where obj_description(to_regclass($1), 'pg_class') = $2`, [table, comment]);
 
 async function planShared(client: pg.ClientBase): Promise<Step[]> {
-  const shared = await readFile(new URL('schema.sql', import.meta.url), 'utf8');
+  const shared = await readSqlFile(new URL('schema.sql', import.meta.url));
   const comment = digestComment('Messages that wait to be published', shared);
   if (await hasComment(client, 'ingestion.outbox', comment)) return [];
   const hasSchema = await hasRow(client, `select from pg_namespace where nspname = 'ingestion'`);
