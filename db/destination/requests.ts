@@ -61,7 +61,12 @@ export interface Acceptance {
   previous?: PreviousRequest;
 }
 
-async function storeRequest(pool: Pool, request: AcceptedRequest): Promise<Acceptance> {
+/** `verdicts` has the answers of `hasFailed` so far. It is the user's code and may be slow, so it runs between two transactions. */
+async function storeRequest(
+  pool: Pool,
+  request: AcceptedRequest,
+  verdicts = new Map<string, boolean | undefined>(),
+): Promise<Acceptance> {
   const {
     requestId: currentId,
     formerIds = [],
@@ -77,7 +82,7 @@ async function storeRequest(pool: Pool, request: AcceptedRequest): Promise<Accep
   // Release 1.3.0 stored hashes of bodies in which long numbers were quoted.
   const requestHash = (messageId: string) =>
     hash('md5', quoteLongNumbers(requested(messageId).toString()) + when, 'hex');
-  const accepted = await inTransaction<Acceptance | undefined>(pool, async (client) => {
+  const accepted = await inTransaction<Acceptance | { askAbout: string } | undefined>(pool, async (client) => {
     const requestId = formerIds.length === 0 ? currentId : await firstKnown(client, currentId, formerIds);
     const insert = async (messageId: string) => {
       const arrived = newMessage({ ...message, messageId, body: () => completed(messageId) });
@@ -102,7 +107,8 @@ async function storeRequest(pool: Pool, request: AcceptedRequest): Promise<Accep
       const { hash: known, ...previous } = found;
       const isSame = known === requestHash(found.messageId);
       const isGivenUp = found.state === 'dead' || found.state === 'discarded';
-      const failed = (await repetition.hasFailed?.(found.messageId)) ?? isGivenUp;
+      if (repetition.hasFailed && !verdicts.has(found.messageId)) return { askAbout: found.messageId };
+      const failed = verdicts.get(found.messageId) ?? isGivenUp;
       if (repetition.hasKey || (isSame && !failed))
         return { messageId: found.messageId, previous: { ...previous, isSame, failed } };
     }
@@ -112,7 +118,9 @@ async function storeRequest(pool: Pool, request: AcceptedRequest): Promise<Accep
     await client.query('update ingestion.messages set reused_as = $2 where message_id = $1', [requestId, messageId]);
     return { messageId };
   });
-  return accepted ?? storeRequest(pool, request);
+  if (accepted && 'messageId' in accepted) return accepted;
+  if (accepted) verdicts.set(accepted.askAbout, await repetition.hasFailed?.(accepted.askAbout));
+  return storeRequest(pool, request, verdicts);
 }
 
 /** Resolves with the first of these IDs that a message has, or else with the current one. */

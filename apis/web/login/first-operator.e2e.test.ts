@@ -181,6 +181,26 @@ test('storefronts without a shared folder create one operator, whose password on
   expect(await findUser(pool, 'other')).toBeUndefined();
 });
 
+test('passwords are hashed outside of transactions, and a process that is overtaken meanwhile deletes its own', async () => {
+  const database = await createEndput();
+  onTestFinished(() => database.drop());
+  const { logger } = recordingLogger();
+  // With a single connection, an open transaction would block the other call.
+  const pool = createPool(database.url, { name: 'test', logger, max: 1 });
+  onTestFinished(() => pool.end());
+  const [slow, fast] = await Promise.all([newFolder(), newFolder()]);
+  const passwords = createPasswords();
+  const operator = { name: 'operator', password: undefined };
+  const hash = async (password: string) => {
+    await ensureFirstOperator({ pool, passwords, logger }, operator, fast);
+    return passwords.hash(password);
+  };
+  await ensureFirstOperator({ pool, passwords: { ...passwords, hash }, logger }, operator, slow);
+  const user = await findUser(pool, 'operator');
+  expect(await passwords.matches(await held(fast, 'operator-password'), user?.passwordHash)).toBe(true);
+  expect(await readSecret(slow, 'operator-password')).toBeUndefined();
+});
+
 test('concurrent calls create one secret, and the file becomes readable only for its owner', async () => {
   const folder = await newFolder();
   let made = 0;

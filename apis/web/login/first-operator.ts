@@ -13,7 +13,7 @@ import {
   removeCustomers,
   writeAudit,
 } from '../../../db/destination/users.ts';
-import { inTransaction } from '../../../db/pool.ts';
+import { inTransaction, type Pool, type PoolClient } from '../../../db/pool.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { reasonOf } from '../../../runtime/logger.ts';
 import { readWebConfiguration } from '../configuration.ts';
@@ -28,22 +28,29 @@ import { createToken, generateToken, hashOfToken, revokeToken } from './tokens.t
  * user's sessions. Safe to call from several processes at once. If it rejects, the database is unchanged.
  */
 export async function ensureFirstOperator(
-  { pool, passwords, logger }: Pick<LoginServices, 'pool' | 'passwords' | 'logger'>,
+  services: Pick<LoginServices, 'pool' | 'passwords' | 'logger'>,
   { name, password: given }: { name: string; password: string | undefined },
   folder: string,
 ): Promise<void> {
-  const done = await inTransaction(pool, async (client) => {
-    await lockUsers(client);
+  const { pool, passwords, logger } = services;
+  const read = async (client: Pool | PoolClient) => {
     const known = await findUser(client, name);
     // A customer may have signed up with this name before the operator existed.
-    const user = known?.role === 'customer' ? undefined : known;
-    const isDone = await (given === undefined ? hasUsers(client) : user && passwords.matches(given, user.passwordHash));
-    if (isDone) return undefined;
+    return known?.role === 'customer' ? undefined : known;
+  };
+  const user = await read(pool);
+  if (await (given === undefined ? hasUsers(pool) : user && passwords.matches(given, user.passwordHash))) return;
 
-    // Write the file first: if only the hash were stored, the password would be lost.
-    const password = given ?? (await readOrMakeSecret(folder, SECRET_FILES.operatorPassword, generatePassword));
-    const passwordHash = await passwords.hash(password);
-    if (given !== undefined) await forgetOperatorPassword(folder);
+  // Write the file first: if only the hash were stored, the password would be lost.
+  const password = given ?? (await readOrMakeSecret(folder, SECRET_FILES.operatorPassword, generatePassword));
+  // On a busy machine, hashing takes longer than a transaction may be idle.
+  const passwordHash = await passwords.hash(password);
+  if (given !== undefined) await forgetOperatorPassword(folder);
+  const done = await inTransaction(pool, async (client) => {
+    await lockUsers(client);
+    const hasChanged =
+      given === undefined ? await hasUsers(client) : (await read(client))?.passwordHash !== user?.passwordHash;
+    if (hasChanged) return undefined;
     if (user !== undefined) {
       await changeUser(client, user.name, { passwordHash });
       await endSessions(client, user.name);
@@ -58,7 +65,12 @@ export async function ensureFirstOperator(
       ? `created the first operator; the password is in ${join(folder, SECRET_FILES.operatorPassword)}`
       : 'created the first operator with the password from the settings';
   });
-  if (done !== undefined) logger.info({ user: name }, done);
+  if (done !== undefined) return logger.info({ user: name }, done);
+
+  // Another process was faster. Unless it shares the folder, the password that was generated here is not valid.
+  if (given !== undefined) return ensureFirstOperator(services, { name, password: given }, folder);
+  const created = await read(pool);
+  if (created && !(await passwords.matches(password, created.passwordHash))) await forgetOperatorPassword(folder);
 }
 
 /**
