@@ -3,7 +3,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { BodyError, DEEPEST_NESTING, fieldsOf } from './body.ts';
 import { causeOf } from './cause.ts';
 import { type Failure, LONGEST_STACK, storableText } from './failure.ts';
-import { inheritLongNumbers } from './json.ts';
+import { createFinder, SHORT, type Span } from './find-values.ts';
+import { inheritLongNumbers, parseJson, writeJson } from './json.ts';
 
 /** What is shown instead of a hidden value. */
 export const HIDDEN = '[hidden]';
@@ -15,6 +16,8 @@ export type Mask = (text: string) => string;
 
 /** These names belong to the envelope of a body, even if a hidden field has the same one. */
 const ENVELOPE = /^\.(?:message_id|schema_version|origin(?:\..*)?|data|key|key_data|received)$/;
+/** Metadata that can repeat values of the payload, such as a header with an error or with the arguments of a task. */
+const REPEATING = /^\.received\.(?!(?:bytes|type|action|queue|exchange)$)/;
 
 /** Finds the mistakes in the option. */
 export function faultsOfHidden({ hide, verbatim }: { hide?: unknown; verbatim?: true }): string[] {
@@ -32,14 +35,31 @@ export function faultsOfHidden({ hide, verbatim }: { hide?: unknown; verbatim?: 
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;
 
-/** Copies a body, and replaces each hidden field that has a value. Parts that are nested too deeply count as hidden. */
-function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => unknown): unknown {
+/** The object or list in a text of JSON, even if it was encoded several times. */
+export function jsonIn(text: string): object | undefined {
+  if (!/^\s*["[{]/.test(text)) return undefined;
+  try {
+    const parsed = parseJson(text.trim());
+    return typeof parsed === 'string' ? jsonIn(parsed) : fieldsOf(parsed);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Copies a body, and replaces each hidden field that has a value. Parts that are nested too deeply count as hidden. `mask` is for the metadata. */
+function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => unknown, mask?: Mask): unknown {
   const endings = hide.map((name) => `.${name.toLowerCase()}`);
   const isHidden = (path: string) => endings.some((ending) => path.endsWith(ending)) && !ENVELOPE.test(path);
   const ancestors = new Set<unknown>();
   const visit = (value: unknown, path: string): unknown => {
     if (value === null || value === undefined) return value;
     if (isHidden(path)) return replace(value);
+    if (typeof value === 'string') {
+      const inner = jsonIn(value);
+      const shown = visit(inner, path);
+      const text = isDeepStrictEqual(shown, inner) ? value : writeJson(shown);
+      return mask && REPEATING.test(path) ? mask(text) : text;
+    }
     if (!isObject(value) || value instanceof Date || value instanceof Error || ArrayBuffer.isView(value)) return value;
     if (ancestors.has(value) || ancestors.size > DEEPEST_NESTING) return HIDDEN;
     ancestors.add(value);
@@ -60,7 +80,8 @@ export const hideFields = (hide: Hide, data: unknown): unknown =>
 /** Masks a parsed body. The original payload of a received message is left out, because it has the same data in a format that we cannot read. */
 export function hideInBody(hide: Hide, body: unknown): unknown {
   if (!isObject(body)) return HIDDEN;
-  const shown = fieldsOf(replaceHidden(hide, body, () => HIDDEN));
+  const shown = fieldsOf(replaceHidden(hide, body, () => HIDDEN, maskOf(hide, body)));
+  if (hide.length > 0 && typeof shown.data === 'string') shown.data = HIDDEN;
   if (isObject(shown.received)) {
     const { error } = shown.received;
     Object.assign(shown.received, { bytes: undefined, error: typeof error === 'string' ? maskUnknown(error) : error });
@@ -75,11 +96,13 @@ export function hideInBody(hide: Hide, body: unknown): unknown {
 export function restoreHidden(hide: Hide, edited: unknown, original: unknown): unknown {
   const restore = (now: unknown, before: unknown, shown: unknown, path: string): unknown => {
     const refuse = (why: string) => new BodyError(`${path.slice(1)} ${why}. Replace ${HIDDEN} with the values`);
-    if (now === HIDDEN) {
-      if (shown === HIDDEN) return before;
-      throw refuse('had no hidden value');
+    if (typeof now === 'string' && now.includes(HIDDEN)) {
+      if (now === shown) return before;
+      if (now === HIDDEN) throw refuse('had no hidden value');
+      if (shown !== before || now.includes(`"${HIDDEN}"`))
+        throw refuse('is a text with hidden values, so it can only be changed as a whole');
     }
-    if (!isObject(now) || !JSON.stringify(now).includes(`"${HIDDEN}"`)) return now;
+    if (!isObject(now) || !JSON.stringify(now).includes(HIDDEN)) return now;
     if (Array.isArray(now) && isRearranged(now, shown))
       throw refuse('has hidden values, so its items cannot be rearranged');
     const entries = Object.entries(now).map(([name, value]): [string, unknown] => [
@@ -100,15 +123,34 @@ const isRearranged = (now: readonly unknown[], shown: unknown): boolean =>
 
 /** Returns the mask for the hidden values in a message, which may be given in several forms. They are collected on first use. */
 export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
-  let values: string[] | undefined;
+  let mask: Mask | undefined;
   return (text) => {
-    if (!values) {
-      const found = new Set<string>();
-      for (const form of forms) replaceHidden(hide, form, (value) => collect(value, found));
-      values = [...found];
+    if (!mask) {
+      const values: unknown[] = [];
+      for (const form of hide.length > 0 ? forms : []) {
+        replaceHidden(hide, form, (value) => values.push(value));
+        const { data } = fieldsOf(form);
+        if (typeof data === 'string') values.push(valuesOfText(data));
+      }
+      mask = maskOfValues(values);
     }
-    return maskValues(text, values);
+    return mask(text);
   };
+}
+
+/** A payload that is a text has no fields that we know. Anything between the delimiters of forms, XML or CSV may be a value. */
+export const valuesOfText = (text: string): string[] =>
+  jsonIn(text)
+    ? [text]
+    : [text, ...text.split(/<\/?[\w:]*|[&=>",;|\p{Cc}]/u).filter((part) => part.trim().length >= SHORT)];
+
+/** Returns the mask for all texts and numbers in `values`, at any depth. */
+export function maskOfValues(values: unknown): Mask {
+  const found = new Set<string>();
+  collect(values, found);
+  found.delete('');
+  const find = createFinder(found);
+  return (text) => maskSpans(text, find(text));
 }
 
 /** The mask for a message whose data cannot be read. Its errors may quote any part of it, so all quotations and values go. */
@@ -120,47 +162,19 @@ export const maskFailure = ({ kind, message, stack }: Failure, mask: Mask): Fail
   ...(stack !== undefined && { stack: storableText(mask(stack), LONGEST_STACK) }),
 });
 
-/** Adds the texts and numbers in a value, also as they are written in JSON and in URLs. */
 function collect(value: unknown, found: Set<string>, depth = 0): void {
-  if (typeof value === 'string' || typeof value === 'number' || typeof value === 'bigint') {
-    const text = String(value).trim().toWellFormed();
-    for (const form of [text, JSON.stringify(text).slice(1, -1), encodeURIComponent(text)])
-      if (form !== '') found.add(folded(form));
-  } else if (isObject(value) && !ArrayBuffer.isView(value) && depth < 20)
+  if (typeof value === 'number' || typeof value === 'bigint') found.add(String(value));
+  else if (typeof value === 'string') {
+    found.add(value.trim().toWellFormed());
+    collect(jsonIn(value), found, depth + 1);
+  } else if (isObject(value) && !ArrayBuffer.isView(value) && depth < 24)
     for (const part of Object.values(value)) collect(part, found, depth + 1);
 }
 
-/** Lower case, with every character in its place. İ would become two characters, and the lower case of Σ depends on its neighbors. */
-const folded = (text: string): string => text.replaceAll('İ', 'I').toLowerCase().replaceAll('ς', 'σ');
-
-/** In characters. A shorter value only counts as a word of its own. */
-const SHORT = 4;
-/** This many characters give a value away, even if the rest differs. */
-const TELLING = 16;
-const WORD = /[\p{L}\p{N}]/u;
-/** Errors are shortened, by us and by others, so a value may end early. */
-const CUT = /^(?:$|\n|\.\.\.|…)/;
-
-function maskValues(text: string, values: readonly string[]): string {
-  const searched = folded(text);
-  const ranges: [from: number, to: number][] = [];
-  for (const value of values) {
-    const start = value.slice(0, SHORT);
-    for (let from = searched.indexOf(start); from >= 0; from = searched.indexOf(start, from + 1)) {
-      let to = from + start.length;
-      while (to - from < value.length && searched[to] === value[to - from]) to += 1;
-      const isFound =
-        value.length < SHORT
-          ? !WORD.test(searched.charAt(from - 1) + searched.charAt(to))
-          : to - from >= Math.min(value.length, TELLING) || CUT.test(searched.slice(to, to + 3));
-      if (!isFound) continue;
-      ranges.push([from, to]);
-      from = Math.max(from, to - SHORT);
-    }
-  }
+function maskSpans(text: string, spans: Span[]): string {
   let masked = '';
   let end = 0;
-  for (const [from, to] of ranges.sort(([a], [b]) => a - b)) {
+  for (const { from, to } of spans.sort((a, b) => a.from - b.from)) {
     if (from >= end) masked += text.slice(end, from) + HIDDEN;
     end = Math.max(end, to);
   }

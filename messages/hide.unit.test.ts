@@ -135,3 +135,24 @@ test('mistakes in the option are reported', () => {
     'kind "mail": hide names emial, which data does not have. Did you mean email?',
   ]);
 });
+
+test.each([
+  JSON.stringify(body.data),
+  JSON.stringify(JSON.stringify(body.data)),
+  `<to>${EMAIL}</to>`,
+  `to=${encodeURIComponent(EMAIL)}&a=1`,
+])('data that is a text is masked as a whole, and its values in errors: %s', (data) => {
+  expect(hideInBody(['email'], { data })).toEqual({ data: HIDDEN });
+  expect(restoreHidden(['email'], { data: HIDDEN }, { data })).toEqual({ data });
+  expect(maskOf(['email'], { data })(`no mailbox ${EMAIL}`)).toBe(`no mailbox ${HIDDEN}`);
+});
+
+test('fields are masked in JSON inside a text, and their values in headers', () => {
+  const bodyWith = (email: string, subject = 'Welcome') => ({
+    data: { event: JSON.stringify({ email, subject }), other: '{ "a": 1.0 }' },
+    received: { queue: 'mails', headers: { kwargsrepr: `{'to': '${email}'}` } },
+  });
+  expect(hideInBody(['email'], bodyWith(EMAIL))).toEqual(bodyWith(HIDDEN));
+  expect(restoreHidden(['email'], bodyWith(HIDDEN), bodyWith(EMAIL))).toEqual(bodyWith(EMAIL));
+  expect(() => restoreHidden(['email'], bodyWith(HIDDEN, 'Hello'), bodyWith(EMAIL))).toThrow('data.event is a text');
+});

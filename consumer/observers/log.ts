@@ -1,8 +1,9 @@
 import { type AttemptOutcome } from '../../messages/attempt-record.ts';
-import { fieldsOf, parsedOf } from '../../messages/body.ts';
+import { fieldsOf, parsedOfKept } from '../../messages/body.ts';
 import type { Failure } from '../../messages/failure.ts';
-import { type Mask, maskOf, maskUnknown } from '../../messages/hide.ts';
+import { jsonIn, type Mask, maskOfValues, maskUnknown, valuesOfText } from '../../messages/hide.ts';
 import type { Message } from '../../messages/message.ts';
+import { receivedOf } from '../../messages/received.ts';
 import { outcomeOf } from '../../messages/record.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Listener } from '../../messages/listener.ts';
@@ -44,11 +45,41 @@ export function createAttemptsLog(logger: Logger) {
 }
 
 /** A log cannot be erased, so it does not get the values of a message that its error quotes. The desk shows the whole error. */
-function withoutValues({ kind, message, stack }: Failure, { asciiBody, body, progress }: Message): Failure {
-  const parsed = parsedOf(asciiBody ?? body() ?? '');
-  const content = [{ ...fieldsOf(parsed), message_id: null, origin: null, schema_version: null }, progress?.results];
-  const mask = parsed === undefined ? maskUnknown : maskOf(['content'], { content });
+function withoutValues({ kind, message, stack }: Failure, failed: Message): Failure {
+  const mask = maskOfPayload(failed);
   return { kind, message: mask(message), ...(stack !== undefined && { stack: framesOf(stack, mask) }) };
+}
+
+/** These fields of a body hold our own texts and the names of queues. The others are payload, because a kind may have its own format. */
+const ENVELOPE = new Set([
+  'message_id',
+  'schema_version',
+  'origin',
+  'received',
+  'send_at',
+  'deleted',
+  'refused',
+  'refused_by_source',
+]);
+
+function maskOfPayload({ messageId, asciiBody, body, content, progress }: Message): Mask {
+  const parsed = parsedOfKept(messageId, asciiBody ?? body() ?? '');
+  if (typeof parsed !== 'object') return maskUnknown;
+  const fields = fieldsOf(parsed);
+  const { bytes } = receivedOf(parsed) ?? {};
+  const original =
+    fields.data === undefined && typeof bytes === 'string' ? Buffer.from(bytes, 'base64').toString() : undefined;
+  const text = original ?? fields.data;
+  const read = content && 'message' in content ? fieldsOf(content.message) : undefined;
+  const mask = maskOfValues([
+    Object.keys(fields).map((name) => !ENVELOPE.has(name) && fields[name]),
+    typeof text === 'string' && valuesOfText(text),
+    // After a redrive, the kind may have decoded the original.
+    original !== undefined && read?.data,
+    progress?.results,
+  ]);
+  // A decoder that fails may quote any part of the payload.
+  return original !== undefined && !read && !jsonIn(original) ? (error) => mask(maskUnknown(error)) : mask;
 }
 
 /** Keeps the frames and the type of each error. The message of the failure has their texts. */

@@ -39,3 +39,31 @@ test('each dead letter is logged as a warning with its reason but without its da
   ]);
   expect(await countsOf('deadLetters')).toEqual([[{ reason: 'attempts_exhausted' }, 1]]);
 });
+
+const NO_TYPE = 'the message has no type by which "on" could choose a handler. Set from.type';
+const undecoded = (payload: string, error: string) => ({ received: { queue: 'events', bytes: btoa(payload), error } });
+
+test.each<[string, (error: string) => object, string?]>([
+  [NO_TYPE, (error) => undecoded('{"pattern":"user.created"}', error)],
+  ['queue mails-2 does not exist', () => ({ data: {}, received: { headers: { 'x-death': [{ queue: 'mails-2' }] } } })],
+  ['the row has 300000 bytes', (refused) => ({ key: { id: '7' }, refused })],
+  [
+    'from.key failed: Ada is unknown',
+    (error) => undecoded('{"to":"Ada"}', error),
+    'from.key failed: [hidden] is unknown',
+  ],
+  [
+    'from.decode failed at "ovel" of Lovelace',
+    (error) => undecoded('<to>Lovelace</to>', error),
+    'from.decode failed at … of [hidden]',
+  ],
+])('the log masks only the values of the payload in: %s', (message, bodyOf, error = message) => {
+  const { logger, lines } = recordingLogger();
+  const log = createAttemptsLog(logger);
+  const letter = dead();
+  Object.assign(letter.message, { content: undefined, body: () => Buffer.from(JSON.stringify(bodyOf(message))) });
+  Object.assign(letter.outcome, { error: { kind: 'invalid_message', message } });
+  log.settled([letter]);
+  log.close();
+  expect(lines[0]).toMatchObject({ error });
+});

@@ -1,0 +1,174 @@
+// Finds values in a text, however it spells them. Encodings combine in too many ways to list the spellings of a value, so this decodes
+// the text layer by layer, and searches each layer. The number of layers is limited, so the time is proportional to the length of the text.
+import { isUtf8 } from 'node:buffer';
+import { decodeHTMLStrict } from 'entities/decode';
+
+export interface Span {
+  from: number;
+  to: number;
+}
+
+/** A beginning of a value, or all of it. `length` counts the characters that were compared. */
+type Match = Span & { length: number; isWhole: boolean };
+type Rewrite = readonly [pattern: RegExp, convert: (part: string) => string];
+
+/** In characters. A shorter value only counts as a word of its own. */
+export const SHORT = 4;
+/** This many characters give a value away, even if the rest differs. */
+const TELLING = 16;
+const MOST_LAYERS = 5;
+const WORD = /[\p{L}\p{N}]/u;
+/** Errors are shortened, by us and by others, so a value may end early, even inside an escape. */
+const CUT = /^\ufffd?(?:[%\\&][#\w]{0,6})?(?:$|\n|\.\.\.|…)/;
+
+/** Returns a function that finds the values in a text. The spans may overlap, and have no order. */
+export function createFinder(values: Iterable<string>): (text: string) => Span[] {
+  // A value may contain something that looks like an escape, and is decoded with the text around it.
+  const exact = [...values].flatMap((value) => layersOf(value).map((layer) => lowered(plainLetters(layer)))).sort();
+  // Without their punctuation, short numbers would match unrelated ones.
+  const bare = exact
+    .map((value) => value.replace(PUNCTUATION[0], ''))
+    .filter((value) => !/^(?:.?|\d{0,5})$/.test(value));
+  bare.sort();
+
+  const inFolded = (text: string): Match[] => {
+    const startsWord = ({ from }: Match) => !WORD.test(text.charAt(from - 1));
+    const counts = (match: Match) =>
+      match.length >= TELLING ||
+      (match.isWhole && startsWord(match) && !WORD.test(text.charAt(match.to))) ||
+      (match.length >= SHORT && CUT.test(text.slice(match.to, match.to + 12)));
+    return [
+      ...matchesIn(text, exact).filter((match) => (match.isWhole && match.length >= SHORT) || counts(match)),
+      ...through(PUNCTUATION, text, (letters) => matchesIn(letters, bare)).filter(
+        (match) => (startsWord(match) || match.length >= TELLING) && counts(match),
+      ),
+    ];
+  };
+  const find = (text: string, layers: number, isBinary: boolean): Match[] => {
+    const below = (rewrite: Rewrite) =>
+      through(rewrite, text, (decoded) =>
+        decoded === text ? [] : find(decoded, layers - 1, isBinary || rewrite === BINARY),
+      );
+    const here = through(LETTER_FORMS, text, (plain) => inFolded(lowered(plain)));
+    if (layers === 0) return here;
+    // Short values occur in any bytes by chance.
+    return here.concat(below(ESCAPES), isBinary ? [] : below(BINARY).filter(({ length }) => length >= SHORT));
+  };
+  return (text) => (exact.length === 0 ? [] : find(text, MOST_LAYERS, false));
+}
+
+/** Searches a rewritten text, and returns the positions in the original. */
+function through([pattern, convert]: Rewrite, text: string, search: (rewritten: string) => Match[]): Match[] {
+  const rewritten = text.replace(pattern, convert);
+  const matches = search(rewritten);
+  if (matches.length === 0 || rewritten === text) return matches;
+  let growth = 0;
+  const edits: (Span & { start: number; end: number })[] = [];
+  for (const { 0: part, index: from } of text.matchAll(pattern)) {
+    const converted = convert(part);
+    if (converted === part) continue;
+    edits.push({ from, to: from + part.length, start: from + growth, end: from + growth + converted.length });
+    growth += converted.length - part.length;
+  }
+  const originOf = (at: number): Span => {
+    const edit = edits[countWhile(edits, ({ start }) => start <= at) - 1];
+    if (edit && at < edit.end) return edit;
+    const from = edit ? edit.to + at - edit.end : at;
+    return { from, to: from + 1 };
+  };
+  return matches.map((match) => ({ ...match, from: originOf(match.from).from, to: originOf(match.to - 1).to }));
+}
+
+/** A binary search. The items for which `holds` is true must come first. */
+function countWhile<Item>(items: readonly Item[], holds: (item: Item) => boolean): number {
+  let low = 0;
+  for (let high = items.length; low < high;) {
+    const middle = (low + high) >> 1;
+    if (holds(items[middle] as Item)) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+function matchesIn(text: string, sorted: readonly string[]): Match[] {
+  const matches: Match[] = [];
+  const placeOf = (part: string) => countWhile(sorted, (value) => value < part);
+  for (let from = 0; from < text.length; from += 1) {
+    const rest = text.slice(from);
+    const place = placeOf(rest);
+    const longest = Math.max(sharedLength(rest, sorted[place - 1]), sharedLength(rest, sorted[place]));
+    if (longest >= TELLING) {
+      matches.push({ from, to: from + longest, length: longest, isWhole: false });
+      from += longest - SHORT;
+      continue;
+    }
+    for (let length = 1; length <= longest; length += 1) {
+      const part = rest.slice(0, length);
+      const isWhole = sorted[placeOf(part)] === part;
+      if (isWhole || length >= SHORT) matches.push({ from, to: from + length, length, isWhole });
+    }
+  }
+  return matches;
+}
+
+function sharedLength(text: string, other = ''): number {
+  let length = 0;
+  while (length < other.length && text[length] === other[length]) length += 1;
+  return length;
+}
+
+/** Removes accents, and the differences between Unicode's normal forms. The detour through upper case turns ß into ss. */
+const plainLetters = (text: string): string =>
+  text
+    .normalize('NFKD')
+    .replace(/[\u0300-\u036f]/g, '')
+    .toLowerCase()
+    .toUpperCase();
+const LETTER_FORMS: Rewrite = [/\P{M}\p{M}+|\P{ASCII}/gu, plainLetters];
+/** Keeps every character in its place. Forms write a space as a plus sign, and the lower case of Σ depends on its neighbors. */
+const lowered = (text: string): string => text.toLowerCase().replace(/[+ς]/g, (one) => (one === '+' ? ' ' : 'σ'));
+
+/** Quoting for SQL, CSV or a shell, wrapping lines and formatting a phone number only change the punctuation. */
+const PUNCTUATION: Rewrite = [/[^\p{L}\p{N}]+/gu, () => ''];
+
+const CONTROLS: Record<string, string> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
+const ESCAPES: Rewrite = [
+  new RegExp(
+    [
+      // The bytes of one character: in a URL, a string literal or quoted-printable.
+      String.raw`(?:%|\\x|=)[c-fC-F]\p{AHex}(?:(?:%|\\x|=)[89abAB]\p{AHex}){1,3}|(?:%|\\x)\p{AHex}{2}`,
+      String.raw`\\3[0-7]{2}(?:\\2[0-7]{2}){0,3}`,
+      String.raw`[%\\]u\p{AHex}{4}|\\U000\p{AHex}{5}|\\u\{\p{AHex}{1,5}\}`,
+      String.raw`\\[abfnrtv\\/"']|&#?\w{1,32};`,
+    ].join('|'),
+    'gu',
+  ),
+  (escape) => {
+    if (escape.startsWith('&')) return decodeHTMLStrict(escape);
+    if (escape.length === 2) return CONTROLS[escape.charAt(1)] ?? escape.charAt(1);
+    const numbers = (escape.match(/[\da-f]+/gi) ?? []).map((digits) =>
+      parseInt(digits, escape.startsWith('\\3') ? 8 : 16),
+    );
+    const bytes = Buffer.from(numbers);
+    return /^.u/i.test(escape) || !isUtf8(bytes) ? String.fromCodePoint(...numbers) : bytes.toString();
+  },
+];
+
+function layersOf(text: string, layers = MOST_LAYERS): string[] {
+  const decoded = layers === 0 ? text : text.replace(...ESCAPES);
+  return decoded === text ? [text] : [text, ...layersOf(decoded, layers - 1)];
+}
+
+/** Hexadecimal and Base64. A run may begin with something else, such as a path, so it is read from each possible offset. */
+const BINARY: Rewrite = [
+  /\b[\da-f]{2}(?: [\da-f]{2}\b){3,999}|(?:[\w+/-]{60,76}\r?\n){1,999}[\w+/-]*=*|[\w+/-]{6}[\w+/-]*=*/gi,
+  (run) => {
+    if (/^.[a-z_/-]*$/.test(run)) return run;
+    const digits = run.replace(/\s/g, '');
+    const hex = digits.match(/[\da-f]{8}[\da-f]*/gi)?.map((part) => Buffer.from(part.slice(part.length % 2), 'hex'));
+    const base64 = [0, 1, 2, 3].map((offset) => Buffer.from(digits.slice(offset), 'base64'));
+    // Bytes that are not text are dropped, so that they need not be searched.
+    const texts = [...(hex ?? []), ...base64].join('\0').match(/[^\0\ufffd]{2}[^\0\ufffd]*/g) ?? [];
+    return `${texts.filter((text) => Buffer.byteLength(text) >= SHORT).join('\n')}\n`;
+  },
+];
