@@ -136,7 +136,7 @@ const ESCAPES: Rewrite = [
   new RegExp(
     [
       // The bytes of one character: in a URL, a string literal or quoted-printable.
-      String.raw`(?:%|\\x|=)[c-fC-F]\p{AHex}(?:(?:%|\\x|=)[89abAB]\p{AHex}){1,3}|(?:%|\\x)\p{AHex}{2}`,
+      String.raw`(?:%|\\x|=)[c-fC-F]\p{AHex}(?:(?:%|\\x|=(?:\r?\n=)?)[89abAB]\p{AHex}){1,3}|(?:%|\\x)\p{AHex}{2}`,
       String.raw`\\3[0-7]{2}(?:\\2[0-7]{2}){0,3}`,
       String.raw`[%\\]u\p{AHex}{4}|\\U000\p{AHex}{5}|\\u\{\p{AHex}{1,5}\}`,
       String.raw`\\[abfnrtv\\/"']|&#?\w{1,32};`,

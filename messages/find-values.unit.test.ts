@@ -60,6 +60,7 @@ test('Base64 and hexadecimal are masked if a value is anywhere inside', () => {
 
 test.each([
   ['call 44-20-7946-0123 now', `call ${HIDDEN} now`],
+  ['by Zo=C3=\n=AB Quill=\nfeather', `by ${HIDDEN}`],
   ['/people/zoe-quillfeather/edit', `/people/${HIDDEN}/edit`],
   ['?q=%2B44%2020%2', `?q=${HIDDEN}%2`],
   [inspect(Buffer.from('Anna')), `<Buffer ${HIDDEN}>`],
