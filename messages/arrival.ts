@@ -11,7 +11,7 @@ import {
   timeOrderedId,
 } from './body.ts';
 import { contentOf, titleOf } from './content.ts';
-import { LONGEST_STACK, storableText, textOf } from './failure.ts';
+import { LONGEST_STACK, storableError, storableText, textOf } from './failure.ts';
 import { maskFailure, maskOf, maskUnknown } from './hide.ts';
 import { exactNumber, parseJson, writeJson } from './json.ts';
 import { type AnyKind, namesOf } from './kind.ts';
@@ -169,8 +169,8 @@ function storableDeath({ reason, error: given, title }: NonNullable<Incoming['de
     reason,
     error: {
       kind: error.kind,
-      message: storableText(error.message) || 'an error without a message',
-      ...(error.stack !== undefined && { stack: storableText(error.stack, LONGEST_STACK) }),
+      message: storableError(error.message) || 'an error without a message',
+      ...(error.stack !== undefined && { stack: storableError(error.stack, LONGEST_STACK) }),
     },
     title: titleOf(kind.name, body, new Map([[kind.name, titled]])),
   };

@@ -1,5 +1,7 @@
 import { rememberingLast } from '../runtime/remembering.ts';
 import { hashOf } from './body.ts';
+import { CAUSED_BY, LONGEST_MESSAGE, OMISSION, storableError } from './failure.ts';
+import { withoutIds } from './ids.ts';
 
 /** In characters. */
 const LONGEST = 300;
@@ -64,37 +66,128 @@ const PLACEHOLDERS = /[\ufdd0-\ufdef]/g;
 const FIRST_PLACEHOLDER = 0xfdd0;
 const MOST_NAMES = 32;
 
+/** The names in the errors of Prisma, MySQL, Python and Java. */
+const LIBRARY_NAMES = [
+  String.raw`(?<=Invalid )\x60[\w.$]+\(\)\x60|(?<=fields: )\([\w\x60", ]+\)`,
+  String.raw`(?<=\b(?:[Aa]rgument:?|constraint:|field:|for key|attribute|KeyError:|module named) |KeyError\()${QUOTED_NAME}`,
+  String.raw`${QUOTED_NAME}(?= object | is not defined)|(?<=Cannot invoke )"[\w.$]+\([\w.$, ]*\)"`,
+];
+const ALL_NAMES = new RegExp([NAMES.source, ...LIBRARY_NAMES].join('|'), 'gu');
+
+type Rule = readonly [pattern: RegExp, replacement: string];
+const applied = (rules: readonly Rule[], text: string): string =>
+  rules.reduce((rest, rule) => rest.replace(...rule), text);
+
+/** Removes what surrounds an error, and takes the error itself out of quotes. */
+const UNWRAPPING: Rule[] = [
+  [/\n[ \t]+(?:at [\w$<].*[\d)\]]|\.\.\. \d+ (?:more|common frames omitted))(?=\r?\n|$)/g, ''],
+  // Prisma quotes the source code and the arguments before its reason.
+  [/(?<=\(\)` invocation)(?::| in)\n(?:.*\n(?=\S))?/s, ': '],
+  // The statement in an error of Drizzle varies with the rows and their columns.
+  [/(?<=Failed query: )(?=(\w+)).{0,250}?\b(?:into|from|update) (?:"\w+"\.)?["`]?(\w+).*?(?=\nparams: |$)/is, '$1 $2'],
+  [/(?<=Failed query: \w+) .{250}.*?(?=\nparams: |$)/s, ''],
+  [/\nparams: .*?(?=: \p{L}|$)/su, ''],
+  [/"(message|detail|error|error_description)": ?"((?=[^"]* )(?:[^"\\]|\\[^"])*)"/g, '$1: $2'],
+  [/^([\w.]+(?:Error|Exception))\((['"])(.* .*)\2,?\)$/, '$1: $3'],
+  [/"(https?:\/\/[^\s"]+)"/g, '$1'],
+];
+/** Values that their place gives away. */
+const PARAMETERS: Rule[] = [
+  [/(?<=[\p{L}\p{N}/#…])\?[^\s=]+=\S*/gu, '…'],
+  [
+    /\b(?!(?:\w*(?:code|status|state|type)|err(?:or|no)?|reason|message|msg|field|column)=)(\w+=)[\p{L}_][^\s,;:&)\]}]*/giu,
+    '$1#',
+  ],
+  [
+    /(?<=(?:\b(?:id|user|customer|account|tenant|order|invoice|booking|sku|reference|coupon)|_id):? )\p{L}+\d[\p{L}\d]*/giu,
+    '#',
+  ],
+  [
+    /(?<![^\s(=])(?!data\.)[\p{L}\p{N}_#…][\p{L}\p{N}_#….%/-]*\.(?:pdf|csv|xlsx?|docx?|txt|png|jpe?g|gif|webp|mp[34]|tmp)\b(?![.(]\w| must| is not a function)/giu,
+    '#',
+  ],
+  // The beginning of an address such as o'brien@example.com.
+  [/\b[\w.]+'…/g, '…'],
+];
+/** A list or an object that has only values left says the same, whatever its size. */
+const LISTS: Rule[] = [
+  [/(?<=[#…])(?:, ?[\w$-]*[#…]+(?![\w#…]|: ?[#…]))+/g, ''],
+  [/(\([^()]*\))(?:, ?\1)+/g, '$1'],
+  [/\{ ?…(?:[\s#…:,[\]{}]|true|false|null|none)*\}/gi, '{…}'],
+];
+/** The path of a URL, a request or a file. Other paths, such as `/address/zip`, may name a field. */
+const PATH =
+  /(?:(?<=:\/\/[^\s/]*|\b(?:GET|POST|PUT|PATCH|DELETE|HEAD|url:) )\/|(?<![\w/:])\/(?=(?:tmp|var|home|mnt|srv|Users|uploads)\/|\S*\/[^\s/]*\.\w{2,4}\b)|(?<=\b[A-Z]:)\\)[^\s,;:)\]>?]*/g;
+
+/** Keeps the first resource of a path, and an action that follows its ID, as in `/v1/orders/#/refund`. */
+function routeOf(path: string): string {
+  // The location of an error in the source code is not a parameter.
+  if (/\.(?:[cm]?[jt]s|py|php|rb|go)$/.test(path)) return path;
+  if (/^\/[^/]*\.\w{2,4}…?$/.test(path)) return '/#';
+  const [, resource = '', rest = ''] = /^((?:\/(?:api|rest|v\d+)(?=\/))*.[^/\\]*)(.*)/.exec(path) ?? [];
+  return /^(?:\/|\/[#…]+(?:\/[a-z_]+…?)?)?$/.test(rest.replace(/^\/(?:[a-z]+_#|\d+)/, '/#')) ? path : `${resource}/#`;
+}
+
 /**
  * Replaces values, times, IDs and numbers in an error message, so that occurrences of the same error have the same text. It keeps the names
- * of tables, columns, constraints, types and fields, and HTTP statuses.
+ * of tables, columns, constraints, types and fields, and HTTP statuses. Of a chain, it keeps the outermost and the innermost error.
  */
 export function causeOf(errorMessage: string): string {
+  const text = errorMessage.length < LONGEST_MESSAGE ? errorMessage : withoutCutItem(errorMessage);
+  const [outer = '', ...inner] = text.split(CAUSED_BY);
+  const chain = inner.length === 0 ? [outer] : [outer.replace(/\nparams: .*/s, ''), ...inner.slice(-1)];
+  const causes = chain.map(causeOfOne);
+  const whole = causes.join(': ');
+  return whole.length <= LONGEST
+    ? whole.toWellFormed()
+    : storableError(causes.join(CAUSED_BY), LONGEST).replaceAll('\n', ' ');
+}
+
+/** The last item of a list that was cut off cannot be recognized. */
+const withoutCutItem = (text: string): string => text.replace(/, ?[\w@.$-]*$/, '');
+
+function causeOfOne(error: string): string {
+  const parts = applied(UNWRAPPING, `${error}\n`.endsWith(OMISSION) ? withoutCutItem(error) : error).split(OMISSION);
+  const complete = parts.map((part, n) => (n < parts.length - 1 ? withoutCutItem(part) : part));
+  // If a quotation has lost its end in an omission, it must not swallow what follows.
+  const isBalanced = error.split(/(?<!\\)"/).length % 2 === 1;
+  const causes = (isBalanced ? [complete.join(': ')] : complete).map((part) =>
+    keepingNames(part, ALL_NAMES, (rest) => applied(PARAMETERS, withoutIds(rest).replace(PATH, routeOf))),
+  );
+  return applied(LISTS, causes.join(': ').replace(/\s+/g, ' ').trim());
+}
+
+/** An error without its quotations and numbers. Release 1.3.0 derived its keys from this text, so it must not change. */
+export const outlineOf = (errorMessage: string): string => tidied(keepingNames(errorMessage, NAMES));
+
+function keepingNames(errorMessage: string, names: RegExp, withoutParameters = (text: string) => text): string {
   const kept: string[] = [];
   const keep = (text: string) =>
     kept.length < MOST_NAMES ? String.fromCharCode(FIRST_PLACEHOLDER + kept.push(text) - 1) : text;
   const marked = errorMessage
     .replace(PLACEHOLDERS, '')
     .replace(VALUES_OF_ROW, '…')
-    .replace(NAMES, (name) => keep(name.replace(UUID, '…').replace(ID_IN_NAME, '#')))
+    .replace(names, (name) => keep(withoutParameters(name.replace(UUID, '…')).replace(ID_IN_NAME, '#')))
     .replace(HTTP_STATUS, keep);
-  return tidied(
-    withoutValues(marked).replace(PLACEHOLDERS, (mark) => kept[mark.charCodeAt(0) - FIRST_PLACEHOLDER] ?? ''),
+  return withoutValues(marked, withoutParameters).replace(
+    PLACEHOLDERS,
+    (mark) => kept[mark.charCodeAt(0) - FIRST_PLACEHOLDER] ?? '',
   );
 }
 
-/**
- * The cause under which a stored dead letter is counted. Releases before 1.3.0 removed names and statuses, too, so one of their keys may stand
- * for errors that differ in these.
- */
+/** The cause under which a stored dead letter is counted. A key of an earlier release keeps its text, which all of its letters share. */
 export function causeUnder(key: string, death: { reason: string; errorKind: string; errorMessage: string }): string {
   const { reason, errorKind, errorMessage } = death;
-  const isCurrent = key === causeKey(reason, errorKind, errorMessage);
-  return isCurrent ? causeOf(errorMessage) : tidied(withoutValues(errorMessage));
+  const causes = [causeOf(errorMessage), outlineOf(errorMessage)];
+  // Releases before 1.3.0 removed names and statuses, too.
+  return (
+    causes.find((cause) => key === hashOf(`${reason}\n${errorKind}\n${cause}`)) ?? tidied(withoutValues(errorMessage))
+  );
 }
 
 const tidied = (text: string): string => text.replace(/\s+/g, ' ').trim().slice(0, LONGEST).toWellFormed();
 
-function withoutValues(errorMessage: string): string {
+function withoutValues(errorMessage: string, withoutParameters = (text: string) => text): string {
   let rest = errorMessage;
   if (QUOTES.test(rest)) {
     rest = rest.replace(QUOTED, '…').replace(SINGLE_QUOTED, '…').replace(SINGLE_QUOTED_CUT, '…');
@@ -102,10 +195,9 @@ function withoutValues(errorMessage: string): string {
   rest = rest.replace(UUID, '…');
   if (rest.includes('://')) rest = rest.replace(LOGIN_OF_URL, '…').replace(QUERY_OF_URL, '…');
   if (rest.includes('@')) rest = rest.replace(MAIL_ADDRESS, '…');
-  if (/\d/.test(rest)) {
-    for (const varying of [ISO_TIME, DATE_IN_WORDS, IPV6_ADDRESS, LONG_ID, NUMBER]) rest = rest.replace(varying, '#');
-  }
-  return rest;
+  for (const varying of [ISO_TIME, DATE_IN_WORDS, IPV6_ADDRESS]) rest = rest.replace(varying, '#');
+  rest = withoutParameters(rest);
+  return rest.replace(LONG_ID, '#').replace(NUMBER, '#');
 }
 
 /** A UUID that all dead letters with the same cause share. */

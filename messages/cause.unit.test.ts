@@ -234,3 +234,12 @@ test('a key from before 1.3.0 is shown with the text that all of its letters sha
   expect(causeUnder(released, death)).toBe('status # for …');
   expect(causeUnder(causeKey(death.reason, death.errorKind, death.errorMessage), death)).toBe('status 401 for …');
 });
+
+test('a key of 1.3.0 keeps its text', () => {
+  const death = {
+    reason: 'attempts_exhausted',
+    errorKind: 'transient',
+    errorMessage: 'status 404 for cus_NffrFeUfNVxHib',
+  };
+  expect(causeUnder(hashOf(`attempts_exhausted\ntransient\n${death.errorMessage}`), death)).toBe(death.errorMessage);
+});

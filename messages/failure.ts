@@ -128,9 +128,10 @@ export function parseRetryAfter(text: string, now = Date.now()): number | undefi
 }
 
 /** In characters. */
-const LONGEST_MESSAGE = 1000;
+export const LONGEST_MESSAGE = 1000;
 export const LONGEST_STACK = 4000;
 const MOST_CAUSES = 10;
+export const CAUSED_BY = '\nCaused by: ';
 
 /** Compares the code, because a kind may come from another copy of this package. */
 export const isInvalidMessage = (thrown: unknown): thrown is InvalidMessageError =>
@@ -167,7 +168,14 @@ export function failureOf(thrown: unknown): Failure {
 /** The text of an error and its causes, in a form that the destination can store. Never empty. */
 export function textOf(thrown: unknown): string {
   try {
-    return storableText(chainOf(thrown).map(messageOf).join(': ')) || 'an error without a message';
+    // After a long text or several lines, a colon would not show where the next error begins.
+    const text = chainOf(thrown)
+      .map(messageOf)
+      .reduce(
+        (outer, inner) =>
+          outer + (outer.includes('\n') || outer.length > LONGEST_MESSAGE / 2 ? CAUSED_BY : ': ') + inner,
+      );
+    return storableError(text) || 'an error without a message';
   } catch {
     return 'an error without a message';
   }
@@ -218,7 +226,7 @@ function stackOf(thrown: unknown): string | undefined {
       return [head, ...((typeof stack === 'string' && stack.match(FRAME)) || [])].join('\n');
     });
     if (described.every((text, n) => text === messageOf(chain[n]).slice(0, 200))) return undefined;
-    return storableText(described.join('\nCaused by: '), LONGEST_STACK);
+    return storableError(described.join(CAUSED_BY), LONGEST_STACK);
   } catch {
     return undefined;
   }
@@ -230,6 +238,29 @@ export const isPlain = (text: string): boolean => !text.includes('\0') && text.i
 /** Makes a text fit for the destination and for message headers: well-formed, without NUL, at most `longest` characters. */
 export const storableText = (text: string, longest = LONGEST_MESSAGE): string =>
   text.length <= longest && isPlain(text) ? text : text.replaceAll('\0', '').slice(0, longest).toWellFormed();
+
+/** A shortened error resumes only after one of these, so a mask knows which ends of a value can appear without its beginning. */
+export const RESUMES_AFTER = /: |\n| - /;
+/** Stands for the middle of a shortened error. It is ASCII, which a database with any encoding can store. */
+export const OMISSION = '...\n';
+
+/** Like `storableText`, but leaves out the middle, because the innermost error comes last. */
+export function storableError(text: string, longest = LONGEST_MESSAGE): string {
+  if (text.length <= longest) return storableText(text, longest);
+  const head = Math.floor(longest * 0.4);
+  const room = longest - head - OMISSION.length;
+  const innermost = text.lastIndexOf(CAUSED_BY);
+  const end = text.slice(-room);
+  const resumption = RESUMES_AFTER.exec(end);
+  const rest =
+    innermost > head / 2
+      ? storableError(text.slice(innermost + 1), room)
+      : resumption && end.slice(resumption.index + resumption[0].length);
+  if (!rest) return storableText(text, longest);
+  const start =
+    innermost > head / 2 && innermost <= head ? text.slice(0, innermost + 1) : text.slice(0, head) + OMISSION;
+  return storableText(start + rest, longest);
+}
 
 /** Writes characters beyond ASCII as in JSON, such as `\u20ac`. A database with any encoding can store the result. */
 export const escapeUnicode = (text: string): string =>

@@ -1,8 +1,8 @@
 // The option `hide` of a kind: masks its fields in bodies, and their values in texts.
 import { isDeepStrictEqual } from 'node:util';
 import { BodyError, DEEPEST_NESTING, fieldsOf } from './body.ts';
-import { causeOf } from './cause.ts';
-import { type Failure, LONGEST_STACK, storableText } from './failure.ts';
+import { outlineOf } from './cause.ts';
+import { type Failure, LONGEST_STACK, RESUMES_AFTER, storableError } from './failure.ts';
 import { createFinder, SHORT, type Span } from './find-values.ts';
 import { inheritLongNumbers, parseJson, writeJson } from './json.ts';
 
@@ -154,18 +154,19 @@ export function maskOfValues(values: unknown): Mask {
 }
 
 /** The mask for a message whose data cannot be read. Its errors may quote any part of it, so all quotations and values go. */
-export const maskUnknown: Mask = causeOf;
+export const maskUnknown: Mask = outlineOf;
 
 export const maskFailure = ({ kind, message, stack }: Failure, mask: Mask): Failure => ({
   kind,
-  message: storableText(mask(message)),
-  ...(stack !== undefined && { stack: storableText(mask(stack), LONGEST_STACK) }),
+  message: storableError(mask(message)),
+  ...(stack !== undefined && { stack: storableError(mask(stack), LONGEST_STACK) }),
 });
 
 function collect(value: unknown, found: Set<string>, depth = 0): void {
   if (typeof value === 'number' || typeof value === 'bigint') found.add(String(value));
   else if (typeof value === 'string') {
     found.add(value.trim().toWellFormed());
+    for (const end of value.split(RESUMES_AFTER).slice(1)) if (end.trim().length >= SHORT) found.add(end.trim());
     collect(jsonIn(value), found, depth + 1);
   } else if (isObject(value) && !ArrayBuffer.isView(value) && depth < 24)
     for (const part of Object.values(value)) collect(part, found, depth + 1);

@@ -156,3 +156,9 @@ test('fields are masked in JSON inside a text, and their values in headers', () 
   expect(restoreHidden(['email'], bodyWith(HIDDEN), bodyWith(EMAIL))).toEqual(bodyWith(EMAIL));
   expect(() => restoreHidden(['email'], bodyWith(HIDDEN, 'Hello'), bodyWith(EMAIL))).toThrow('data.event is a text');
 });
+
+test('the end of a value is masked if an error was shortened in its middle', () => {
+  const note = `${'Dear Ana, '.repeat(200)}\nyour result: positive`;
+  const { message } = failureOf(new Error(`cannot send ${note}: timeout`));
+  expect(maskOf(['note'], { note })(message)).toBe(`cannot send ${HIDDEN}...\n${HIDDEN}: ${HIDDEN}: timeout`);
+});

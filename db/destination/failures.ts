@@ -1,7 +1,7 @@
 // Column `failures` of a message has its latest failed attempts. The statement that settles an attempt writes the row anyway, so this
 // history needs no write of its own, and a success clears it.
 import { type StepRecord, stepRecordOf } from '../../messages/attempt-record.ts';
-import { escapeUnicode, type Failure, type FailureKind, storableText } from '../../messages/failure.ts';
+import { escapeUnicode, type Failure, type FailureKind, storableError } from '../../messages/failure.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { CONSUMER, recordedAttempt } from '../../messages/record.ts';
 import { type Pool, rowsOf } from '../pool.ts';
@@ -50,7 +50,7 @@ export function failureLineOf({ message, outcome, endedAt, durationMs }: Attempt
     durationMs === undefined ? null : Math.round(durationMs * 1000) / 1000,
     consumer,
     error.kind,
-    error.message.length > LONGEST_ERROR ? `${storableText(error.message, LONGEST_ERROR)}...` : error.message,
+    error.message.length > LONGEST_ERROR ? `${storableError(error.message, LONGEST_ERROR)}...` : error.message,
     message.version?.number ?? null,
   ]);
   return `\n${start.slice(0, -1)},${stepOf(message)}]`;

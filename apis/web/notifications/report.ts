@@ -1,6 +1,7 @@
 // Puts a notification into words. Texts from messages are kept apart from our own, so that a chat can treat them as untrusted.
 import type { Example } from '../../../db/destination/notifications/troubles.ts';
 import { causeUnder } from '../../../messages/cause.ts';
+import { storableError } from '../../../messages/failure.ts';
 import { counted } from '../../../runtime/progress.ts';
 import type { Notification, Trouble } from './trouble.ts';
 
@@ -86,7 +87,12 @@ export const testReport = (channel: string, deskUrl: string | undefined): Report
 
 const exampleOf = (causeKey: string, { messageId, kind, title, ...death }: Example) => ({
   cause: causeUnder(causeKey, death),
-  example: { message_id: messageId, kind, title: title && shorten(title), error: shorten(death.errorMessage) },
+  example: {
+    message_id: messageId,
+    kind,
+    title: title && shorten(title),
+    error: storableError(death.errorMessage, LONGEST),
+  },
 });
 
 /** Any publisher can invent the name of a kind, so only those of the config count as our own words. */
