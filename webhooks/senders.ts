@@ -58,12 +58,19 @@ export const github = (options: UntimedSenderOptions): SenderWebhook =>
     };
   });
 
-/** Accepts Shopify's events. The key is the header `X-Shopify-Webhook-Id`, and the type is the topic. */
+/** Accepts Shopify's events. The key is the header `Shopify-Webhook-Id`, with or without `X-`, and the type is the topic. */
 export const shopify = (options: UntimedSenderOptions): SenderWebhook =>
   senderOf('shopify', options, ['keyFrom'], (request, secrets) => {
-    checkSignature([headerOf(request, 'x-shopify-hmac-sha256')], secrets, '', request, 'base64');
-    const key = keyOf(request, 'x-shopify-webhook-id', options);
-    return { key, type: headerOf(request, 'x-shopify-topic'), json: request.raw };
+    const { headers } = request;
+    // A request may have the signature under both names, so the topic decides.
+    const brand = headers['shopify-topic'] && !headers['x-shopify-topic'] ? 'shopify' : 'x-shopify';
+    checkSignature([headerOf(request, `${brand}-hmac-sha256`)], secrets, '', request, 'base64');
+    return {
+      key: keyOf(request, `${brand}-webhook-id`, options),
+      type: headerOf(request, `${brand}-topic`),
+      action: textOf(headers['shopify-action']),
+      json: request.raw,
+    };
   });
 
 /** Accepts the events of senders that follow Standard Webhooks or use Svix. The key is the header `webhook-id` or `svix-id`. */

@@ -82,6 +82,17 @@ test('one of several signatures is enough, and Svix has other names for the same
   expect(standardWebhooks({ secret: 'whsec_' }).faults.join()).toContain('base64');
 });
 
+test("Shopify's newer headers give the same key and type, and an action", async () => {
+  const webhook = shopify({ secret: SECRET });
+  const { body, headers } = fromShopify(BODY);
+  const newer = Object.fromEntries(Object.entries(headers).map(([name, value]) => [name.replace(/^x-/, ''), value]));
+  for (const older of [{}, headers, { 'x-shopify-hmac-sha256': headers['x-shopify-hmac-sha256'] ?? '' }])
+    expect(await eventOf(webhook, { body, headers: { ...older, ...newer, 'shopify-action': 'update' } })).toMatchObject(
+      { key: headers['x-shopify-webhook-id'], metadata: { type: 'orders/paid', action: 'update' } },
+    );
+  await isRefused(webhook, { body: '{}', headers: newer });
+});
+
 test("GitHub's form has the same payload and action as its JSON", async () => {
   const request = await fromGithub(new URLSearchParams({ payload: BODY }).toString());
   expect(await eventOf(github({ secret: SECRET }), request)).toMatchObject({
