@@ -75,7 +75,7 @@ export const shopify = (options: UntimedSenderOptions): SenderWebhook =>
 
 /** Accepts the events of senders that follow Standard Webhooks or use Svix. The key is the header `webhook-id` or `svix-id`. */
 export function standardWebhooks(options: TimedSenderOptions): SenderWebhook {
-  const keys = secretsOf(options).map(standardKeyOf);
+  const keys = secretsOf(options).map((secret) => standardKeyOf(secret.trim()));
   const read = (request: WebhookRequest): WebhookEvent => {
     const brand = request.headers['webhook-signature'] === undefined && request.headers['svix-id'] ? 'svix' : 'webhook';
     const signatures = withPrefix(headerOf(request, `${brand}-signature`).split(' '), 'v1,');
@@ -84,21 +84,39 @@ export function standardWebhooks(options: TimedSenderOptions): SenderWebhook {
     checkTime(time, options);
     return { key, type: textOf(fieldsOf(request.json()).type), json: request.raw };
   };
-  const faults = secretsOf(options).every(isStandardSecret)
-    ? []
-    : ['a secret is not whsec_ followed by base64. Copy it from the sender, or encode a plain secret as base64'];
-  return senderOf('standardWebhooks', options, ['tolerance'], read, faults);
+  return senderOf('standardWebhooks', options, ['tolerance'], read);
 }
+
+/** Recognizes values with which a sender never signs. GitHub lets its users choose any secret. */
+const SECRET_FAULTS: Partial<Record<string, (secret: string) => string | false>> = {
+  stripe: (secret) =>
+    /^(sk|rk|pk|we)_/.test(secret)
+      ? 'a secret is an API key or an ID. Use the signing secret of the endpoint, which begins with whsec_'
+      : faultOfCopy(secret),
+  shopify: (secret) =>
+    /^shp(at|ca|pa|ua)_/.test(secret)
+      ? 'a secret is an access token. Use the client secret of the app, or the signing secret in the settings of the store'
+      : faultOfCopy(secret),
+  standardWebhooks: (secret) =>
+    !isStandardSecret(secret) &&
+    'a secret is not whsec_ followed by base64. Copy it from the sender, or encode a plain secret as base64',
+};
+
+const faultOfCopy = (secret: string): string | false =>
+  /["'`,\\]|[^ -~]|^whsec_.* /.test(secret) &&
+  'a secret contains quotes, a separator or another character that the sender does not use. Copy it again, and pass several secrets as a list';
 
 function senderOf(
   name: string,
   options: SenderOptions,
   optional: readonly string[],
   read: (request: WebhookRequest, secrets: readonly KeyObject[]) => WebhookEvent,
-  ownFaults: readonly string[] = [],
 ): SenderWebhook {
+  const ownFaults = new Set(secretsOf(options).flatMap((secret) => SECRET_FAULTS[name]?.(secret.trim()) || []));
   const faults = [...faultsOf(options, optional), ...ownFaults].map((fault) => `${name}(): ${fault}`);
-  const secrets = secretsOf(options).map((secret) => createSecretKey(secret, 'utf8'));
+  // White space around a secret usually comes from a file or from echo, but it may have been pasted at the sender, too.
+  const forms = new Set(secretsOf(options).flatMap((secret) => [secret.trim(), secret]));
+  const secrets = [...forms].map((secret) => createSecretKey(secret, 'utf8'));
   const webhook = (request: WebhookRequest): WebhookEvent => {
     // The web process cannot see the faults at startup if another hook wraps this one.
     if (faults.length > 0) throw new TypeError(faults.join('\n'));

@@ -48,6 +48,11 @@ describe.each([
     expect(payload).toEqual({ error: expect.stringContaining('not JSON') as string });
   });
 
+  test('ignores white space around its secret', async () => {
+    for (const secret of [`${SECRET}\n`, `\uFEFF ${SECRET}\r\n`])
+      expect(await eventOf(sender({ secret }), await sign(BODY))).toMatchObject({ metadata: { type } });
+  });
+
   test('has a fault without its secret, and accepts nothing even inside another hook', async () => {
     expect(webhook.faults).toEqual([]);
     for (const secret of [undefined, '', ' ', [], [undefined, SECRET]]) {
@@ -66,6 +71,24 @@ test.each([
     await isRefused(sender({ secret: SECRET }), sign(BODY, { age }));
     await eventOf(sender({ secret: SECRET, tolerance: 600 }), sign(BODY, { age }));
   }
+});
+
+test.each([
+  [stripe, ' sk_test_madeup', 'API key'],
+  [stripe, 'rk_live_madeup', 'API key'],
+  [stripe, '"whsec_madeup"', 'quotes'],
+  [stripe, 'whsec_madeup,whsec_older', 'as a list'],
+  [shopify, 'shpat_madeup', 'access token'],
+  [shopify, 'madeup\u200B', 'Copy it again'],
+])('a secret that cannot work is a fault that does not quote it (%#)', (sender, secret, advice) => {
+  const faults = sender({ secret }).faults.join();
+  expect(faults).toContain(advice);
+  expect(faults).not.toContain('madeup');
+});
+
+test('a secret whose white space the sender has as well still works', async () => {
+  const options = { secret: 'pasted ' };
+  expect(await eventOf(github(options), await fromGithub(BODY, options))).toHaveProperty('key');
 });
 
 test('one of several signatures is enough, and Svix has other names for the same headers', async () => {
