@@ -28,11 +28,13 @@ const config = defineConfig({
     }),
     defineKind({
       name: 'sms',
+      hide: ['x-customer', 'headers.x-city'],
       http: {
         path: '/hooks/sms',
         webhook: ({ headers, query, form }) => {
           if (query.has('challenge')) return new Response(query.get('challenge'));
-          if (query.has('bug')) throw Object.assign(new Error('a bug in the hook'), { statusCode: 401 });
+          if (query.has('bug'))
+            throw Object.assign(new Error(`a bug for ${headers['x-customer'] ?? ''}`), { statusCode: 401 });
           if (!isSameSignature(headers['x-token'], SECRET)) throw new InvalidSignatureError();
           return { key: String(form()?.id), response: new Response('<Response/>') };
         },
@@ -44,7 +46,7 @@ const config = defineConfig({
   settings: { WEB_HTTP_PORT: 0, INTAKE_PORT: 0, SWEEP_INTERVAL: '500ms' },
 });
 
-const { logger, warnings } = recordingLogger();
+const { logger, lines, warnings } = recordingLogger();
 let database: Awaited<ReturnType<typeof createDatabase>>;
 let vhost: Awaited<ReturnType<typeof createVhost>>;
 let consumer: RunningConsumer;
@@ -162,6 +164,14 @@ test('your own hook answers handshakes, refuses requests and takes forms, and it
     expect([...handled.values()].map(({ data }) => data)).toContainEqual({ id: '1', text: 'Olá' }),
   );
   expect(JSON.stringify([...handled.values()].map(({ headers }) => headers))).not.toContain(SECRET);
+});
+
+test('the log of a refused request leaves out the headers that its kind hides', async () => {
+  const headers = { 'x-customer': 'Ida Marsh', 'x-city': 'Lisbon', 'x-note': 'for Ida Marsh', 'x-delivery': 'd-17' };
+  expect(await statusOf('/hooks/sms', { headers }, '{}')).toBe(401);
+  expect(await statusOf('/hooks/sms?bug', { headers }, '{}')).toBe(500);
+  expect(JSON.stringify(lines)).toMatch(/d-17.*a bug for \[hidden\]/);
+  expect(JSON.stringify(lines)).not.toMatch(/Marsh|Lisbon/);
 });
 
 test('the intake port serves only webhooks and health checks, and the main port documents them', async () => {

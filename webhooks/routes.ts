@@ -6,9 +6,12 @@ import { traceRequest } from '../apis/web/accept.ts';
 import type { RouteContext, WebPart } from '../apis/web/plugin.ts';
 import { onDestination } from '../apis/web/requests.ts';
 import { createReceiver } from '../db/destination/receive.ts';
-import { placedArrivalOf } from '../messages/arrival.ts';
+import { decodeJson, placedArrivalOf } from '../messages/arrival.ts';
 import { fieldsOf, MAX_SYSTEM_LENGTH } from '../messages/body.ts';
+import { textOf } from '../messages/failure.ts';
+import { hideInBody, maskOf, maskUnknown } from '../messages/hide.ts';
 import type { AnyKind, HttpRoute, Kinds } from '../messages/kind.ts';
+import { receivedOf } from '../messages/received.ts';
 import { readTraceparent } from '../rabbitmq/headers.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { createMeters } from '../runtime/meters.ts';
@@ -142,7 +145,12 @@ async function callWebhook(
     }
     refusals.count(kind, 'error');
     // Wrapped, because the error of a hook may carry a status code, and senders do not retry after a 4xx.
-    throw new Error(`the webhook of kind "${kind.name}" failed`, { cause: error });
+    const failed = `the webhook of kind "${kind.name}" failed`;
+    if (!kind.hide) throw new Error(failed, { cause: error });
+    const { data } = fieldsOf(decodeJson(raw));
+    const text = maskOf(kind.hide, { data, received: { headers: request.headers } })(textOf(error));
+    // A cause would reach the log unmasked.
+    throw new Error(`${failed}: ${data === undefined ? maskUnknown(text) : text}`);
   }
 }
 
@@ -200,7 +208,11 @@ function createRefusals({ kinds, registry }: RouteContext) {
       if (lines > LOGGED_PER_MINUTE) return;
       // The headers name the delivery, so that an operator can have it sent again.
       const headers = withoutCredentials(headersOf(request));
-      request.log.warn({ kind: kind.name, address: request.ip, headers }, `refused a webhook: ${reason}`);
+      const { name, hide = [] } = kind;
+      const mask = maskOf(hide, { received: { headers: request.headers } });
+      const shown = Object.entries(receivedOf(hideInBody(hide, { received: { headers } }))?.headers ?? {});
+      const masked = Object.fromEntries(shown.map(([header, value]) => [header, mask(String(value))]));
+      request.log.warn({ kind: name, address: request.ip, headers: masked }, `refused a webhook: ${mask(reason)}`);
     },
   };
 }
