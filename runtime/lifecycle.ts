@@ -4,6 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import closeWithGrace from 'close-with-grace';
 import type { Registry } from 'prom-client';
 import { createOriginCheck } from './allowed-origins.ts';
+import { answerClientError } from './client-errors.ts';
 import { removedSettings } from './configuration.ts';
 import { createLogger, type Logger, type LogSettings } from './logger.ts';
 
@@ -156,6 +157,7 @@ export async function startHealthServer(options: {
         return json(404, { message: 'Not found. Available paths are /health/live, /health/ready and /metrics.' });
     }
   });
+  server.on('clientError', answerClientError);
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject).listen(options.port, options.host, resolve);
   });

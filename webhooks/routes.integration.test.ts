@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type IncomingMessage, request as httpRequest, type RequestOptions } from 'node:http';
 import { createRequire } from 'node:module';
+import { gzipSync } from 'node:zlib';
 import { defineConfig, defineKind, type RunningConsumer, startConsumer, startWeb, Type } from 'order-ingestion';
 import { github, InvalidSignatureError, isSameSignature, stripe } from 'order-ingestion/webhooks';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -145,6 +146,26 @@ test('a body beyond the limit is refused before it has arrived, logged and count
   expect(warnings().filter((line) => line.includes('more than 1000 bytes'))).toHaveLength(2);
   const metrics = await (await fetch(`${web.url}/metrics`)).text();
   expect(metrics).toMatch(/^storefront_webhooks_refused_total\{kind="payment",why="too_large".*\} 2$/m);
+});
+
+test('deep, compressed and oversized requests get a response that names the limit', async () => {
+  const answerTo = async (url: string, body: string | Buffer, more = {}) => {
+    const response = await fetch(url, {
+      method: 'POST',
+      body,
+      headers: { 'content-type': 'application/json', ...more },
+    });
+    return `${response.status} ${await response.text()}`;
+  };
+  const ordinary = [`${web.url}/notes`, `${web.url}/v0/login`];
+  for (const url of ordinary)
+    expect(await answerTo(url, `{"a":${'['.repeat(10_000)}${']'.repeat(10_000)}}`)).toMatch(/^400 .*deeper than 500/);
+  for (const url of [...ordinary, intake('/hooks/github')]) {
+    for (const size of [17_000, 500_000])
+      expect(await answerTo(url, '{}', { cookie: 'a'.repeat(size) })).toMatch(/^431 .*16 KiB/);
+    for (const body of [gzipSync(Buffer.alloc(1e6)), gzipSync('{}').subarray(0, 15)])
+      expect(await answerTo(url, body, { 'content-encoding': 'gzip' })).toMatch(/^415 .*compressed/);
+  }
 });
 
 test('your own hook answers handshakes, refuses requests and takes forms, and its bug is not a wrong signature', async () => {

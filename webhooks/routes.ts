@@ -1,7 +1,7 @@
 // The routes of webhooks in the web process.
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
-import { ApiError, errorAnswers } from '../apis/http/errors.ts';
+import { ApiError, errorAnswers, refuseCompressed } from '../apis/http/errors.ts';
 import { traceRequest } from '../apis/web/accept.ts';
 import type { RouteContext, WebPart } from '../apis/web/plugin.ts';
 import { onDestination } from '../apis/web/requests.ts';
@@ -69,7 +69,7 @@ const Receipt = Type.Object(
 
 const ERRORS = errorAnswers({
   401: 'The signature is missing, wrong or too old. Nothing was stored.',
-  415: 'The header `Content-Type` is malformed.',
+  415: 'The header `Content-Type` is malformed, or the body is compressed.',
 });
 
 function registerRoute(app: FastifyInstance, route: Route, shared: Shared): void {
@@ -87,8 +87,8 @@ function registerRoute(app: FastifyInstance, route: Route, shared: Shared): void
     const receipt = await store(route, result.event, request, reply, shared);
     return result.response ?? receipt;
   };
-  // The signature covers the bytes as they arrive, so they are not decompressed. Helmet's headers are for browsers, and take time.
-  const common = { url: http.path, handler, compress: false, decompress: false, helmet: false } as const;
+  // Helmet's headers are for browsers, and take time.
+  const common = { url: http.path, handler, compress: false, helmet: false } as const;
   app.route({
     ...common,
     method: 'POST',
@@ -107,7 +107,7 @@ function registerRoute(app: FastifyInstance, route: Route, shared: Shared): void
       if (error.code === 'FST_ERR_CTP_BODY_TOO_LARGE') {
         const advice = `the body has more than ${request.routeOptions.bodyLimit} bytes. Raise http.bodyLimit to accept it`;
         shared.refusals.note(kind, 'too_large', request, advice);
-      }
+      } else if (error.statusCode === 415) shared.refusals.note(kind, 'encoding', request, error.message);
       done();
     },
   });
@@ -134,6 +134,8 @@ async function callWebhook(
 ): Promise<Accepted | Response> {
   const { body, method, url } = request;
   const raw = Buffer.isBuffer(body) ? body : Buffer.alloc(0);
+  // A user-defined hook may decompress the body itself.
+  if (isOfSender(webhook)) refuseCompressed(request.headers, raw);
   try {
     return await runWebhook(webhook, { raw, headers: headersOf(request), method, url });
   } catch (error) {
@@ -176,7 +178,7 @@ async function store(
   return { status: status === 'new' ? 'accepted' : status, message_id: messageId };
 }
 
-const REASONS = ['signature', 'too_large', 'error'] as const;
+const REASONS = ['signature', 'too_large', 'encoding', 'error'] as const;
 type Reason = (typeof REASONS)[number];
 
 /** For each kind and reason. Anyone can send requests, and they must not fill the disk. */
@@ -186,7 +188,7 @@ const LOGGED_PER_MINUTE = 20;
 function createRefusals({ kinds, registry }: RouteContext) {
   const refused = createMeters(registry).counter(
     'storefront_webhooks_refused_total',
-    'Webhook requests that were refused: for their signature, as too large, or because the hook failed.',
+    'Webhook requests that were refused: for their signature or encoding, as too large, or because the hook failed.',
     'kind',
     'why',
   );

@@ -1,10 +1,11 @@
-import { STATUS_CODES } from 'node:http';
+import { type IncomingHttpHeaders, STATUS_CODES } from 'node:http';
 import type { FastifyReply, FastifyRequest, FastifySchemaCompiler } from 'fastify';
 import Type, { type TSchema } from 'typebox';
 import { Compile } from 'typebox/compile';
 import { Value } from 'typebox/value';
 import { valueAt } from '../../messages/body.ts';
 import { noteOnDigits } from '../../messages/json.ts';
+import { limitOf } from '../../runtime/client-errors.ts';
 import { readTexts } from '../../runtime/configuration.ts';
 import { CodedError } from '../../runtime/logger.ts';
 import { rootOf } from './base-path.ts';
@@ -75,7 +76,13 @@ export const errorAnswer = (answer: ApiError) => ({
 const unexpected = () =>
   new ApiError(500, 'UNEXPECTED', 'An unexpected error occurred. The log of the process has the details.');
 
-export const limitOf = (bytes: number): string => `the limit of ${bytes / 1024} KiB (${bytes} bytes)`;
+/** Throws an `ApiError` (415) if the header or the first bytes show that a body is compressed. Some clients put their charset into that header. */
+export function refuseCompressed({ 'content-encoding': coding = '' }: IncomingHttpHeaders, body?: Buffer): void {
+  const isGzip = body?.[0] === 0x1f && body[1] === 0x8b;
+  if (/^(identity|none|utf-?8)?$/i.test(coding) && !isGzip) return;
+  const message = 'The body is compressed. Send it uncompressed, without the header "content-encoding".';
+  throw new ApiError(415, 'UNSUPPORTED_MEDIA_TYPE', message);
+}
 
 const FRAMEWORK_MESSAGES: Record<string, (request: FastifyRequest) => string> = {
   FST_ERR_CTP_BODY_TOO_LARGE: ({ routeOptions }) =>

@@ -1,5 +1,4 @@
 import type { IncomingMessage } from 'node:http';
-import type { Socket } from 'node:net';
 import helmet from '@fastify/helmet';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import fastify, {
@@ -13,12 +12,13 @@ import type { Registry } from 'prom-client';
 import Type from 'typebox';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import { createOriginCheck } from '../../runtime/allowed-origins.ts';
+import { answerAndClose, answerClientError } from '../../runtime/client-errors.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { createMeters } from '../../runtime/meters.ts';
 import { registerBasePath, withoutBase } from './base-path.ts';
 import { type ApiDescription, documentRoutes, registerDocumentation } from './documentation.ts';
 import { isForPerson } from './error-page.ts';
-import { ApiError, compileValidator, createErrorHandler, errorAnswer, sendError } from './errors.ts';
+import { ApiError, compileValidator, createErrorHandler, sendError } from './errors.ts';
 import { hideFromIntake } from './intake.ts';
 import { acceptJson } from './json-body.ts';
 
@@ -72,11 +72,7 @@ export async function createHttpServer(options: {
       limitBodyTime(request, reply, bodyTimeout);
       handleError(error, request, reply);
     },
-    clientErrorHandler: (_error, socket) =>
-      answerAndClose(
-        socket,
-        new ApiError(400, 'BAD_HTTP', 'This is not a valid HTTP request. This port speaks plain HTTP/1.1, not TLS.'),
-      ),
+    clientErrorHandler: answerClientError,
   }).withTypeProvider<TypeBoxTypeProvider>();
 
   app.setValidatorCompiler(compileValidator);
@@ -146,10 +142,7 @@ function limitBodyTime({ raw, routeOptions }: FastifyRequest, reply: FastifyRepl
     if (reply.raw.headersSent) raw.destroy();
     else if (bodyPause !== undefined && hasMoved) timer = setTimeout(look, bodyPause);
     else
-      answerAndClose(
-        raw.socket,
-        new ApiError(408, 'BODY_UNFINISHED', 'The body did not arrive in time. Send the request again.'),
-      );
+      answerAndClose(raw.socket, [408, 'BODY_UNFINISHED', 'The body did not arrive in time. Send the request again.']);
   };
   timer = setTimeout(look, bodyPause ?? timeout);
   raw.once('close', () => clearTimeout(timer));
@@ -174,18 +167,6 @@ function refuseOtherPages(app: FastifyInstance, refusalOf: ReturnType<typeof cre
     }
     done(new ApiError(403, refusal.code, refusal.message));
   });
-}
-
-function answerAndClose(socket: Socket, error: ApiError): void {
-  const body = JSON.stringify(errorAnswer(error));
-  const head = [
-    `HTTP/1.1 ${error.statusCode} ${errorAnswer(error).error}`,
-    'content-type: application/json',
-    `content-length: ${Buffer.byteLength(body)}`,
-    'connection: close',
-  ];
-  if (socket.writable) socket.write(`${head.join('\r\n')}\r\n\r\n${body}`);
-  socket.destroySoon();
 }
 
 const withoutQuery = (url: unknown): unknown => (typeof url === 'string' ? url.split('?', 1)[0] : url);

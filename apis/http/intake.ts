@@ -1,6 +1,7 @@
 // A second port for a server, on which only its public routes exist. It can be exposed without exposing the rest.
 import { createServer, IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { FastifyInstance } from 'fastify';
+import { answerClientError } from '../../runtime/client-errors.ts';
 import { ApiError } from './errors.ts';
 
 declare module 'fastify' {
@@ -29,7 +30,7 @@ export function createIntakeServer(app: Pick<FastifyInstance, 'server' | 'routin
     else if (check !== '/health/ready') app.routing(request, response);
     else if (isReady()) sendStatus(response, 200, 'ready');
     else sendStatus(response, 503, 'not ready');
-  });
+  }).on('clientError', answerClientError);
 }
 
 /** Unlike the main port, this one does not say why the process is not ready, because the reason may name servers. */

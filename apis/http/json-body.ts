@@ -2,11 +2,13 @@ import { isUtf8 } from 'node:buffer';
 import type { IncomingHttpHeaders } from 'node:http';
 import { TextDecoder } from 'node:util';
 import type { FastifyInstance } from 'fastify';
+import { DEEPEST_NESTING, isDeeperThan } from '../../messages/body.ts';
 import { parseJson } from '../../messages/json.ts';
-import { ApiError } from './errors.ts';
+import { ApiError, invalidRequest, refuseCompressed } from './errors.ts';
 
 /** `application/json`, and names for it such as `text/json` and `application/vnd.example+json`. */
 const JSON_TYPE = /^(?:text\/json|application\/(?:[\w.-]+\+)?json)\s*(?:;|$)/i;
+const TOO_DEEP = `The body is nested deeper than ${DEEPEST_NESTING} levels. Send flatter data.`;
 
 /**
  * Accepts JSON only. Numbers that JavaScript would round become strings. An empty body counts as none, because many clients send a content
@@ -22,10 +24,11 @@ export function acceptJson(app: FastifyInstance): void {
         done(null, undefined);
         return;
       }
-      void parse(request, text, (error) => {
+      void parse(request, text, (error, parsed) => {
         const fault = error ? faultOf(text) : repeatedField(text);
-        if (fault === undefined) done(null, parseJson(text));
-        else done(new ApiError(400, 'FST_ERR_CTP_INVALID_JSON_BODY', fault));
+        if (fault !== undefined) done(new ApiError(400, 'FST_ERR_CTP_INVALID_JSON_BODY', fault));
+        else if (isDeeperThan(parsed, DEEPEST_NESTING)) done(invalidRequest(TOO_DEEP));
+        else done(null, parseJson(text));
       });
     } catch (error) {
       done(error as Error);
@@ -38,14 +41,8 @@ export function acceptJson(app: FastifyInstance): void {
  * other body is decoded as announced. Throws an `ApiError` for the rest, since a guess could store a wrong name.
  */
 function decodeBody(body: Buffer, headers: IncomingHttpHeaders): string {
-  const { 'content-type': type = '', 'content-encoding': compression = 'identity' } = headers;
-  if (compression !== 'identity' || body.subarray(0, 2).equals(GZIP_MARK)) {
-    throw new ApiError(
-      415,
-      'UNSUPPORTED_MEDIA_TYPE',
-      'The body is compressed. Send it uncompressed, without the header "content-encoding".',
-    );
-  }
+  refuseCompressed(headers, body);
+  const { 'content-type': type = '' } = headers;
   const isWide = body.subarray(0, 4).includes(0);
   if (!isWide && isUtf8(body)) return body.toString().replace(/^\uFEFF/, '');
   const [, announced = 'utf-8'] = /;\s*charset\s*=\s*"?([^\s";]+)/i.exec(type) ?? [];
@@ -63,7 +60,6 @@ function decodeBody(body: Buffer, headers: IncomingHttpHeaders): string {
     throw new ApiError(400, 'BODY_NOT_UTF8', message);
   }
 }
-const GZIP_MARK = Buffer.from([0x1f, 0x8b]);
 
 function decoderOf(charset: string, body: Buffer): TextDecoder {
   // JSON begins with an ASCII character, or with a byte order mark.

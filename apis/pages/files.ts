@@ -36,7 +36,7 @@ function setHeaders(reply: FastifyReply, path: string): void {
 
 /** Serves these pages with their scripts and styles, and compresses the responses of `app` if the client accepts that. */
 export async function registerPages(app: FastifyInstance, { html, folders }: Pages): Promise<void> {
-  await app.register(compress, { threshold: 1_024, encodings: ['br', 'gzip'] });
+  await app.register(compress, { threshold: 1_024, encodings: ['br', 'gzip'], globalDecompression: false });
   // File names have no version, so browsers have to revalidate.
   await app.register(files, { root: PAGE_FOLDER, maxAge: 0, setHeaders });
   for (const [prefix, root] of Object.entries({ '/lit-html/': LIT_HTML_FOLDER, ...folders }))

@@ -2,7 +2,7 @@ import { STATUS_CODES } from 'node:http';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
-import { ApiError, compileValidator, errorAnswers, invalidRequest } from '../../apis/http/errors.ts';
+import { ApiError, compileValidator, errorAnswers, invalidRequest, refuseCompressed } from '../../apis/http/errors.ts';
 import type { HttpServer } from '../../apis/http/http-server.ts';
 import type { SourceServices } from '../../apis/source/source.ts';
 import { describeUnderstood, DryRun, ImportProgress, ImportResult, ImportState, RefusedFile } from './answers.ts';
@@ -223,8 +223,7 @@ function announcedBy({ headers }: FastifyRequest): UnderstandingWishes['announce
       `Content type ${type.slice(0, 100)} is not that of a table. Send CSV, TSV, JSON, NDJSON or XLSX, for example as text/csv.`,
     );
   }
-  if (headers['content-encoding'] !== undefined && headers['content-encoding'] !== 'identity')
-    throw refuse('The body is compressed. Send the file without content-encoding.');
+  refuseCompressed(headers);
   const charset = parameters.map((parameter) => /^\s*charset="?([^"\s]+)"?\s*$/.exec(parameter)?.[1]).find(Boolean);
   const encoding = charset === undefined ? undefined : encodingNamed(charset);
   return {
