@@ -13,6 +13,7 @@ import {
 import { contentOf, titleOf } from './content.ts';
 import { LONGEST_STACK, storableError, storableText, textOf } from './failure.ts';
 import { maskFailure, maskOf, maskUnknown } from './hide.ts';
+import { ignoredTypeOf } from './ignored.ts';
 import { exactNumber, parseJson, writeJson } from './json.ts';
 import { type AnyKind, namesOf } from './kind.ts';
 import type { Lanes } from './lanes.ts';
@@ -53,6 +54,8 @@ export interface Arrival extends Arrived {
   formerIds: readonly string[];
   /** Its kind has no handler for its type, so it is only counted. */
   isIgnored: boolean;
+  /** The name under which it is counted then. */
+  ignoredType: string | undefined;
   redelivered: boolean;
   dead: Dead | undefined;
 }
@@ -102,6 +105,7 @@ export function arrivalOf(incoming: Incoming): Arrival {
     keptTitle: hasTitle ? keptTitleOfBody(kind, { data: payload.data, received: metadata }) : undefined,
     formerIds,
     isIgnored,
+    ignoredType: isIgnored ? ignoredTypeOf(kind, { data: fieldsOf(payload).data, received: metadata }) : undefined,
     redelivered,
     dead: death && storableDeath(death, incoming),
   };

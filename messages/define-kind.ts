@@ -207,7 +207,7 @@ export function defineKind(given: object): AnyKind {
     ...(definition.keep !== undefined && { keep: definition.keep }),
     ...(definition.hide !== undefined && { hide: definition.hide }),
     template: (id, source) => envelopeOf({ id, source, data: exampleOf(jsonSchemaOf(data)) ?? {} }),
-    ...(router && { handles: router.handles }),
+    ...(router && { handles: router.handles, handledTypes: router.types }),
     schemaChecker: checker,
     read(body) {
       requireDecoded(body);

@@ -62,6 +62,8 @@ export interface KindOptions {
   steps?: readonly string[];
   /** Whether it has a handler for this type of received message. If not, the message is counted and ignored. By default, it handles all. */
   handles?(metadata: Metadata & { error?: string | undefined }): boolean;
+  /** @internal The names in `on`. */
+  handledTypes?: readonly string[];
   /** The lane in which its messages are processed, by name or with its limits. */
   lane?: string | LaneOptions;
   /** The messages of a group take effect one at a time, in the order in which they were accepted. It needs `group`. */

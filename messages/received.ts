@@ -57,6 +57,7 @@ export function routerOf<Handler>(kind: string, on: Readonly<Record<string, Hand
   const find = (metadata: Metadata = {}): Handler | undefined =>
     handlers.get(fullTypeOf(metadata)) ?? handlers.get(metadata.type) ?? handlers.get('*');
   return {
+    types: Object.keys(on),
     handles: (received: Received): boolean =>
       find(received) !== undefined ||
       // The action may be inside the payload that could not be decoded.

@@ -1,6 +1,7 @@
 // Moves the deliveries of other programs' queues to the destination, from where their lanes process them.
 import type { ConsumeMessage } from 'amqplib';
 import type { ConsumerPart, PartContext } from '../consumer/plugin.ts';
+import { createIgnoredLog } from '../messages/ignored.ts';
 import type { Batch } from '../messages/inlet.ts';
 import type { BrokerConnection } from '../rabbitmq/connection.ts';
 import { declareBindings, declareTopology } from '../rabbitmq/declare.ts';
@@ -78,6 +79,7 @@ async function consumeQueue(
   const queueName = realName(rabbitmq, queue.name);
   const logger = context.logger.child({ source });
   const store = (await loadStore?.()) ?? storeDeliveries;
+  const logIgnored = createIgnoredLog(kind, logger);
   const laneName = context.lanes.of(kind.name);
   const lane = openLaneAccess(laneName, `consumer: tickets of ${source}`, context);
   const soleReader = kind.ordered ? createSoleReader(queue, pool) : undefined;
@@ -126,6 +128,7 @@ async function consumeQueue(
       pool,
       publish: lane.publish,
       attemptLogTtl,
+      logIgnored,
     };
     const { due, isRepeatable } = await store(batch.messages(), {
       ...options,

@@ -22,6 +22,7 @@ export interface StoreOptions {
   attemptLogTtl: number;
   /** Repeats a step until it succeeds. Rejects once the process stops. */
   retry: <T>(step: () => Promise<T>) => Promise<T>;
+  logIgnored?: (type: string) => void;
 }
 
 export interface Stored {
@@ -39,6 +40,7 @@ export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
   // Messages without a key get their IDs here, so repeating the statement does not store them twice.
   const arrivals = incoming.map((one) => placedArrivalOf(one, options.lanes));
   const receipts = await receiveAll(arrivals, options);
+  for (const { ignoredType } of arrivals) if (ignoredType !== undefined) options.logIgnored?.(ignoredType);
   return {
     due: receipts.flatMap(({ messageId, needsTicket }) => (needsTicket ? messageId : [])),
     isRepeatable: incoming.every(({ key }) => key !== undefined),

@@ -25,7 +25,7 @@ const config = defineConfig({
       name: 'payment',
       data: Type.Object({ cents: Type.Integer() }),
       http: { path: '/hooks/stripe', webhook: stripe({ secret: SECRET }), bodyLimit: 1_000 },
-      on: { 'invoice.paid': handle },
+      on: { 'charge.failed': handle, 'invoice.paid': handle },
     }),
     defineKind({
       name: 'sms',
@@ -138,6 +138,16 @@ test('signed events are accepted with any content, and other requests store noth
       ]),
     );
   }
+});
+
+test('the first event of an ignored type is logged with the nearest name, and the balance counts all', async () => {
+  for (const id of ['a', 'b']) await post('/hooks/stripe', fromStripe(JSON.stringify({ id, type: 'invoice.payed' })));
+  expect(warnings().filter((line) => line.includes('invoice.payed'))).toEqual([
+    expect.stringMatching(/is invoice.paid/),
+  ]);
+  await eventually(async () =>
+    expect(await (await fetch(`${web.url}/v0/balance`)).text()).toContain('{"type":"invoice.payed","events":2}'),
+  );
 });
 
 test('a body beyond the limit is refused before it has arrived, logged and counted', async () => {

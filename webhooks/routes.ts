@@ -10,6 +10,7 @@ import { decodeJson, placedArrivalOf } from '../messages/arrival.ts';
 import { fieldsOf, MAX_SYSTEM_LENGTH } from '../messages/body.ts';
 import { textOf } from '../messages/failure.ts';
 import { hideInBody, maskOf, maskUnknown } from '../messages/hide.ts';
+import { createIgnoredLog } from '../messages/ignored.ts';
 import type { AnyKind, HttpRoute, Kinds } from '../messages/kind.ts';
 import { receivedOf } from '../messages/received.ts';
 import { readTraceparent } from '../rabbitmq/headers.ts';
@@ -31,7 +32,8 @@ export const webhooksPart: WebPart = {
       scope.removeAllContentTypeParsers();
       scope.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
       return Promise.resolve().then(() => {
-        for (const route of routesOf(context.kinds)) registerRoute(scope, route, shared);
+        for (const route of routesOf(context.kinds))
+          registerRoute(scope, route, { ...shared, logIgnored: createIgnoredLog(route.kind, context.logger) });
       });
     });
   },
@@ -55,6 +57,7 @@ const routesOf = (kinds: Kinds): Route[] =>
 type Shared = RouteContext & {
   receive: ReturnType<typeof createReceiver>;
   refusals: ReturnType<typeof createRefusals>;
+  logIgnored: (type: string) => void;
 };
 
 const Receipt = Type.Object(
@@ -171,6 +174,7 @@ async function store(
   const arrival = placedArrivalOf({ kind, source, key, payload, bytes, metadata, traceparent }, shared.lanes);
   const { messageId, status, needsTicket, error } = await onDestination(() => shared.receive(arrival));
   if (status === 'refused') throw new Error(`the destination database rejects the message: ${String(error)}`);
+  if (arrival.ignoredType !== undefined) shared.logIgnored(arrival.ignoredType);
   if (status === 'ignored') return { status };
   span?.set({ 'messaging.message.id': messageId });
   if (needsTicket) shared.tickets.send(messageId, kind.name);

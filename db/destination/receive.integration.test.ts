@@ -44,6 +44,22 @@ test('the first message with a key is stored, and the others are counted', async
   expect(stored?.body()).toEqual(first.body());
 });
 
+test('ignored events are counted by type, for up to 100 types with any characters', async () => {
+  const { arrive, counted } = openSource();
+  const ignore = (types: string[]) =>
+    receive(
+      pool,
+      types.map((type) => arrive('a', { metadata: { type } })),
+    );
+  await Promise.all([ignore(['payed', 'payed', '€\0']), ignore(['payed']), ignore(['paid'])]);
+  await ignore(['payed']);
+  expect((await counted())?.ignoredTypes).toEqual({ payed: 4, '\\u20ac\\u0000': 1 });
+  await ignore(Array.from({ length: 300 }, (_, n) => `user.${n}`));
+  const book = await counted();
+  expect(book).toMatchObject({ ignored: 305, ignoredTypes: { payed: 4 } });
+  expect(Object.keys(book?.ignoredTypes ?? {})).toHaveLength(100);
+});
+
 test('a key is recognized after its kind was renamed', async () => {
   const { arrive } = openSource();
   const [before] = await receive(pool, [arrive('a')]);

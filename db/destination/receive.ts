@@ -8,6 +8,7 @@ import { refusalOf } from '../errors.ts';
 import { isolateRefused, type Pool, rowsOf } from '../pool.ts';
 import { escapeDead, escapeMessage, writeOrEscape } from './encoding.ts';
 import { arrivalsOf, PLACED_VALUES, PLACEMENT } from './line/arrivals.ts';
+import { topTypesOf } from './totals.ts';
 
 export interface Receipt {
   /** A duplicate has the ID of the message that it repeats. */
@@ -75,6 +76,7 @@ const COLUMNS: Columns<Given> = {
   kind: ['text', ({ arrival }) => arrival.kind],
   source: ['text', ({ arrival }) => arrival.source],
   ignored: ['int4', ({ arrival }) => Number(arrival.isIgnored)],
+  ignored_type: ['text', ({ arrival }) => arrival.ignoredType],
   reason: ['text', ({ arrival }) => arrival.dead?.reason],
   error_kind: ['text', ({ arrival }) => arrival.dead?.error.kind],
   error_message: ['text', ({ arrival }) => arrival.dead?.error.message],
@@ -95,7 +97,7 @@ function statementOf(isPlaced: boolean) {
   const text = `
   with given (lane, group_key, due_at, at) as (
     select ${isPlaced ? `${PLACED_VALUES}, at` : 'null::text, null::text, now(), null::timestamptz'},
-           message_id, kind, source, ignored, reason, error_kind, error_message, error_stack, cause_key, title from ${bulk.unnest()}
+           message_id, kind, source, ignored, ignored_type, reason, error_kind, error_message, error_stack, cause_key, title from ${bulk.unnest()}
   ), inserted as (
     insert into ingestion.messages
            (message_id, kind, source, state, lane, group_key, due_at, died_at, reason, error_kind, error_message, error_stack, cause_key, title)
@@ -109,11 +111,14 @@ function statementOf(isPlaced: boolean) {
     select message_id, traceparent, body, true from ${bulk.unnest()} where ${isNew}
         on conflict (message_id) do nothing
   ), counted as (
-    insert into ingestion.received_totals as t (source, slot, received, duplicates, ignored)
-    select source, pg_backend_pid() % ${SLOTS}, sum(new), count(*) - sum(new) - sum(ignored), sum(ignored)
+    insert into ingestion.received_totals as t (source, slot, received, duplicates, ignored, ignored_types)
+    select source, pg_backend_pid() % ${SLOTS}, sum(new), count(*) - sum(new) - sum(ignored), sum(ignored),
+           ${topTypesOf('select ignored_type, 1 from given where source = g.source and ignored_type is not null')}
       from (select source, ignored, (${isNew})::int as new from given) g group by source order by source
         on conflict (source, slot) do update
-       set received = t.received + excluded.received, duplicates = t.duplicates + excluded.duplicates, ignored = t.ignored + excluded.ignored
+       set received = t.received + excluded.received, duplicates = t.duplicates + excluded.duplicates, ignored = t.ignored + excluded.ignored,
+           ignored_types = case when excluded.ignored_types is null then t.ignored_types else
+             ${topTypesOf('select * from jsonb_each_text(t.ignored_types) union all select * from jsonb_each_text(excluded.ignored_types)')} end
   )${isPlaced ? `, arrived as (${arrivalsOf(`(select * from given where ${isNew}) a`)})` : ''}
   table inserted`;
   return { name: isPlaced ? 'receive_placed' : 'receive', text, values: bulk.values };

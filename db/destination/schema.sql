@@ -488,6 +488,7 @@ CREATE TABLE ingestion.rabbitmq_prefix (
 CREATE TABLE ingestion.received_totals (
   source text NOT NULL, slot integer NOT NULL, received bigint NOT NULL, duplicates bigint NOT NULL,
   ignored bigint NOT NULL,
+  ignored_types jsonb,
   CONSTRAINT received_totals_pkey PRIMARY KEY (source, slot)
 );
 

@@ -1,3 +1,4 @@
+import { MAX_IGNORED_TYPES } from '../../messages/ignored.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import type { MessageState } from '../../messages/message.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
@@ -51,10 +52,15 @@ export async function countSettled(pool: Pool): Promise<Map<string, Settled>> {
 }
 
 /** The counters of a source that receives messages, and the states of its messages. Only new messages count as `received`. */
-export type ReceivedBook = { source: string } & Record<
+export type ReceivedBook = { source: string; ignoredTypes?: Record<string, number> | null } & Record<
   'received' | 'duplicates' | 'ignored' | 'waiting' | 'stored' | 'dead' | 'discarded',
   number
 >;
+
+/** SQL that adds up the rows `(type, count)` of a query. The result is a JSON object with the most frequent types, or null. */
+export const topTypesOf = (query: string): string => `
+  (select jsonb_object_agg(type, events)
+     from (select type, sum(n::bigint) as events from (${query}) counts (type, n) group by 1 order by 2 desc, 1 limit ${MAX_IGNORED_TYPES}) top)`;
 
 /** Reads the books of the named sources, and of all that have received something. A single statement sees a single snapshot. */
 export const readReceivedBooks = (pool: Pool, sources: readonly string[]): Promise<ReceivedBook[]> =>
@@ -62,6 +68,7 @@ export const readReceivedBooks = (pool: Pool, sources: readonly string[]): Promi
     name: 'read_received_books',
     text: `
       select source, r.received, r.duplicates, r.ignored,
+             ${topTypesOf('select e.* from ingestion.received_totals s, jsonb_each_text(s.ignored_types) e where s.source = r.source')} as "ignoredTypes",
              coalesce(sum(t.messages) filter (where t.state = 'waiting'), 0)::float8 as waiting,
              coalesce(sum(t.messages) filter (where t.state = 'stored'), 0)::float8 as stored,
              coalesce(sum(t.messages) filter (where t.state = 'dead'), 0)::float8 as dead,

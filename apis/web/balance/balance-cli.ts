@@ -174,6 +174,10 @@ export function balanceTable({ sources, unknown, queues }: Balance): string {
   return [
     ...(rows.length > 0 || received.length === 0 ? tableOf(COLUMNS, rows) : []),
     ...(received.length > 0 ? tableOf(RECEIVED_COLUMNS, received) : []),
+    ...sources.flatMap(({ source, received: book }) => {
+      const types = (book?.ignored_types ?? []).map(({ type, events }) => `${type} (${events})`);
+      return types.length > 0 ? `${source} has ignored: ${types.join(', ')}` : [];
+    }),
     `dead letters without a known source: ${unknown.dead} dead, ${unknown.discarded} discarded`,
     `lanes: ${shown(queues.primary_queue)} ready, ${shown(queues.in_hand)} unacknowledged; ` +
       `retries: ${queues.retries}; dlq_queue: ${shown(queues.dlq_queue)}`,

@@ -219,3 +219,8 @@ test('the backlog of a queue counts as unpublished, and its duplicates and ignor
     'queue:billing 10 1 6 2 1 0 4 3 5',
   ]);
 });
+
+test('ignored types are listed with their counts, the most frequent first', () => {
+  const balance = balanceOf(queueBooks({ ignoredTypes: { sent: 1, payed: 2 } }, 'readable', 0), moving, NOW);
+  expect(balanceTable(balance)).toContain('queue:billing has ignored: payed (2), sent (1)');
+});

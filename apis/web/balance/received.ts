@@ -2,6 +2,7 @@
 // these books are exact at any time, even while messages flow.
 import Type, { type Static } from 'typebox';
 import { readReceivedBooks, type ReceivedBook } from '../../../db/destination/totals.ts';
+import { MAX_IGNORED_TYPES } from '../../../messages/ignored.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
@@ -28,6 +29,11 @@ export const ReceivedBalance = named('ReceivedBalance', {
   }),
   duplicates: Type.Integer({ description: 'Deliveries that repeated a message.' }),
   ignored: Type.Integer({ description: 'Events of a type without a handler.' }),
+  ignored_types: Type.Optional(
+    Type.Array(Type.Object({ type: Type.String(), events: Type.Integer() }), {
+      description: `Up to ${MAX_IGNORED_TYPES} types of the ignored events, the most frequent first.`,
+    }),
+  ),
   queues: Type.Array(QueueState, { description: 'The queues that consumers read for this source.' }),
 });
 export type ReceivedBalance = Static<typeof ReceivedBalance>;
@@ -37,7 +43,10 @@ export type ReceivedSource = ReceivedBook & Pick<ReceivedBalance, 'queues'>;
 export const receivedBalanceOf = (source: ReceivedSource): ReceivedBalance => {
   const { received, waiting, stored, dead, discarded, duplicates, ignored, queues } = source;
   const unaccounted = received - waiting - stored - dead - discarded;
-  return { messages: received, waiting, unaccounted, duplicates, ignored, queues };
+  const ignored_types = Object.entries(source.ignoredTypes ?? {})
+    .map(([type, events]) => ({ type, events }))
+    .sort((a, b) => b.events - a.events);
+  return { messages: received, waiting, unaccounted, duplicates, ignored, ignored_types, queues };
 };
 
 /** Milliseconds to wait for the broker of a queue, including a new connection. */

@@ -154,8 +154,9 @@ export function startBalance(page) {
   }
 
   /** @param {Received} received */
-  const receivedNotes = ({ duplicates, ignored, unaccounted, queues }) => html`
+  const receivedNotes = ({ duplicates, ignored, ignored_types: types = [], unaccounted, queues }) => html`
     <p class="note">${text('received.others', { duplicates: number(duplicates), ignored: number(ignored) })}</p>
+    ${types.length === 0 ? nothing : html`<p class="note">${text('received.types')} ${foreignText(types.map(({ type, events }) => `${type} (${number(events)})`).join(', '))}</p>`}
     ${unaccounted === 0 ? nothing : html`<p class="note firm">${text('received.remedy')}</p>`}
     ${queues.map(({ name, state }) =>
       state === 'readable' ? nothing : html`<p class="note firm">${text(`received.queue.${state}`, { name })}</p>`,

@@ -103,6 +103,7 @@ export const balanceTexts = {
     'Not counted as received: duplicates {duplicates}, ignored events {ignored}.',
     'Não contam como recebidas: duplicatas {duplicates}, eventos ignorados {ignored}.',
   ],
+  'received.types': ['Ignored types:', 'Tipos ignorados:'],
   'received.missing': ['{n} {message|messages} unaccounted for', '{n} {mensagem|mensagens} sem destino conhecido'],
   'received.too-many': ['{n} more {message|messages} than received', '{n} {mensagem|mensagens} além das recebidas'],
   'received.remedy': [
