@@ -21,7 +21,7 @@ import { responseTimeout } from '../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../runtime/settings.ts';
 import { redriveExchangeOf } from './dead-letters/redrive-exchange.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
-import { connectTo } from './reader.ts';
+import { connectTo, refuseStream, StreamError } from './reader.ts';
 
 /** Milliseconds. During an alarm, the broker does not answer a connection that has published. */
 const PUBLISH_TIMEOUT = 3_000;
@@ -73,6 +73,7 @@ async function checkQueue(
     if (queue.binding) await checkExchange(report, connection, queue.binding.exchange, target);
     const state = await readQueue(connection, name).catch(unlessMissing);
     if (state) {
+      await refuseStream(connection, queue);
       report.ok('queue', `queue ${name} exists, and has ${state.ready} messages ready`);
       const own = state.consumers && (await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name)));
       // Only one of ours reads the queue of an ordered kind, and none does while it has others.
@@ -86,6 +87,9 @@ async function checkQueue(
     } else if (queue.binding)
       report.ok('queue', `no consumer has declared queue ${name} yet; they do so when they start`);
     else report.problem('queue', `queue ${name} ${isMissing(target)}`);
+  } catch (error) {
+    if (!(error instanceof StreamError)) throw error;
+    report.problem('queue', error.message);
   } finally {
     await connection.close();
   }

@@ -14,7 +14,7 @@ import { reasonOf } from '../runtime/logger.ts';
 import { createMeters } from '../runtime/meters.ts';
 import { LOOK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
 import { brokerUrlOf, queuesOf, type ReadQueue, topologyOf } from './queue.ts';
-import { connectTo, orderedQueueInlet, queueInlet } from './reader.ts';
+import { connectTo, orderedQueueInlet, queueInlet, refuseStream, StreamError } from './reader.ts';
 import { createSoleReader } from './sole-reader.ts';
 import { storeDeliveries } from './store.ts';
 
@@ -85,8 +85,14 @@ async function consumeQueue(
   const soleReader = kind.ordered ? createSoleReader(queue, pool) : undefined;
 
   const troubles = new Map<Step, string>();
-  const report = () => onTrouble([...troubles.values()].at(-1));
+  let isStarting = true;
+  const report = () => {
+    isStarting = false;
+    onTrouble([...troubles.values()].at(-1));
+  };
   const fails = (step: Step, err: unknown): void => {
+    // A stream that appears later must not stop the other kinds.
+    if (isStarting && err instanceof StreamError) throw err;
     const trouble = `${step} failed: ${reasonOf(err)}`;
     if (troubles.get(step) !== trouble) logger.error({ err }, `queue ${queueName}: ${step} failed and will be retried`);
     troubles.set(step, trouble);
@@ -201,6 +207,7 @@ async function consumeQueue(
     const closing = new AbortController();
     let binding: Promise<void> | undefined;
     try {
+      await refuseStream(connection, queue);
       const replication = queue.url === undefined ? rabbitmq.replication : undefined;
       if (queue.binding) await declareTopology(connection, topologyOf(queue, connection), logger, replication);
       binding = keepBound(connection, closing.signal);

@@ -1,10 +1,11 @@
 import { pino } from 'pino';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { createReport, type Finding } from '../doctor/finding.ts';
-import { defineConfig, defineKind, startConsumer, Type } from '../index.ts';
+import { deadLettersOf, defineConfig, defineKind, startConsumer, Type } from '../index.ts';
 import type { AnyKind } from '../messages/kind.ts';
 import { createDatabase, queryOnce } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
+import { callManagement } from '../test/harness/management.ts';
 import {
   createSourceUser,
   createVhost,
@@ -21,6 +22,15 @@ const declare = (url: string, queue: string, type = 'quorum') =>
   withChannel(url, (channel) => channel.assertQueue(queue, { arguments: { 'x-queue-type': type } }));
 const consumersOf = async (url: string, queue: string) =>
   (await withChannel(url, (channel) => channel.checkQueue(queue))).consumerCount;
+
+const kindFrom = (from: object, name = 'a') => defineKind({ name, data, from: from as never, handle: () => 0 });
+
+async function complaintsAbout(url: string, ...kinds: AnyKind[]): Promise<string> {
+  const findings: Finding[] = [];
+  for (const { run } of checksOfQueues({ RABBITMQ_URL: url }, defineConfig({ kinds }).kinds))
+    await run(createReport('', findings));
+  return findings.flatMap(({ status, message }) => (status === 'ok' ? [] : `${status}: ${message}`)).join('\n');
+}
 
 for (const { title, broker } of eachBroker()) {
   describe.skipIf(broker === undefined)(title, () => {
@@ -126,17 +136,37 @@ for (const { title, broker } of eachBroker()) {
       expect([...counts]).toEqual([0]);
     });
 
+    test('the permissions in the manual are enough to read queues, and to refuse a stream', async () => {
+      if (!broker) throw new Error('skipped above');
+      const [ours, theirs] = [await newVhost(), await newVhost()];
+      const url = await createSourceUser(broker, theirs);
+      const { pathname, username } = new URL(url);
+      await callManagement(broker.managementUrl, `/permissions${pathname}/${username}`, 'PUT', {
+        configure: '^from_a$',
+        write: '^(from_a|amq.default)$',
+        read: '^(classic|quorum|stream|from_a|amq.topic)$',
+      });
+      for (const type of ['classic', 'quorum', 'stream']) {
+        await declare(theirs, type, type);
+        await publishByHand(theirs, type, { n: 1 });
+      }
+      for (const kind of [kindFrom({ queue: 'stream', url }), deadLettersOf({ name: 'a', queue: 'stream', url })]) {
+        expect(await complaintsAbout(ours, kind)).toContain('problem: queue stream is a stream');
+        await expect(start(ours, [kind])).rejects.toThrow('queue stream is a stream');
+      }
+
+      const kinds = ['classic', 'quorum'].map((queue) => kindFrom({ queue, url }, queue));
+      kinds.push(kindFrom({ exchange: 'amq.topic', routingKey: '#', url }));
+      expect(await complaintsAbout(ours, ...kinds)).toBe('');
+      const { states } = await start(ours, kinds);
+      await publishByHand(theirs, 'from_a', { n: 1 });
+      await eventually(async () => expect(await states()).toEqual([{ state: 'stored', count: 3 }]));
+    });
+
     test('doctor finds missing queues, permissions and other consumers, and changes nothing', async () => {
       if (!broker) throw new Error('skipped above');
       const url = await newVhost();
-      const examine = async (from: object) => {
-        const findings: Finding[] = [];
-        const { kinds } = defineConfig({
-          kinds: [defineKind({ name: 'a', data, from: from as never, handle: () => 0 })],
-        });
-        for (const { run } of checksOfQueues({ RABBITMQ_URL: url }, kinds)) await run(createReport('', findings));
-        return findings.flatMap(({ status, message }) => (status === 'ok' ? [] : `${status}: ${message}`)).join('\n');
-      };
+      const examine = (from: object) => complaintsAbout(url, kindFrom(from));
       expect(await examine({ queue: 'billing' })).toContain('problem: queue billing does not exist');
       expect(await examine({ exchange: 'events', routingKey: '#' })).toContain(
         'problem: exchange events does not exist',

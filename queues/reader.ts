@@ -1,9 +1,16 @@
 import type { ConsumeMessage } from 'amqplib';
 import type { Inlet } from '../messages/inlet.ts';
-import { type BrokerAccess, type BrokerConnection, openConnection } from '../rabbitmq/connection.ts';
+import {
+  type BrokerAccess,
+  type BrokerConnection,
+  onChannel,
+  openConnection,
+  replyCodeOf,
+} from '../rabbitmq/connection.ts';
 import { keepRawProperties } from '../rabbitmq/raw-properties.ts';
 import { createSubscription, subscribeInOrder } from '../rabbitmq/subscription.ts';
 import type { Name } from '../rabbitmq/topology.ts';
+import { ConfigurationError } from '../runtime/configuration.ts';
 import { brokerUrlOf, type ForeignQueue } from './queue.ts';
 
 /** Opens a connection to the virtual host of a queue. Rejects with a `BrokerUnavailableError`, or a `ConfigurationError`. */
@@ -12,6 +19,28 @@ export async function connectTo(queue: ForeignQueue, rabbitmq: BrokerAccess, nam
   const connection = await openConnection(brokerUrlOf(queue, rabbitmq), { ...rabbitmq, name, isForeign });
   keepRawProperties(connection);
   return connection;
+}
+
+export class StreamError extends ConfigurationError {}
+
+/**
+ * Rejects with a `StreamError` if the queue is a stream. AMQP does not report the type of a queue, but only a stream accepts a consumer with
+ * an offset. This takes no message, and needs only the permission to read.
+ */
+export async function refuseStream(connection: BrokerConnection, { name }: ForeignQueue): Promise<void> {
+  if (typeof name !== 'string') return;
+  try {
+    await onChannel(connection, async (channel) => {
+      await channel.prefetch(1);
+      await channel.consume(name, () => undefined, { arguments: { 'x-stream-offset': 'next' } });
+    });
+  } catch (error) {
+    if (replyCodeOf(error) === 406) return;
+    throw error;
+  }
+  throw new StreamError(
+    `queue ${name} is a stream, so messages that arrive while no consumer runs would be skipped. Use a classic or quorum queue, or get a copy of each message with from: { exchange, routingKey }`,
+  );
 }
 
 /** The next batch arrives while one is being stored. */

@@ -8,7 +8,7 @@ import { reasonOf } from '../../runtime/logger.ts';
 import { suggest } from '../../runtime/options.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
 import { brokerUrlOf, faultOfQueue, type ForeignQueue, foreignQueueOf, isSameVirtualHost } from '../queue.ts';
-import { connectTo } from '../reader.ts';
+import { connectTo, refuseStream } from '../reader.ts';
 import type { ImportOptions } from './options.ts';
 
 export interface OpenedQueue {
@@ -45,6 +45,7 @@ export async function withQueue<T>(
         `There is no queue ${options.queue} in virtual host "${host}". Check its name and --url`,
       );
     });
+    await refuseStream(connection, foreign);
     return await use({ connection, kind, foreign, rabbitmq, found: ready });
   } finally {
     await connection.close();
