@@ -3,6 +3,7 @@ import { decodeJson, digitsOf, type Payload } from '../messages/arrival.ts';
 import { fieldsOf, MAX_PAYLOAD_BYTES } from '../messages/body.ts';
 import { textOf } from '../messages/failure.ts';
 import { exactNumber, writeJson } from '../messages/json.ts';
+import { distinctKey } from '../messages/keys.ts';
 import type { AnyKind } from '../messages/kind.ts';
 import {
   type Attributes,
@@ -24,13 +25,19 @@ export interface Decoded {
 
 /**
  * Never throws. If anything fails, the payload is the error, and the rest is what was known until then. It uses `Object.assign`, because adding
- * a field to a spread object takes several microseconds per message.
+ * a field to a spread object takes several microseconds per message. The key comes from `exact`; see `describeDelivery`.
  */
-export function decodeDelivery(bytes: Buffer, given: QueueDelivery, kind: Pick<AnyKind, 'reads' | 'handles'>): Decoded {
+export function decodeDelivery(
+  bytes: Buffer,
+  given: QueueDelivery,
+  kind: Pick<AnyKind, 'reads' | 'handles'>,
+  exact = given,
+): Decoded {
   const options = kind.reads?.decoding ?? {};
   let delivery = given;
+  let keyed = exact;
   // A function for the key or the type says that the properties cannot be relied on.
-  let key = options.key ? undefined : given.properties.messageId || undefined;
+  let key = options.key ? undefined : exact.properties.messageId || undefined;
   let type = options.type ? undefined : given.properties.type || undefined;
   let payload: Payload;
   try {
@@ -39,7 +46,10 @@ export function decodeDelivery(bytes: Buffer, given: QueueDelivery, kind: Pick<A
       const missing = missingAttribute(attributes);
       if (missing) throw new Error(`the CloudEvent lacks the attribute ${missing}, which must be a text`);
       delivery = { ...given, headers: { ...given.headers, ...headersOfEvent(attributes) } };
-      if (!options.key) key = JSON.stringify([attributes.source, attributes.id]);
+      const exactAttributes = (exact !== given && !isStructured(given) && attributesInHeaders(exact)) || attributes;
+      keyed =
+        exact === given ? delivery : { ...exact, headers: { ...exact.headers, ...headersOfEvent(exactAttributes) } };
+      if (!options.key) key = JSON.stringify([exactAttributes.source, exactAttributes.id]);
       if (!options.type) type = String(attributes.type);
     }
     const content = read(delivery);
@@ -48,7 +58,10 @@ export function decodeDelivery(bytes: Buffer, given: QueueDelivery, kind: Pick<A
     // Ignoring such messages would empty the queue without an error.
     if (type === undefined && kind.handles?.({}) === false)
       throw new Error('the message has no type by which "on" could choose a handler. Set from.type');
-    if (options.key) key = nameOf('key', call('key', options.key, message), bytes);
+    if (options.key) {
+      const result = call('key', options.key, Object.assign({ data: content.data }, keyed));
+      key = distinctKey(nameOf('key', result, bytes), () => [bytes]);
+    }
     payload = content;
   } catch (error) {
     payload = { error: textOf(error) };

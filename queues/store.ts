@@ -6,9 +6,8 @@ import type { AnyKind, Kinds } from '../messages/kind.ts';
 import type { Lanes } from '../messages/lanes.ts';
 import { readTraceparent } from '../rabbitmq/headers.ts';
 import type { Publish } from '../rabbitmq/publisher.ts';
-import { rawPropertiesOf, splitProperties } from '../rabbitmq/raw-properties.ts';
 import { decodeDelivery } from './decode.ts';
-import { plainHeaders } from './headers.ts';
+import { describeDelivery } from './headers.ts';
 
 export interface StoreOptions {
   kind: AnyKind;
@@ -73,33 +72,10 @@ export function incomingOf(
   { source, queueName }: Pick<StoreOptions, 'source' | 'queueName'>,
 ): Incoming {
   const { content: bytes, fields } = delivery;
-  const { exchange, routingKey, redelivered } = fields;
-  const properties: Record<string, unknown> = {};
-  for (const [name, value] of Object.entries(delivery.properties))
-    if (name !== 'headers' && value !== undefined) properties[name] = value;
-  const described = {
-    queue: queueName,
-    exchange,
-    routingKey,
-    headers: plainHeaders(exactHeadersOf(delivery)),
-    properties,
-  };
-  const { key, payload, metadata } = decodeDelivery(bytes, described, kind);
+  const { redelivered } = fields;
+  const { shown, exact } = describeDelivery(delivery, queueName);
+  const { key, payload, metadata } = decodeDelivery(bytes, shown, kind, exact);
   const { headers } = metadata;
   const traceparent = readTraceparent({ traceparent: headers.traceparent ?? headers['ce-traceparent'] });
   return { kind, source, key, payload, bytes, metadata, traceparent, redelivered };
-}
-
-const isRounded = (value: unknown): boolean => Number.isInteger(value) && !Number.isSafeInteger(value);
-
-/** amqplib rounds 64-bit integers, which are often IDs. They are read again from the bytes of the properties. */
-function exactHeadersOf(delivery: ConsumeMessage): Record<string, unknown> {
-  const headers: Record<string, unknown> = delivery.properties.headers ?? {};
-  if (!Object.values(headers).some(isRounded)) return headers;
-  const exact = { ...headers };
-  for (const [latin1, value] of splitProperties(rawPropertiesOf(delivery)).headers ?? []) {
-    const name = Buffer.from(latin1, 'latin1').toString();
-    if (isRounded(headers[name]) && value.toString('latin1', 0, 1) === 'l') exact[name] = value.readBigInt64BE(1);
-  }
-  return exact;
 }

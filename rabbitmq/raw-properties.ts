@@ -30,11 +30,14 @@ export function keepRawProperties({ model }: Pick<BrokerConnection, 'model'>): v
   const receive = connection.recvFrame.bind(connection);
   connection.recvFrame = () => {
     const { rest } = connection;
-    const end = rest[0] === HEADER_FRAME && rest.length >= FRAME_START ? FRAME_START + rest.readUInt32BE(3) : Infinity;
+    const end = rest.length >= FRAME_START ? FRAME_START + rest.readUInt32BE(3) : Infinity;
     // If the frame is incomplete, the library reads more and calls this function again.
     const frame = receive();
-    if (end < rest.length && frame && frame.fields)
-      Object.defineProperty(frame.fields, RAW, { value: rest.subarray(FRAME_START + HEADER_START, end) });
+    if (end < rest.length && frame && frame.fields) {
+      const start = rest[0] === HEADER_FRAME ? FRAME_START + HEADER_START : FRAME_START;
+      // A view would keep the bodies around it in memory.
+      Object.defineProperty(frame.fields, RAW, { value: Buffer.from(rest.subarray(start, end)) });
+    }
     return frame;
   };
 }
@@ -44,6 +47,15 @@ export function rawPropertiesOf({ properties }: Pick<Message, 'properties'>): Bu
   const raw = (properties as { [RAW]?: Buffer })[RAW];
   if (!raw) throw new Error('the connection does not keep the raw properties of its deliveries');
   return raw;
+}
+
+/** The routing key of a delivery to a consumer. It has the same requirement as `rawPropertiesOf`. */
+export function rawRoutingKeyOf({ fields }: Pick<Message, 'fields'>): Buffer {
+  const raw = (fields as { [RAW]?: Buffer })[RAW];
+  if (!raw) throw new Error('the connection does not keep the raw fields of its deliveries');
+  const afterText = (at: number) => at + 1 + raw.readUInt8(at);
+  // It follows the method (4 bytes), the consumer tag, the delivery tag with a flag (9 bytes), and the exchange.
+  return raw.subarray(afterText(afterText(4) + 9) + 1);
 }
 
 /** In the order of the protocol. A number is a fixed size in bytes. */
@@ -92,10 +104,11 @@ export function splitProperties(raw: Buffer): SplitProperties {
   return split;
 }
 
-function splitTable(table: Buffer): [string, Buffer][] {
+/** Splits the content of a table. The items of an array have no names. */
+export function splitTable(table: Buffer, hasNames = true): [string, Buffer][] {
   const entries: [string, Buffer][] = [];
   for (let at = 0; at < table.length;) {
-    const value = at + 1 + table.readUInt8(at);
+    const value = hasNames ? at + 1 + table.readUInt8(at) : at;
     const size = SIZES[table.toString('latin1', value, value + 1)] ?? 4 + table.readUInt32BE(value + 1);
     entries.push([table.toString('latin1', at + 1, value), table.subarray(value, value + 1 + size)]);
     at = value + 1 + size;

@@ -3,6 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { parse } from 'node:querystring';
 import { decodeJson, digitsOf, type Incoming, type Payload } from '../messages/arrival.ts';
 import { fieldsOf } from '../messages/body.ts';
+import { distinctKey } from '../messages/keys.ts';
 import { optionsOf, unknownOptions } from '../runtime/options.ts';
 import type { Webhook, WebhookEvent, WebhookRequest } from './hook.ts';
 
@@ -43,10 +44,25 @@ export async function runWebhook(
   };
   const metadata = { type, action, headers: result.headers ?? withoutCredentials(headers) };
   const name = (typeof key === 'number' ? digitsOf(key, raw) : key) ?? '';
-  return { event: { key: name || undefined, payload: payloadOf(), bytes: raw, metadata }, response };
+  const inputs = () => [
+    FORM_TYPE.test(headers['content-type'] ?? '') ? unescaped(raw.toString('latin1')) : raw,
+    unescaped(url),
+    ...Object.values(headers).map((value = '') => Buffer.from(value, 'latin1')),
+  ];
+  return {
+    event: { key: distinctKey(name || undefined, inputs), payload: payloadOf(), bytes: raw, metadata },
+    response,
+  };
 }
 
 const FORM_TYPE = /^application\/x-www-form-urlencoded/i;
+
+/** The bytes of a percent-encoded text. */
+const unescaped = (text: string): Buffer =>
+  Buffer.from(
+    text.replace(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16))),
+    'latin1',
+  );
 
 function formOf(raw: Buffer): ReturnType<WebhookRequest['form']> {
   if (!isUtf8(raw)) return undefined;

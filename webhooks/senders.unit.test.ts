@@ -149,3 +149,15 @@ test.each([
 ])('a wrong result of a hook is an error that says what to do (%#)', async (hook, advice) => {
   await expect(eventOf(hook as Webhook, { body: '{}', headers: {} })).rejects.toThrow(advice);
 });
+
+test.each<[string, Webhook, (hex: string) => object]>([
+  ['a query', ({ query }) => ({ key: query.get('id') ?? '' }), (hex) => ({ url: `/?id=${hex.replace(/../g, '%$&')}` })],
+  ['a body', ({ raw }) => ({ key: String(raw) }), (hex) => ({ raw: Buffer.from(hex, 'hex') })],
+])('keys in %s stay different if they are not UTF-8', async (_, hook, requestOf) => {
+  const request = { raw: Buffer.from('{}'), headers: {}, method: 'POST', url: '/' };
+  const keyOf = async (hex: string) =>
+    ((await runWebhook(hook, { ...request, ...requestOf(hex) })) as Accepted).event.key;
+  const keys = await Promise.all(['efbfbd', 'fe', 'ff', 'ff'].map(keyOf));
+  expect(keys[0]).toBe('\uFFFD');
+  expect(new Set(keys).size).toBe(3);
+});
