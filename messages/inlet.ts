@@ -11,4 +11,6 @@ export interface Batch<Message> {
   messages: () => Message[];
   /** Removes them from the inlet. It is repeated during an outage, so it must be idempotent. */
   confirm: () => Promise<void>;
+  /** Returns an error once the batch can no longer be confirmed, so that its messages will come again. */
+  failure?: () => Error | undefined;
 }

@@ -104,8 +104,15 @@ async function consumeQueue(
     report();
   };
   /** Holds the deliveries for as long as it takes, because each return to a quorum queue counts toward its delivery limit. */
-  const keepTrying = async <T>(step: Step, work: () => Promise<T>): Promise<T> => {
-    const result = await retry(() => unlessAborted(work(), cutOff), { stop, onFailure: (error) => fails(step, error) });
+  const keepTrying = async <T>(step: Step, work: () => Promise<T>, failure?: () => unknown): Promise<T> => {
+    const onFailure = (error: unknown) => {
+      if (error === failure?.()) {
+        succeeds(step);
+        throw error;
+      }
+      fails(step, error);
+    };
+    const result = await retry(() => unlessAborted(work(), cutOff), { stop, onFailure });
     succeeds(step);
     return result;
   };
@@ -138,7 +145,12 @@ async function consumeQueue(
     };
     const { due, isRepeatable } = await store(batch.messages(), {
       ...options,
-      retry: (work) => keepTrying('storing', work),
+      retry: (work) => keepTrying('storing', work, batch.failure),
+      // Giving up any earlier would fetch the deliveries again during the outage.
+      beforeCommit: () => {
+        const failure = batch.failure?.();
+        if (failure) throw failure;
+      },
     });
     const tickets = ticketsNow(due.map((id) => ({ id, cycle: 0, attempt: 0, lane: laneName })));
     const announce = () => keepTrying('publishing tickets', () => lane.publish(tickets));

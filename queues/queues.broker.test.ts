@@ -6,6 +6,7 @@ import type { AnyKind } from '../messages/kind.ts';
 import { createDatabase, queryOnce } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { callManagement } from '../test/harness/management.ts';
+import { startTcpProxy, through } from '../test/harness/tcp-proxy.ts';
 import {
   createSourceUser,
   createVhost,
@@ -134,6 +135,28 @@ for (const { title, broker } of eachBroker()) {
       release();
       await eventually(async () => expect(await states()).toEqual([{ state: 'stored', count: 400 }]));
       expect([...counts]).toEqual([0]);
+    });
+
+    test('a delivery without a key is stored once if the broker takes it back while the destination fails', async () => {
+      const url = await newVhost();
+      await declare(url, 'billing');
+      const proxy = await startTcpProxy(Number(new URL(url).port));
+      onTestFinished(() => proxy.close());
+      const { consumer, query, states } = await start(url, [kindFrom({ queue: 'billing', url: through(proxy, url) })]);
+      await query('alter table ingestion.received_totals rename to away');
+      await publishByHand(url, 'billing', { n: 1 });
+      await eventually(() => expect(consumer.notReady()).toContain('storing failed'));
+      proxy.cut();
+      await eventually(async () => expect(await messagesIn(url, 'billing')).toBe(1));
+      await query('alter table ingestion.away rename to received_totals');
+      // This dead letter is stored after the redelivery.
+      await publishByHand(url, 'billing', {});
+      await eventually(async () =>
+        expect(await states()).toEqual([
+          { state: 'dead', count: 1 },
+          { state: 'stored', count: 1 },
+        ]),
+      );
     });
 
     test('the permissions in the manual are enough to read queues, and to refuse a stream', async () => {

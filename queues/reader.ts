@@ -68,7 +68,7 @@ export const queueInlet = (
         const deliveries = await subscription.next(batchSize, batchWait);
         if (deliveries.length === 0) return;
         const confirm = () => Promise.resolve().then(() => subscription.acknowledge(deliveries));
-        yield { size: deliveries.length, messages: () => deliveries, confirm };
+        yield { size: deliveries.length, messages: () => deliveries, confirm, failure: subscription.failure };
       }
     } finally {
       signal.removeEventListener('abort', drain);
@@ -92,7 +92,7 @@ export const orderedQueueInlet = (
         const deliveries = await subscription.next();
         if (deliveries.length === 0) return;
         const confirm = () => Promise.resolve().then(() => subscription.acknowledge(deliveries));
-        yield { size: deliveries.length, messages: () => deliveries, confirm };
+        yield { size: deliveries.length, messages: () => deliveries, confirm, failure: subscription.failure };
       }
     } finally {
       await subscription.close();

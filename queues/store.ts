@@ -21,6 +21,8 @@ export interface StoreOptions {
   attemptLogTtl: number;
   /** Repeats a step until it succeeds. Rejects once the process stops. */
   retry: <T>(step: () => Promise<T>) => Promise<T>;
+  /** Throws if the broker has taken the deliveries back. */
+  beforeCommit?: (() => void) | undefined;
   logIgnored?: (type: string) => void;
 }
 
@@ -38,23 +40,21 @@ export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
   const incoming = deliveries.map((delivery) => incomingOf(delivery, options.kind, options));
   // Messages without a key get their IDs here, so repeating the statement does not store them twice.
   const arrivals = incoming.map((one) => placedArrivalOf(one, options.lanes));
-  const receipts = await receiveAll(arrivals, options);
+  const isRepeatable = incoming.every(({ key }) => key !== undefined);
+  const receipts = await receiveAll(arrivals, isRepeatable ? { ...options, beforeCommit: undefined } : options);
   for (const { ignoredType } of arrivals) if (ignoredType !== undefined) options.logIgnored?.(ignoredType);
-  return {
-    due: receipts.flatMap(({ messageId, needsTicket }) => (needsTicket ? messageId : [])),
-    isRepeatable: incoming.every(({ key }) => key !== undefined),
-  };
+  return { due: receipts.flatMap(({ messageId, needsTicket }) => (needsTicket ? messageId : [])), isRepeatable };
 };
 
 /** Resolves with a receipt for each arrival, in their order, once none of them is refused. */
 export async function receiveAll(
   arrivals: readonly Arrival[],
-  { pool, retry }: Pick<StoreOptions, 'pool' | 'retry'>,
+  { pool, retry, beforeCommit }: Pick<StoreOptions, 'pool' | 'retry' | 'beforeCommit'>,
 ): Promise<Receipt[]> {
   const done = new Map<Arrival, Receipt>();
   await retry(async () => {
     const open = arrivals.filter((arrival) => !done.has(arrival));
-    const receipts = await receive(pool, open);
+    const receipts = await receive(pool, open, beforeCommit);
     for (const [index, arrival] of open.entries()) {
       const receipt = receipts[index];
       if (receipt && receipt.status !== 'refused') done.set(arrival, receipt);

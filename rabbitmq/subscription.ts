@@ -1,13 +1,17 @@
 import { randomUUID } from 'node:crypto';
 import type { Channel, ConsumeMessage } from 'amqplib';
+import { reasonOf } from '../runtime/logger.ts';
 import { type BrokerConnection, BrokerUnavailableError, closeQuietly, onChannel } from './connection.ts';
 import { explainCancel, explainClose } from './consumer-timeout.ts';
+import { createOverflow } from './overflow.ts';
 import { ATTEMPTS_EXCHANGE, type Name, ownName, realName } from './topology.ts';
 
 /** Largest size of a batch in bytes. Only messages published by hand come near it. */
 const BATCH_BYTES = 8 * 1024 * 1024;
 /** Reading from the broker pauses while unacknowledged bodies exceed this many bytes. */
 const UNACKNOWLEDGED_BYTES = 32 * 1024 * 1024;
+/** How long a pause may last, in milliseconds. The broker closes a connection if it cannot finish writing a message within 30 s. */
+const MAX_PAUSE = 10_000;
 /** Smallest prefetch limit, regardless of how many messages each delivery names. */
 const SHORTEST_PREFETCH = 3;
 /** A prefetch limit that is too high by this factor is lowered at once, because waiting until it is reached would take too much memory. */
@@ -48,6 +52,10 @@ export async function createSubscription(
   let unacknowledged: ConsumeMessage[] = [];
   let bytes = 0;
   let goOn: (() => void) | undefined;
+  // Our own messages are small enough to trickle through a paused connection.
+  const overflow = typeof name === 'string' ? createOverflow() : undefined;
+  let pauseTimer: NodeJS.Timeout | undefined;
+  let noRoom = '';
   let isClosed = false;
   /** The broker has confirmed that it sends nothing more. */
   let isDrained = false;
@@ -62,15 +70,30 @@ export async function createSubscription(
   channel.on('error', (error: Error) => endBecause(`the channel of ${queue} closed: ${explainClose(error.message)}`));
   channel.on('close', () => {
     const cause = connection.lastError();
-    endBecause(`the channel of ${queue} closed${cause ? `: ${cause.message}` : ''}`);
+    endBecause(`the channel of ${queue} closed${cause ? `: ${cause.message}` : ''}${noRoom}`);
   });
 
+  const resume = () => {
+    clearInterval(pauseTimer);
+    goOn?.();
+    goOn = undefined;
+    noRoom = '';
+  };
+  const makeRoom = () => {
+    try {
+      bytes -= overflow?.moveOut(waiting) ?? 0;
+      resume();
+    } catch (error) {
+      // The pause continues, because a lost connection does less harm than running out of memory.
+      noRoom = `. It was paused, because large deliveries could not wait on disk: ${reasonOf(error)}`;
+    }
+  };
   const countBytes = (change: number) => {
     bytes += change;
-    if (bytes > UNACKNOWLEDGED_BYTES && !isClosed) goOn ??= connection.pause();
-    else {
-      goOn?.();
-      goOn = undefined;
+    if (bytes <= UNACKNOWLEDGED_BYTES || isClosed) resume();
+    else if (!goOn) {
+      goOn = connection.pause();
+      if (overflow) pauseTimer = setInterval(makeRoom, MAX_PAUSE).unref();
     }
   };
 
@@ -187,7 +210,7 @@ export async function createSubscription(
       let [count, messages, size] = [0, 0, 0];
       for (const delivery of waiting) {
         const weight = weightOf(delivery);
-        const { length } = delivery.content;
+        const length = overflow?.sizeOf(delivery) ?? delivery.content.length;
         if (count > 0 && (messages + weight > limit || size + length > BATCH_BYTES)) break;
         count += 1;
         messages += weight;
@@ -196,7 +219,9 @@ export async function createSubscription(
       ready.messages -= messages;
       ready.bytes -= size;
       if (weigh) adaptPrefetch(messages / count);
-      return waiting.splice(0, count);
+      const batch = waiting.splice(0, count);
+      if (overflow) countBytes(batch.reduce((sum, delivery) => sum + overflow.moveIn(delivery), 0));
+      return batch;
     },
     /**
      * Acknowledges deliveries. Those without an older unacknowledged delivery, which is most of a batch, share a single
@@ -235,6 +260,8 @@ export async function createSubscription(
         wake?.();
       }, end);
     },
+    /** Returns the error with which the subscription has ended. The broker takes its deliveries back then. */
+    failure: (): Error | undefined => ended,
     /** Makes `next` reject with this error. Deliveries that were already taken can still be acknowledged. */
     fail: end,
     /** Stops fetching, and returns the deliveries that `close` would return to the queue. They can still be acknowledged. */
@@ -246,6 +273,7 @@ export async function createSubscription(
     async close(): Promise<void> {
       stop?.removeEventListener('abort', stopFetching);
       stopTaking();
+      overflow?.close();
       await closeQuietly(channel);
     },
   };
@@ -266,6 +294,7 @@ export async function subscribeInOrder(connection: BrokerConnection, name: Name,
     /** Resolves with an empty list after `stop` or `leave`. Each batch has to be acknowledged before the next one is taken. */
     next: () => subscription.next(ORDERED_PREFETCH / 2, 0),
     acknowledge: (deliveries: readonly ConsumeMessage[]) => subscription.acknowledge(deliveries),
+    failure: subscription.failure,
     leave: (): void => void subscription.cancel(),
     close: () => subscription.close(),
   };

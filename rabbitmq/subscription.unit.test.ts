@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import type { ConsumeMessage } from 'amqplib';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { BrokerConnection } from './connection.ts';
 import { createSubscription } from './subscription.ts';
 
@@ -44,4 +44,36 @@ test('a prefetch limit that is far too high is lowered at once', async () => {
   weight = 200;
   await deliver(1);
   expect(limits).toEqual([30, 1_000, 39]);
+});
+
+test('large deliveries wait on disk before the broker gives up on a paused connection, and return in order', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const consume = vi.fn((_queue: string, _take: (delivery: object) => void) => ({ consumerTag: '' }));
+  const channel = { consume, on: vi.fn(), once: vi.fn(), prefetch: vi.fn(), ack: vi.fn(), close: vi.fn() };
+  const socket = { isPaused: false };
+  const pause = () => {
+    socket.isPaused = true;
+    return () => (socket.isPaused = false);
+  };
+  const subscription = await createSubscription(
+    { model: { createChannel: () => channel }, pause } as never,
+    'scans',
+    100,
+  );
+  const bodyOf = (n: number) => Buffer.alloc(9e6 + n, n);
+  let sent = 0;
+  for (const expected of [4, 8]) {
+    while (!socket.isPaused) consume.mock.lastCall?.[1]({ content: bodyOf(sent++), fields: {} });
+    expect(sent).toBe(expected);
+    vi.advanceTimersByTime(15_000);
+  }
+  expect(subscription.held().filter(({ content }) => content.length > 0)).toHaveLength(0);
+  for (let n = 0; n < sent; n += 1) {
+    const batch = await subscription.next(100, 0);
+    expect(batch.map(({ content }) => content.equals(bodyOf(n)))).toEqual([true]);
+    subscription.acknowledge(batch);
+  }
+  expect(socket.isPaused).toBe(false);
+  await subscription.close();
 });

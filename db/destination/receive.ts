@@ -5,7 +5,7 @@ import { causeKey } from '../../messages/cause.ts';
 import { isScheduled } from '../../messages/line.ts';
 import { bulkOf, type Columns, columnsVia } from '../bulk.ts';
 import { refusalOf } from '../errors.ts';
-import { isolateRefused, type Pool, rowsOf } from '../pool.ts';
+import { inTransaction, isolateRefused, type Pool, rowsOf } from '../pool.ts';
 import { escapeDead, escapeMessage, writeOrEscape } from './encoding.ts';
 import { arrivalsOf, PLACED_VALUES, PLACEMENT } from './line/arrivals.ts';
 import { topTypesOf } from './totals.ts';
@@ -38,13 +38,13 @@ export function countFitting(arrivals: readonly Pick<Arrival, 'body'>[]): number
 
 /**
  * Stores the arrivals that are new, and resolves with a receipt for each, in their order. Rejects if the destination is unavailable. Some
- * may have been stored by then, which count as duplicates when the call is repeated.
+ * may have been stored by then, which count as duplicates when the call is repeated. `beforeCommit` can throw to roll a statement back.
  */
-export async function receive(pool: Pool, arrivals: readonly Arrival[]): Promise<Receipt[]> {
+export async function receive(pool: Pool, arrivals: readonly Arrival[], beforeCommit?: () => void): Promise<Receipt[]> {
   const receipts: Receipt[] = [];
   // Both functions split a batch in order, so the receipts keep the order of the arrivals.
   const write = async (some: readonly Arrival[]) => {
-    receipts.push(...(await writeOrEscape(some, escapeArrival, (escaped) => insert(pool, escaped))));
+    receipts.push(...(await writeOrEscape(some, escapeArrival, (escaped) => insert(pool, escaped, beforeCommit))));
   };
   const refuse = (error: unknown, [first, second]: readonly Arrival[]) => {
     const reason = refusalOf(error);
@@ -126,7 +126,7 @@ function statementOf(isPlaced: boolean) {
 const [PLAIN, PLACED] = [statementOf(false), statementOf(true)];
 
 /** Writes with a single statement, which is its own transaction. */
-async function insert(pool: Pool, arrivals: readonly Arrival[]): Promise<Receipt[]> {
+async function insert(pool: Pool, arrivals: readonly Arrival[], beforeCommit?: () => void): Promise<Receipt[]> {
   const known = await readKnown(pool, arrivals);
   const seen = new Set<string>();
   const given = arrivals.map((arrival) => {
@@ -137,7 +137,14 @@ async function insert(pool: Pool, arrivals: readonly Arrival[]): Promise<Receipt
   });
   const { name, text, values } = arrivals.some(({ placement }) => placement) ? PLACED : PLAIN;
   const query = { name, rowMode: 'array', text, values: values(given) };
-  const inserted = new Set((await rowsOf<[string]>(pool, query)).flat());
+  const rows = beforeCommit
+    ? await inTransaction(pool, async (client) => {
+        const written = await rowsOf<[string]>(client, query);
+        beforeCommit();
+        return written;
+      })
+    : await rowsOf<[string]>(pool, query);
+  const inserted = new Set(rows.flat());
   return given.map(({ arrival, messageId, isFirst }) => {
     if (arrival.isIgnored) return { messageId, status: 'ignored', needsTicket: false };
     if (isFirst && inserted.has(messageId))
