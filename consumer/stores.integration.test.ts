@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, pgTable, text } from 'drizzle-orm/pg-core';
 import { Kysely, PostgresDialect } from 'kysely';
+import pg from 'pg';
 import { pino } from 'pino';
 import Type from 'typebox';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -83,6 +84,17 @@ test.each<[string, (client: StoreClient) => unknown, string, RegExp]>([
   ['does not await an error', (client) => void client.query('select 1 / 0'), 'waiting', /had failed: division/],
   ['commits', (client) => client.query('commit').catch(swallow), 'dead', /must not run "commit"/],
   ['rolls back', (client) => client.query('select 1; rollback'), 'dead', /must not run/],
+  ['leaves a transaction open', (client) => client.query('begin'), 'dead', /transactions was open/],
+  // This is what Prisma's adapter does with anything that is not a pg.Pool.
+  [
+    'configures a pool with its client',
+    (client) =>
+      Promise.resolve(client as object)
+        .then((config) => new pg.Pool(config))
+        .catch(swallow),
+    'dead',
+    /Prisma/,
+  ],
   ['breaks a deferred key', (client) => client.query('insert into transfers values (99)'), 'waiting', /foreign key/],
   ['ends its connection', (client) => client.query('select pg_terminate_backend(pg_backend_pid())'), 'waiting', /lost/],
 ])('if a store %s, none of its writes remain, and the others are stored', async (_, fail, state, error) => {
@@ -186,7 +198,20 @@ test('settings and temporary tables do not reach the next message, and queries a
   expect(await column('select note as value from effects order by n')).toEqual(['aon', 'on']);
 });
 
-test.each<[string, (client: StoreClient, n: number, then: () => void) => Promise<unknown>]>([
+const rollBack = () => expect.fail('rolled back');
+const TRANSACTIONS: [string, (client: StoreClient, n: number, then: () => unknown) => Promise<unknown>][] = [
+  [
+    'plain SQL',
+    async (client, n, then) => {
+      await client.query('begin');
+      await insert(client, n)
+        .then(then)
+        .then(
+          () => client.query('commit'),
+          () => client.query('rollback'),
+        );
+    },
+  ],
   [
     'Drizzle',
     (client, n, then) => drizzle(client).transaction((inner) => inner.insert(table).values({ n }).then(then)),
@@ -198,12 +223,51 @@ test.each<[string, (client: StoreClient, n: number, then: () => void) => Promise
         .transaction()
         .execute((inner) => inner.insertInto('effects').values({ n }).execute().then(then)),
   ],
-])('%s writes in the transaction of the message, and its own transactions are nested in it', async (_, write) => {
-  const outcomes = await openLane(async (n, { client }) => {
-    await write(client, n, swallow);
-    await write(client, 100 + n, () => expect.fail('rolled back')).catch(swallow);
-    if (n === 1) throw new Error('after the nested commit');
-  })(numbers(3));
-  expect(outcomes.map((outcome) => outcome?.state)).toEqual(['stored', 'waiting', 'stored']);
-  expect(await effects()).toEqual([0, 2]);
+];
+
+test.each(TRANSACTIONS)(
+  '%s writes in the transaction of the message, and its own transactions are nested in it',
+  async (_, write) => {
+    const outcomes = await openLane(async (n, { client }) => {
+      await write(client, n, swallow);
+      await write(client, 100 + n, rollBack).catch(swallow);
+      if (n === 1) throw new Error('after the nested commit');
+    })(numbers(3));
+    expect(outcomes.map((outcome) => outcome?.state)).toEqual(['stored', 'waiting', 'stored']);
+    expect(await effects()).toEqual([0, 2]);
+  },
+);
+
+const OVERLAP = { state: 'dead', error: { message: expect.stringContaining('must not overlap') as unknown } };
+
+test.each(TRANSACTIONS)(
+  'a rollback of %s that undoes other writes fails the attempt, even if store catches it',
+  async (_, write) => {
+    const tasks = [
+      (client: StoreClient) => [write(client, 1, swallow), write(client, 2, swallow)],
+      (client: StoreClient) => [write(client, 3, swallow), write(client, 4, rollBack)],
+      (client: StoreClient) => [write(client, 5, rollBack), write(client, 6, swallow)],
+      (client: StoreClient) => [write(client, 7, rollBack), insert(client, 8).then(() => insert(client, 9))],
+    ];
+    const outcomes = await openLane((n, { client }) => Promise.allSettled(tasks[n]?.(client) ?? []))(numbers(4));
+    expect(outcomes).toMatchObject([{ state: 'stored' }, OVERLAP, OVERLAP, OVERLAP]);
+    expect(await effects()).toEqual([1, 2]);
+  },
+);
+
+test('savepoints inside a transaction work, unless their rollback undoes a statement from outside', async () => {
+  const outcomes = await openLane((n, { client }) =>
+    drizzle(client).transaction(async (outer) => {
+      for (const then of [rollBack, rollBack, swallow])
+        await outer
+          .transaction(async (inner) => {
+            await Promise.all([inner.insert(table).values({ n }), inner.select().from(table)]);
+            if (n === 1) await insert(client, 9);
+            then();
+          })
+          .catch(swallow);
+    }),
+  )(numbers(2));
+  expect(outcomes).toMatchObject([{ state: 'stored' }, OVERLAP]);
+  expect(await effects()).toEqual([0]);
 });

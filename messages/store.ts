@@ -7,7 +7,7 @@ import type { HandlerContext } from './steps.ts';
  * the transaction, and it stops working when `store` has returned.
  */
 export type StoreClient = {
-  /** Resolves with this client. */
+  /** Resolves with another client in the same transaction. */
   connect(): Promise<PoolClient>;
   /** Does nothing, like `release`. */
   end(): Promise<void>;

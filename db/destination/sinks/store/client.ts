@@ -1,31 +1,45 @@
 import pg from 'pg';
 import { InvalidResultError } from '../../../../messages/failure.ts';
 import type { StoreClient } from '../../../../messages/store.ts';
-import { type Control, controlOf } from './statements.ts';
+import { type Control, controlOf, savepointsIn } from './statements.ts';
 
 type Query = string | (Partial<pg.QueryConfig> & { submit?: unknown });
-type Send = (query: Query, values: unknown) => Promise<pg.QueryResult>;
+interface Lender {
+  send: (sender: LentPool, query: Query, values: unknown) => Promise<pg.QueryResult>;
+  refuse: (why: string) => never;
+}
 
-/** The part of a client that query builders use. It is a class, because Drizzle takes a plain object for its options. */
-class LentClient {
-  readonly #send: Send;
+/**
+ * The parts of a pool and of its clients that query builders use. Drizzle takes a plain object for its options, and only calls `connect` for a
+ * transaction if the name of the class contains "Pool".
+ */
+class LentPool {
+  readonly #lender: Lender;
   readonly escapeIdentifier = pg.escapeIdentifier;
   readonly escapeLiteral = pg.escapeLiteral;
 
-  constructor(send: Send) {
-    this.#send = send;
+  constructor(lender: Lender) {
+    this.#lender = lender;
+  }
+
+  /** node-postgres reads this if it gets the client as a configuration. It would then connect to its default database. */
+  get password(): never {
+    return this.#lender.refuse(
+      "the client of store was used as a connection configuration, as Prisma's adapter does. Another connection would write outside the transaction of the message. Use client.query, Drizzle or Kysely in store",
+    );
   }
 
   readonly query = (query: Query, ...more: unknown[]): Promise<pg.QueryResult> | undefined => {
     const callback = more.find((one) => typeof one === 'function') as ((...end: unknown[]) => void) | undefined;
-    const result = this.#send(query, more[0] === callback ? undefined : more[0]);
+    const result = this.#lender.send(this, query, more[0] === callback ? undefined : more[0]);
     if (!callback) return result;
     result.then((rows) => callback(null, rows), callback);
     return undefined;
   };
 
-  connect(): Promise<this> {
-    return Promise.resolve(this);
+  /** All clients share one connection. Their identity shows which transaction a statement belongs to. */
+  connect(): Promise<LentPool> {
+    return Promise.resolve(new LentPool(this.#lender));
   }
   release(): void {
     // The connection belongs to the transaction.
@@ -34,6 +48,8 @@ class LentClient {
     return Promise.resolve();
   }
 }
+
+const textOf = (query: Query): string => (typeof query === 'string' ? query : (query.text ?? ''));
 
 /** A transaction that `store` begins, for example through an ORM, is nested in ours. */
 const NESTED: Partial<Record<Control, string>> = {
@@ -50,6 +66,8 @@ export interface Loan {
   misuse: Error | undefined;
   /** Whether `store` has changed when constraints are checked, which lasts until the end of the transaction. */
   hasSetConstraints: boolean;
+  /** Says why the writes differ from what `store` has committed, if they may. */
+  faultOfTransactions: () => string | undefined;
   isBusy: () => boolean;
   /** Resolves when no statement is running or waiting. */
   idle: () => Promise<void>;
@@ -63,6 +81,7 @@ export function lend(connection: pg.ClientBase): Loan {
   let pending = 0;
   let depth = 0;
   let isRevoked = false;
+  const savepoints = trackSavepoints();
 
   const refuse = (why: string): never => {
     loan.misuse ??= new InvalidResultError(why);
@@ -72,7 +91,7 @@ export function lend(connection: pg.ClientBase): Loan {
   function checked(query: Query): Query {
     if (isRevoked)
       throw new Error('store has already ended, so this statement did not run. Await every query in store');
-    const text = typeof query === 'string' ? query : (query.text ?? '');
+    const text = textOf(query);
     const control = controlOf(text);
     if (control === 'constraints') loan.hasSetConstraints = true;
     if (control === undefined || control === 'constraints') return query;
@@ -86,9 +105,10 @@ export function lend(connection: pg.ClientBase): Loan {
     );
   }
 
-  async function run(query: Query, values: unknown): Promise<pg.QueryResult> {
+  async function run(sender: LentPool, query: Query, values: unknown, isConcurrent = false): Promise<pg.QueryResult> {
     try {
       const allowed = checked(query) as string;
+      savepoints.note(textOf(allowed), sender, isConcurrent && sender === root);
       return await connection.query(allowed, values as unknown[]).catch((error: unknown) => {
         loan.errors.push(error);
         throw error;
@@ -98,21 +118,29 @@ export function lend(connection: pg.ClientBase): Loan {
     }
   }
 
-  const send: Send = (query, values) => {
+  const send: Lender['send'] = (sender, query, values) => {
     if (typeof query === 'object' && query.submit) refuse('store cannot use cursors or streams. Send ordinary queries');
     pending += 1;
     // A statement that is sent too late would be lost, so its rejection must not look handled.
-    if (isRevoked) return run(query, values);
-    const result = pending === 1 ? run(query, values) : last.then(() => run(query, values));
+    if (isRevoked) return run(sender, query, values);
+    const result = pending === 1 ? run(sender, query, values) : last.then(() => run(sender, query, values, true));
     last = result.catch(() => undefined);
     return result;
   };
 
+  const root = new LentPool({ send, refuse });
   const loan: Loan = {
-    client: new LentClient(send) as unknown as StoreClient,
+    client: root as unknown as StoreClient,
     errors: [],
     misuse: undefined,
     hasSetConstraints: false,
+    faultOfTransactions() {
+      if (savepoints.hasLostWork())
+        return 'transactions in store must not overlap with each other or with other statements, because the rollback of one has also undone the others. Await each transaction, and use only its own client inside it';
+      return depth > 0
+        ? 'store returned while one of its transactions was open. Await each transaction, and end it with commit or rollback'
+        : undefined;
+    },
     isBusy: () => pending > 0,
     async idle() {
       do {
@@ -124,4 +152,30 @@ export function lend(connection: pg.ClientBase): Loan {
     revoke: () => void (isRevoked = true),
   };
   return loan;
+}
+
+/** A rollback undoes everything since its savepoint. This notices if that includes statements from outside its transaction. */
+function trackSavepoints() {
+  const open: { name: string; owner: LentPool; isShared: boolean; isRolledBack?: true }[] = [];
+  let hasLostWork = false;
+  return {
+    hasLostWork: () => hasLostWork,
+    /** `isAmbiguous` means that several tasks use `sender` at once. */
+    note(text: string, sender: LentPool, isAmbiguous: boolean): void {
+      for (const one of open) one.isShared ||= isAmbiguous || one.owner !== sender;
+      for (const { verb, name } of savepointsIn(text)) {
+        const index = open.findLastIndex((one) => one.name === name);
+        const found = open[index];
+        if (verb === 'savepoint') {
+          // If a client uses a name twice, we cannot tell which of the two a rollback means.
+          const twins = open.filter((one) => one.name === name && one.owner === sender && !one.isRolledBack);
+          for (const one of twins) one.isShared = true;
+          open.push({ name, owner: sender, isShared: twins.length > 0 });
+        } else if (found && verb === 'rollback') {
+          hasLostWork ||= found.isShared;
+          open.splice(index, Infinity, { ...found, isRolledBack: true });
+        } else if (found) open.splice(index);
+      }
+    },
+  };
 }

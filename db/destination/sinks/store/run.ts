@@ -1,6 +1,6 @@
 import type pg from 'pg';
 import { fieldsOf } from '../../../../messages/body.ts';
-import { refuseError, TransientError } from '../../../../messages/failure.ts';
+import { InvalidResultError, refuseError, TransientError } from '../../../../messages/failure.ts';
 import {
   collectFollowUps,
   followUpsOf,
@@ -83,6 +83,8 @@ export async function runStore(
       refuseError(await outcome.kind.storeDeletion?.(keyData, context), 'storeDeletion');
     }
     await loan.idle();
+    const fault = loan.faultOfTransactions();
+    if (fault !== undefined) throw new InvalidResultError(fault);
   };
 
   let failure: Run['failure'];

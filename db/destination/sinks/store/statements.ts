@@ -1,4 +1,4 @@
-import { statementsIn } from '../../../sql-tokens.ts';
+import { statementsIn, tokensOf } from '../../../sql-tokens.ts';
 
 const MAY_CONTROL = /\b(begin|start|commit|end|rollback|abort|prepare|constraints)\b/i;
 
@@ -23,4 +23,14 @@ export function controlOf(text: string): Control | undefined {
   if (statements.some((statement) => BEGINS_OR_ENDS.test(statement)))
     return ALONE.find(([, pattern]) => pattern.test(statements.join(';')))?.[0] ?? 'other';
   return statements.some((statement) => statement.startsWith('set constraints ')) ? 'constraints' : undefined;
+}
+
+const ON_SAVEPOINT =
+  /(?:^|; )(savepoint|release|rollback)(?: work| transaction)?(?: to)?(?: savepoint)? ([^;]+?)(?= ;|$)/g;
+
+/** Lists what a text does with savepoints. `verb` is `savepoint`, `release` or `rollback`. */
+export function savepointsIn(text: string): { verb: string; name: string }[] {
+  if (!/\b(savepoint|release|rollback)\b/i.test(text)) return [];
+  const words = tokensOf(text).map((token) => (token.endsWith("'") ? '?' : token.replaceAll('"', '')));
+  return [...words.join(' ').matchAll(ON_SAVEPOINT)].map(([, verb = '', name = '']) => ({ verb, name }));
 }
