@@ -128,6 +128,7 @@ const embed = async <Handle extends object>(service: Service<Handle>, options: S
 const forConsumer = ({ sources, warnings }: Config) => ({
   warnings,
   attached: Object.values(sources).flatMap((source) => source.attached?.tables ?? []),
+  sources: Object.keys(sources).filter((name) => sources[name]?.attached),
 });
 
 /**

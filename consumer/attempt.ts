@@ -7,7 +7,7 @@ import { replaceIfNewer } from './canceled.ts';
 import { createHandlers, type End, type HandlerOptions } from './handlers.ts';
 import type { Named } from './in-flight.ts';
 import { isOfCopy, judge, type Verdicts } from './judge.ts';
-import { checkRedeliveries, checkUnsettled, isMirrored } from './late-attempts.ts';
+import { checkRedeliveries, checkUnsettled, isMirrored, noteStart } from './late-attempts.ts';
 import { type AcceptContext, createAccept, isForLine } from './line/accept.ts';
 import type { Leases } from './line/leases.ts';
 import type { Events } from './observers/events.ts';
@@ -61,6 +61,7 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
   }
   /** A handler may have had an effect before it found a service unavailable or lost its lease, and its message may return to the queue without being settled. */
   async function runMirrored(message: Message): Promise<End> {
+    noteStart(message);
     mirrored.set(message.messageId, message);
     const end = await runHandler(message);
     if (end ? 'unavailable' in end : !cutOff.aborted) await checkMirrored([message.messageId]);

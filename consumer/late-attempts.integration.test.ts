@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import Type from 'typebox';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { forgetBodies } from '../db/destination/bodies.ts';
+import { readMessages } from '../db/destination/messages.ts';
 import { retireMessages } from '../db/destination/retire.ts';
 import { defineKind } from '../messages/define-kind.ts';
 import { kindsOf } from '../messages/kind.ts';
@@ -9,6 +10,8 @@ import { openEndput } from '../test/harness/databases.ts';
 import { deliveryOf, ticketOf } from '../test/harness/deliveries.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { createFakeBroker } from '../test/harness/fake-broker.ts';
+import { readDelivery } from './deliveries.ts';
+import { checkUnsettled, noteStart } from './late-attempts.ts';
 
 const { pool } = await openEndput();
 
@@ -19,6 +22,7 @@ function openIndex({ hasOnDelete = true, slowCallFails = false } = {}) {
   const held: (() => void)[] = [];
   const kind = defineKind({
     name: 'index',
+    keep: { stored: '1d' },
     data: Type.Object({ id: Type.Integer(), text: Type.String() }),
     async handle({ text }) {
       if (text === 'slow') await new Promise<void>((resolve) => held.push(resolve));
@@ -37,7 +41,7 @@ function openIndex({ hasOnDelete = true, slowCallFails = false } = {}) {
     broker.queue.push(...deliveries);
     while (broker.queue.length > 0) await broker.consume();
   }
-  return { messageId, source, calls, held, versionOf, consume };
+  return { kinds: kindsOf(kind), messageId, source, calls, held, versionOf, consume };
 }
 
 test.for([
@@ -75,4 +79,16 @@ test('a kind without onDelete never runs again for a version that is stored', as
   await consume(versionOf(2, 'new'));
   await consume(versionOf(1, 'old', 1));
   expect(calls).toEqual(['new']);
+});
+
+test('a handler that outlasts the retention does not bring its message back', async () => {
+  const { kinds, messageId, versionOf } = openIndex();
+  const late = readDelivery(versionOf(1, 'old'), kinds, new Set(['us'])).members.flatMap(
+    ({ message }) => message ?? [],
+  );
+  late.forEach(noteStart);
+  onTestFinished(() => void vi.useRealTimers());
+  vi.setSystemTime(Date.now() + 2 * 86_400_000);
+  await checkUnsettled(late, { pool, kinds, hold: (operation) => operation() } as Parameters<typeof checkUnsettled>[1]);
+  expect(await readMessages(pool, [messageId])).toEqual(new Map());
 });

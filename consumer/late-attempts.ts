@@ -6,6 +6,7 @@ import { beginRepeats } from '../db/destination/repeats.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Kinds } from '../messages/kind.ts';
 import type { KeptMessage, Message } from '../messages/message.ts';
+import { retentionOf } from '../messages/retention.ts';
 import { MOST_NAMED, ticketsNow } from '../rabbitmq/tickets.ts';
 import { pause } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
@@ -26,10 +27,19 @@ interface RepeatContext extends PublishContext {
 export const isMirrored = ({ kind, version }: Message, kinds: Kinds): boolean =>
   version !== undefined && kinds.get(kind)?.onDelete !== undefined;
 
+const startedAt = new WeakMap<Message, number>();
+/** Call this when an attempt of such a message starts. */
+export const noteStart = (message: Message): void => void startedAt.set(message, Date.now());
+
 /** Call this after attempts have ended without being settled. It repeats the messages whose content has changed since they were read. */
 export async function checkUnsettled(attempted: readonly Message[], context: RepeatContext): Promise<void> {
-  const { pool, hold } = context;
-  const fresh = new Map(attempted.filter(({ state }) => state === 'new').map((one) => [one.messageId, one]));
+  const { pool, hold, kinds } = context;
+  // After that time, retention may have deleted the message of a deleted row, which must not return.
+  const isRecent = (one: Message) =>
+    Date.now() - (startedAt.get(one) ?? Infinity) < retentionOf(kinds, kinds.get(one.kind)).stored;
+  const fresh = new Map(
+    attempted.filter((one) => one.state === 'new' && isRecent(one)).map((one) => [one.messageId, one]),
+  );
   // Another version may be in its first attempt, too. It finds this row when it is settled, and then runs again.
   if (fresh.size > 0) await hold(() => insertAllWaiting(pool, [...fresh.values()]));
   const rows = await read(attempted, context);

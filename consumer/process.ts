@@ -42,6 +42,7 @@ const TIME_TO_GIVE_BACK = 2_000;
 interface OfConfig {
   warnings: readonly string[];
   attached: readonly AttachedTable[];
+  sources: readonly string[];
 }
 
 /**
@@ -52,7 +53,7 @@ export async function runConsumer(
   env: NodeJS.ProcessEnv,
   kinds: Kinds,
   listeners: readonly Listener[] = [],
-  ofConfig: OfConfig = { warnings: [], attached: [] },
+  ofConfig: OfConfig = { warnings: [], attached: [], sources: [] },
 ): Promise<void> {
   // Higher than in other processes, because full collections limit the consumer's throughput.
   keepHeapSmall(180);
@@ -73,7 +74,7 @@ export function consumerService(
   env: NodeJS.ProcessEnv,
   kinds: Kinds,
   listeners: readonly Listener[],
-  { warnings, attached }: OfConfig,
+  { warnings, attached, sources }: OfConfig,
 ): Service<ConsumerHandle> {
   requireFilesInBundle(kinds.values());
   const setup = setUpConsumer(env, kinds, listeners);
@@ -119,7 +120,7 @@ export function consumerService(
     const recording = recorder.run(stop.signal);
     const activity = createActivity(kinds);
     const consuming = consumeWhilePossible({
-      ...{ ...setup, attached, pool, metrics, activity, tracing, logger, isEmbedded },
+      ...{ ...setup, attached, sources, pool, metrics, activity, tracing, logger, isEmbedded },
       // An application may run several consumers in one process.
       consumerId: isEmbedded ? `${CONSUMER}:${randomUUID()}` : CONSUMER,
       events: createEvents(

@@ -1,18 +1,22 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { countLetters } from '../db/destination/dead-letters.ts';
+import { registerIntake, registerLanes } from '../db/destination/lanes.ts';
 import { readOperation } from '../db/destination/operations.ts';
+import { advanceHorizons, noteHeartbeat } from '../db/destination/retention/horizons.ts';
 import { takeStep } from '../db/destination/retention/step.ts';
 import { retireMessages } from '../db/destination/retire.ts';
 import { foldTotals, readTotals } from '../db/destination/totals.ts';
 import { rowsOf } from '../db/pool.ts';
 import { copyOf, defineConfig, defineKind, order, Type } from '../index.ts';
 import { FILTERED } from '../messages/content.ts';
+import { type Name, realName } from '../rabbitmq/topology.ts';
+import { createClosers } from '../runtime/lifecycle.ts';
 import { openEndput } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { createConsumerMetrics } from './observers/metrics.ts';
-import { passOf, runRetention } from './retention.ts';
+import { passOf, readPassages, runRetention, unlessFrozen } from './retention.ts';
 
 const { pool } = await openEndput();
 const handled = { data: Type.Object({}), handle: () => undefined };
@@ -79,6 +83,10 @@ async function addOperation(act: string, days: number, messageId: string): Promi
   await pool.query('update ingestion.messages set operation = $1, cycle = 1 where message_id = $2', [id, messageId]);
   return id;
 }
+
+/** A broker on which only this queue has a message. */
+const queuesWith = (full?: string) => (queue: Name) =>
+  Promise.resolve({ ready: Number(realName({ prefix: '' }, queue) === full), consumers: 0 });
 
 /** Runs a whole pass, and checks after each step that the totals are the same. */
 async function runPass(): Promise<void> {
@@ -188,6 +196,8 @@ test('a consumer continues the pass of another one, and retiring a source includ
     pool,
     kinds,
     attached,
+    sources: [],
+    readQueue: queuesWith(),
     metrics,
     stop: stop.signal,
     logger: pino({ level: 'silent' }),
@@ -204,4 +214,58 @@ test('a consumer continues the pass of another one, and retiring a source includ
   expect(await ofSource()).toMatchObject([{ state: 'stored', messages: 2_000 }]);
   expect(await retireMessages(pool, { source: 'old' })).toBe(2_000);
   expect(await ofSource()).toEqual([]);
+});
+
+/** Says whether a message is left after enough rounds for any copy of it to arrive. */
+async function survives(id: string, { full = '', isSourceUp = true } = {}): Promise<boolean> {
+  await registerLanes(pool, [
+    { name: 'primary', kinds: ['mail'] },
+    { name: 'payment', kinds: ['payment'] },
+    { name: 'copies', kinds: ['carts'] },
+    { name: 'former', kinds: ['carts'] },
+  ]);
+  await registerIntake(pool, 'primary');
+  for (let round = 0; round < 6; round++) {
+    if (isSourceUp) await noteHeartbeat(pool, { source: 'app', at: Infinity });
+    await advanceHorizons(pool, await readPassages({ pool, kinds, readQueue: queuesWith(full) }), ['app'], 0);
+  }
+  await runPass();
+  return (await column('select 1 from ingestion.messages where message_id = $1', [id])).length > 0;
+}
+
+async function addDeletedRow(): Promise<string> {
+  await pool.query('truncate ingestion.horizons, ingestion.heartbeats, ingestion.activity');
+  return addMessage('deleted', 31, { kind: 'carts', version: 2 });
+}
+
+test.each([
+  { isSourceUp: false },
+  ...['lane_copies', 'quarantine_copies', 'lane_former', 'primary_queue', 'intake_primary'].map((full) => ({ full })),
+])('a message stays while a copy of it may still arrive: %j', async (where) => {
+  const id = await addDeletedRow();
+  expect(await survives(id, where)).toBe(true);
+  expect(await survives(id, { full: 'lane_payment' })).toBe(false);
+});
+
+test('a message stays while a consumer holds an older delivery, but not for a backlog of newer ones', async () => {
+  const id = await addDeletedRow();
+  const counts = { rate: 0, succeeded: 0, retrying: 0, dead: 0, in_flight: 1 };
+  await insert('activity', { consumer: 'other', kind: 'carts', ...counts, oldest_at: daysAgo(32) });
+  expect(await survives(id)).toBe(true);
+  await pool.query('update ingestion.activity set oldest_at = $1', [daysAgo(-1)]);
+  expect(await survives(id, { full: 'lane_copies' })).toBe(false);
+});
+
+test('a consumer that was frozen for longer than the retention settles none of its deliveries', async () => {
+  const closers = createClosers(pino({ level: 'silent' }));
+  onTestFinished(async () => {
+    vi.useRealTimers();
+    await closers.closeAll();
+  });
+  const hold = unlessFrozen((operation) => operation(), kinds, closers);
+  const settle = () => hold(() => Promise.resolve('settled'));
+  expect(await settle()).toBe('settled');
+  vi.setSystemTime(daysAgo(-31));
+  await expect(settle()).rejects.toThrow('frozen');
+  await expect(settle()).rejects.toThrow('frozen');
 });

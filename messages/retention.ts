@@ -41,6 +41,10 @@ export const shortestRetentionOf = (kinds: Kinds): number =>
 
 export const hasRetention = (kinds: Kinds): boolean => shortestRetentionOf(kinds) < Infinity;
 
+/** How often sources and consumers check what may still be delivered again, in milliseconds. */
+export const heartbeatIntervalOf = (kinds: Kinds): number =>
+  Math.min(Math.ceil(shortestRetentionOf(kinds) / 10), 10_000);
+
 /** A sentence to append to an error about a message or an operation that does not exist. It is empty if everything is kept. */
 export const retentionHint = (kinds: Kinds, what: 'it' | 'them' = 'it'): string =>
   hasRetention(kinds) ? ` Retention may have deleted ${what}.` : '';

@@ -2,7 +2,9 @@
 import type { ConsumeMessage } from 'amqplib';
 import type { ConsumerPart, PartContext } from '../consumer/plugin.ts';
 import { createIgnoredLog } from '../messages/ignored.ts';
+import { noteHeartbeat } from '../db/destination/retention/horizons.ts';
 import type { Batch } from '../messages/inlet.ts';
+import { hasRetention, heartbeatIntervalOf } from '../messages/retention.ts';
 import type { BrokerConnection } from '../rabbitmq/connection.ts';
 import { declareBindings, declareTopology } from '../rabbitmq/declare.ts';
 import { readQueue } from '../rabbitmq/management.ts';
@@ -64,6 +66,7 @@ type Step =
   | 'binding'
   | 'checking the lane'
   | 'becoming its only reader'
+  | 'reporting to retention'
   | 'storing'
   | 'publishing tickets';
 
@@ -131,6 +134,14 @@ async function consumeQueue(
   const isAllowed = async (check: Promise<boolean> | undefined): Promise<boolean> =>
     check === undefined || (await tryOnce('becoming its only reader', check)) === true;
 
+  let reportedAt = -Infinity;
+  /** A delivery that was stored but not acknowledged returns to the head of its queue, so retention waits while that is not being read. */
+  async function reportReading(): Promise<void> {
+    if (!hasRetention(kinds) || performance.now() - reportedAt < heartbeatIntervalOf(kinds)) return;
+    reportedAt = performance.now();
+    await tryOnce('reporting to retention', noteHeartbeat(pool, { source, at: Date.now() }));
+  }
+
   async function pass(batch: Batch<ConsumeMessage>): Promise<void> {
     const options = {
       kind,
@@ -171,6 +182,7 @@ async function consumeQueue(
       while (!signal.aborted) {
         if ((await roomOfLane()) === 'closed' || !(await isAllowed(soleReader?.mayContinue(connection))))
           enough.abort();
+        else if (!troubles.has('reading') && !troubles.has('storing')) await reportReading();
         await pause(WATCH_INTERVAL, signal);
       }
       // The next reader still waits until this one has left the queue.

@@ -2,6 +2,7 @@ import { createSourcePool } from '../../db/attached/pool.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { checkForBroker, type PluginSource, settingsOfPlugins } from '../../messages/plugin.ts';
+import { hasRetention, heartbeatIntervalOf, shortestRetentionOf } from '../../messages/retention.ts';
 import type { ConfiguredTables } from '../../messages/source-table.ts';
 import { brokerOf } from '../../rabbitmq/declare.ts';
 import { listOrigins } from '../../runtime/allowed-origins.ts';
@@ -80,6 +81,7 @@ export function sourceService(
       ...context,
       rabbitmq,
       outageLimit: parseDuration(configuration.PUBLISH_OUTAGE_LIMIT),
+      retention: shortestRetentionOf(kinds),
       metrics: createSourceMetrics(registry),
       tracing,
     });
@@ -107,6 +109,8 @@ export function sourceService(
     closers.push('the connection to the broker', () => publishing.disconnect());
     let continuing: Promise<void> | undefined;
     closers.push('continuous publishing', () => continuing);
+    let heartbeats: Promise<void> | undefined;
+    closers.push('the heartbeats', () => heartbeats);
     closers.push('the run', () => publishing.stop(stopTimeout / 3));
 
     const stopping = new AbortController();
@@ -120,6 +124,9 @@ export function sourceService(
       await database.prepare(stop);
       if (stop.aborted) return;
       void watchBacklog({ pool, registry, lags, openTables: source.openTables, isContinuous, logger, stop });
+      const hasStoppedTables = async () => (await source.openTables()).stopped.length > 0;
+      if (hasRetention(kinds) && !('load' in origin))
+        heartbeats = publishing.sendHeartbeats(heartbeatIntervalOf(kinds), hasStoppedTables, stop);
       if (isContinuous) continuing = publishing.publishContinuously(source, stop);
       else
         await publishing

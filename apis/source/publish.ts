@@ -22,6 +22,8 @@ export interface PublishOptions extends Reports, Pick<SessionOptions, 'rabbitmq'
   isRequested: boolean;
   /** Milliseconds without progress after which publishing gives up. */
   outageLimit: number;
+  /** The shortest retention, in milliseconds. Another process may have published an older batch, whose messages are deleted by now. */
+  retention?: number;
   tracing?: Tracing | undefined;
   /** The caller opens the first session, so that publishing does not start without a broker. */
   session: PublisherSession;
@@ -75,7 +77,7 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
   }
 
   /** A sequence has no publications yet, because they depend on what the broker knows about its kinds. */
-  async function send(batch: SourceBatch, publications: Publication[] | undefined): Promise<void> {
+  async function send(batch: SourceBatch, publications: Publication[] | undefined, readAt: number): Promise<void> {
     const current = session ?? (await options.connect());
     if (abort.aborted) {
       // Publishing has already ended, so nothing else will close this connection.
@@ -83,6 +85,8 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
       abort.throwIfAborted();
     }
     session = current;
+    if (Date.now() - readAt > (options.retention ?? Infinity))
+      throw new CodedError('RUN_OUTAGE', 'a page has waited for longer than keep. The next run reads it again');
     try {
       const descriptions = describeBefore(batch, current, { lanes: options.lanes, user });
       const publish: Publish = (some) => current.publisher.publishAll([...descriptions, ...some], options.outageLimit);
@@ -107,6 +111,7 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
     let next = await batches.next();
     while (!next.done) {
       const batch = next.value;
+      const readAt = Date.now();
       let publications: Publication[] | undefined;
       try {
         if (!batch.isSequence) publications = publicationsOf(batch, options.lanes, user);
@@ -116,7 +121,7 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
         continue;
       }
       const startedAt = performance.now();
-      await keepTrying(() => send(batch, publications));
+      await keepTrying(() => send(batch, publications, readAt));
       const seconds = (performance.now() - startedAt) / 1_000;
       try {
         await keepTrying(batch.confirm);

@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { Registry } from 'prom-client';
 import Type, { type Static } from 'typebox';
+import { userOf } from '../../rabbitmq/connection.ts';
+import { publicationOfHeartbeat } from '../../rabbitmq/heartbeats.ts';
 import type { PublisherSession } from '../../rabbitmq/publisher.ts';
 import { inTime, pause } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
@@ -81,7 +83,7 @@ interface OwnRun {
 }
 
 type Options = Pick<SessionOptions, 'system' | 'rabbitmq'> &
-  Pick<PublishOptions, 'lanes' | 'outageLimit' | 'logger' | 'tracing'> & { metrics: SourceMetrics };
+  Pick<PublishOptions, 'lanes' | 'outageLimit' | 'retention' | 'logger' | 'tracing'> & { metrics: SourceMetrics };
 
 /** Publishes the inlet of a source on request or continuously, one run at a time. */
 export function createPublishing(
@@ -94,6 +96,8 @@ export function createPublishing(
   let isRequested = true;
   let reports: Reports = { waits: () => undefined, logger: options.logger };
   let latest: OwnRun | undefined;
+  /** What was published before this time is confirmed to the inlet, except for stopped tables. */
+  let confirmedUntil = 0;
   let starting: Promise<OwnRun | undefined> | undefined;
 
   const connect = () => openSession({ system, rabbitmq, usedLanes, lanes }, () => reports);
@@ -179,6 +183,7 @@ export function createPublishing(
       if (state === 'failed' && !(error instanceof Error && 'code' in error))
         logger.error({ err: error }, 'unexpected error');
     }
+    if (state === 'finished') confirmedUntil = Date.parse(run.started_at);
     count(0);
     metrics.runs.inc({ result: state });
     await held?.release(state);
@@ -216,6 +221,29 @@ export function createPublishing(
       // Has no effect if the run has ended.
       latest.abort.abort(new Error('the process was stopped before the broker had confirmed the last page'));
       await inTime(latest.done, RELEASE_TIMEOUT);
+    },
+    /** Tells retention every `interval` milliseconds which messages will not be published again. Resolves when `stop` is aborted. */
+    sendHeartbeats(interval: number, hasStoppedTables: () => Promise<boolean>, stop: AbortSignal): Promise<void> {
+      const { logger, outageLimit } = options;
+      const send = async (works: () => void): Promise<void> => {
+        const { publisher, connection } = await openSession({ system, rabbitmq, usedLanes, lanes }, () => ({
+          waits: () => undefined,
+          logger,
+        }));
+        try {
+          while (!stop.aborted) {
+            const now = Date.now();
+            const at = isRunning() || (await inlet.hasWork()) ? confirmedUntil : now;
+            const heartbeat = publicationOfHeartbeat({ source: system, at }, interval, userOf(rabbitmq.url));
+            if (!(await hasStoppedTables())) await publisher.publishAll([heartbeat], outageLimit, stop);
+            works();
+            await pause(interval, stop);
+          }
+        } finally {
+          await connection.close();
+        }
+      };
+      return keepRunning(send, { stop, onFailure: (err) => logger.debug({ err }, 'a heartbeat was not sent') });
     },
     /** Starts a run whenever there are changes. Resolves when `stop` is aborted, and never rejects. */
     async publishContinuously(polling: Polling, stop: AbortSignal): Promise<void> {

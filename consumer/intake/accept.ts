@@ -1,6 +1,7 @@
 // Places the messages of an intake queue in the line, in the order of their deliveries. No handler runs here.
 import type { ConsumeMessage } from 'amqplib';
 import { insertAllWaiting } from '../../db/destination/messages.ts';
+import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
 import { refusalOf } from '../../db/errors.ts';
 import { isolateRefused } from '../../db/pool.ts';
 import { MOST_IN_LIST, parsedOf } from '../../messages/body.ts';
@@ -10,6 +11,7 @@ import { laneOf } from '../../messages/lanes.ts';
 import { placementOf } from '../../messages/line.ts';
 import type { Message } from '../../messages/message.ts';
 import { HEADERS } from '../../rabbitmq/headers.ts';
+import { heartbeatIn } from '../../rabbitmq/heartbeats.ts';
 import type { Publish } from '../../rabbitmq/publisher.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { readDelivery } from '../deliveries.ts';
@@ -30,8 +32,12 @@ export interface IntakeContext extends Pick<SharedContext, 'kinds' | 'lanes' | '
  * lane, where an invalid message becomes a dead letter like any other. The accepted messages of that copy only ring the bell.
  */
 export async function acceptDeliveries(raws: readonly ConsumeMessage[], context: IntakeContext): Promise<void> {
-  const { kinds, lanes, trust, publish } = context;
-  // Senders publish tickets only to find out whether a kind is ordered.
+  const { kinds, lanes, trust, publish, pool, hold } = context;
+  for (const { properties, content } of raws) {
+    const heartbeat = properties.type === TICKET_TYPE && trust.sources.has(properties.userId) && heartbeatIn(content);
+    if (heartbeat) await hold(() => noteHeartbeat(pool, heartbeat));
+  }
+  // Senders publish other tickets only to find out whether a kind is ordered.
   const deliveries = raws
     .filter(({ properties }) => properties.type !== TICKET_TYPE)
     .flatMap(partsOf)

@@ -5,6 +5,7 @@ import { inTime } from '../../runtime/abort.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
 import { openLane, type SharedContext } from '../lane.ts';
 import { createOutageHold } from '../outage/hold.ts';
+import { unlessFrozen } from '../retention.ts';
 import { emptyQuarantine, type QuarantineHooks } from './quarantine.ts';
 
 /** Milliseconds without a message after which a worker ends. */
@@ -25,7 +26,11 @@ export async function runWorker(
     const hold = createOutageHold({ limit: configuration.outageHold, cutOff, logger, onOutage: () => undefined });
     await emptyQuarantine({
       ...context,
-      ...openLane(context, { name: `quarantine: ${lane}`, concurrency: 1, hold }, closers),
+      ...openLane(
+        context,
+        { name: `quarantine: ${lane}`, concurrency: 1, hold: unlessFrozen(hold, context.kinds, closers) },
+        closers,
+      ),
       lane: { name: lane },
       subscription: {
         ...subscription,

@@ -1,6 +1,7 @@
 import { FILTERED } from '../../messages/content.ts';
 import { CodedError } from '../../runtime/logger.ts';
 import { type Pool, rowsOf } from '../pool.ts';
+import { forgetHeartbeats } from './retention/horizons.ts';
 
 /** The messages to retire. */
 export interface Retired {
@@ -42,6 +43,7 @@ export async function retireMessages(pool: Pool, retired: Retired, isDryRun = fa
     );
     done += rowCount ?? 0;
   }
+  if (!retired.includes) await forgetHeartbeats(pool, retired.source);
   // This comes last, because retention may delete messages in the meantime.
   return done + (await retireForgotten(pool, retired, false));
 }

@@ -388,6 +388,16 @@ CREATE TABLE ingestion.groups (
 CREATE INDEX groups_held ON ingestion.groups USING btree (lane, held_since) WHERE (held_since IS NOT NULL);
 CREATE INDEX groups_ready ON ingestion.groups USING btree (lane, ready_at) WHERE (ready_at IS NOT NULL);
 
+CREATE TABLE ingestion.heartbeats (
+  source text NOT NULL, at timestamp with time zone NOT NULL,
+  CONSTRAINT heartbeats_pkey PRIMARY KEY (source)
+);
+
+CREATE TABLE ingestion.horizons (
+  lane text NOT NULL, source text NOT NULL, rounds timestamp with time zone[] NOT NULL,
+  CONSTRAINT horizons_pkey PRIMARY KEY (lane, source)
+);
+
 CREATE TABLE ingestion.lane_holds (
   lane text NOT NULL, consumer text NOT NULL, service text NOT NULL, since timestamp with time zone NOT NULL,
   seen_at timestamp with time zone NOT NULL DEFAULT now(),

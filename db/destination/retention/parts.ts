@@ -1,12 +1,14 @@
 // The statements of retention. They read ranges of pages, because an index on the time of a message would slow down every insert.
+import { PRIMARY_LANE } from '../../../messages/lanes.ts';
 import { type PoolClient, rowsOf } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { IS_EDITED } from '../verifications.ts';
+import { HORIZON } from './horizons.ts';
 
 /** All times are in milliseconds, and null means forever. */
 export interface Rules {
   /** One entry for each name and alias of the kinds. `history` applies to the acts of messages that have succeeded. */
-  kinds: ({ kind: string } & Record<'stored' | 'deleted' | 'discarded' | 'history', number | null>)[];
+  kinds: ({ kind: string; lane: string } & Record<'stored' | 'deleted' | 'discarded' | 'history', number | null>)[];
   /** For discarded messages of kinds that no consumer knows. */
   unknown: number | null;
   audit: number | null;
@@ -27,7 +29,7 @@ export async function forgetPages(
   const text = `
     with given as (select $3::float8 as audit, $4::float8 as unknown),
          rules as materialized (
-           select * from json_to_recordset($5) as r (kind text, stored float8, deleted float8, discarded float8, history float8)
+           select * from json_to_recordset($5) as r (kind text, lane text, stored float8, deleted float8, discarded float8, history float8)
          ), ${STATEMENTS[part]}
     select count(*)::int as rows from gone`;
   return (await rowsOf<{ rows: number }>(client, text, values))[0]?.rows ?? 0;
@@ -71,6 +73,7 @@ const AGE_OF_MESSAGE = `
 
 const IS_OLD_MESSAGE = `
   m.changed_at < ${ago(AGE_OF_MESSAGE)}
+  and not exists (select from horizons h where h.lane = coalesce(r.lane, '${PRIMARY_LANE}') and h.source in ('', m.source) and h.at <= m.changed_at)
   and (m.lane is null or not exists (select from ingestion.line e where e.message_id = m.message_id offset 0))
   -- The first message of an idempotency key is the only way to find its latest one.
   and (m.reused_as is null or not exists (select from ingestion.messages n where n.message_id = m.reused_as offset 0))`;
@@ -78,6 +81,7 @@ const IS_OLD_MESSAGE = `
 const STATEMENTS: Record<Part, string> = {
   // A trigger deletes their bodies and subtracts them from the totals. They are added back without a cause, which hides them from the desk.
   messages: `
+    horizons as materialized (select lane, source, ${HORIZON} as at from ingestion.horizons h),
     ${deleteWhere('messages', 'm', IS_OLD_MESSAGE, 'left join rules r using (kind)')},
     its_acts as (delete from ingestion.acts where message_id = any (array(select message_id from gone)) returning operation),
     ${blankEdits('its_acts')}, ${WITH_MESSAGE.join(', ')},

@@ -61,6 +61,11 @@ export const takeStep = (pool: Pool, { id, interval, rules }: Pass): Promise<Ste
     return times && { ...times, deleted: { part, rows } };
   });
 
+/** Makes the next step due now, even if it begins a new pass. */
+export async function resumePass(pool: Pool, { id }: Pass): Promise<void> {
+  await pool.query('update ingestion.retention set due_at = now() where rules = $1', [id]);
+}
+
 async function countPages(client: PoolClient, part: Part): Promise<number> {
   const text = `select pg_relation_size($1) / current_setting('block_size')::float8 as pages`;
   return (await rowsOf<{ pages: number }>(client, text, [`ingestion.${part}`]))[0]?.pages ?? 0;

@@ -1,0 +1,35 @@
+// A source tells retention through the broker which messages it will not publish again, because consumers cannot ask it.
+import { claimedSource, fieldsOf, parsedOf } from '../messages/body.ts';
+import { NO_MESSAGE } from './descriptions.ts';
+import type { Publication } from './publisher.ts';
+import { TICKET_TYPE } from './tickets.ts';
+import { INTAKE_KEY, ORDERS_EXCHANGE } from './topology.ts';
+
+/** The source will not repeat what it had published before `at`, in milliseconds since 1970. */
+interface Heartbeat {
+  source: string;
+  at: number;
+}
+
+/** An intake queue is consumed even while its lane is paused, and consumers of earlier releases ignore tickets there. */
+export const publicationOfHeartbeat = (
+  { source, at }: Heartbeat,
+  expiration: number,
+  userId?: string,
+): Publication => ({
+  exchange: ORDERS_EXCHANGE,
+  routingKey: INTAKE_KEY,
+  type: TICKET_TYPE,
+  headers: {},
+  mandatory: false,
+  expiration,
+  ...(userId !== undefined && { userId }),
+  body: Buffer.from(JSON.stringify([{ ...NO_MESSAGE, origin: { system: source }, heartbeat: at }])),
+});
+
+export function heartbeatIn(ticket: Buffer): Heartbeat | undefined {
+  const body = parsedOf(ticket);
+  const fields = fieldsOf(Array.isArray(body) ? body[0] : undefined);
+  const [source, at] = [claimedSource(fields), fields.heartbeat];
+  return source && typeof at === 'number' && at >= 0 ? { source, at } : undefined;
+}
