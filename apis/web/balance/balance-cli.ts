@@ -47,13 +47,14 @@ export function verdictOf({ balanced, quiet, sources, queues }: Balance): { code
     const note = `\n${blocked} messages wait behind dead letters. Redrive or discard those at the desk, which lists the blocked groups.`;
     return { code: EXIT.ok, text: `Balanced: every row is accounted for.${blocked > 0 ? note : ''}` };
   }
-  const wrong = sources.flatMap(({ source, difference, changed, received }) => {
+  const wrong = sources.flatMap((one) => {
+    const { source, difference, changed, received } = one;
     if (received) return [];
     if (difference === 0 && changed)
       return `${source}: ${changed} rows have changed since they were published. POST /v0/process/run of its API publishes them.`;
     if (!difference) return [];
     return difference > 0
-      ? `${source}: ${difference} rows are unaccounted for. GET /v0/balance/${source}/unaccounted lists them.`
+      ? adviceOnMissing(one, difference)
       : `${source}: ${-difference} more messages are settled than the source has rows. Rows may have been deleted there, which verify finds. If a table or one of its kinds was removed from the config, retire it.`;
   });
   const ofReceived = sources.flatMap(faultsOfReceived);
@@ -115,6 +116,17 @@ export function verdictOf({ balanced, quiet, sources, queues }: Balance): { code
   ].filter((reason) => typeof reason === 'string');
   const why = reasons.join('; ') || 'the numbers are still changing';
   return { code: EXIT.inProgress, text: `Unknown until the system is quiet: ${why}. Try again later.` };
+}
+
+function adviceOnMissing({ source, sent, verified: tables }: Balance['sources'][number], missing: number): string {
+  const ofRows = `GET /v0/balance/${source}/unaccounted lists the missing rows of tables, and POST /v0/process/clear of the source publishes them again.`;
+  const ofSent = (count: number | string) =>
+    'The outbox keeps no copy once the broker has confirmed a message, so your application has to send them again. ' +
+    `Then correct the count in the source database: update ingestion.outbox_sent set messages = messages - ${count}. ` +
+    'docs/backup.md says how to find them.';
+  if (!sent) return `${source}: ${missing} rows are unaccounted for. ${ofRows}`;
+  if (!tables) return `${source}: ${missing} messages of ingestion.send are unaccounted for. ${ofSent(missing)}`;
+  return `${source}: ${missing} rows or messages are unaccounted for. ${ofRows} Any that remain are messages of ingestion.send. ${ofSent('<their number>')}`;
 }
 
 /** Whether the books have no side to compare the destination with, as in a project whose messages all come from publishers. */

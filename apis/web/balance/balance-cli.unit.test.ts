@@ -37,6 +37,24 @@ test.each<[string, Balance, keyof typeof EXIT, RegExp]>([
     /NOT BALANCED.*\n.*3 rows .*\/v0\/balance\/system_1\/unaccounted/,
   ],
   [
+    'lost messages of an outbox',
+    { ...balanced, balanced: false, sources: [{ ...source, difference: 3, sent: 1200 }] },
+    'wrong',
+    /3 messages of ingestion.send (?!.*GET).*send them again.*messages - 3/,
+  ],
+  [
+    'a loss in a source with a table and an outbox',
+    {
+      ...balanced,
+      balanced: false,
+      sources: [
+        { ...source, difference: 3, sent: 9, verified: [{ table: 'users', kind: 'user', at: null, result: null }] },
+      ],
+    },
+    'wrong',
+    /process\/clear.*remain are messages of ingestion.send/,
+  ],
+  [
     'a settled row that is missing in its source',
     { ...balanced, balanced: false, sources: [{ ...source, difference: -1, in_flight: -1 }] },
     'wrong',

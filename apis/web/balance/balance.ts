@@ -20,7 +20,7 @@ import { nothingOf, shownTotals } from '../totals/totals.ts';
 import { type LineCounts, restingOf } from '../waiting/counts.ts';
 import { createReceivedReader, exportReceived, receivedBalanceOf, type ReceivedSource } from './received.ts';
 import { Balance } from './schema.ts';
-import { readSource, type StoppedTable } from './source-apis.ts';
+import { readSource, sentBy, type StoppedTable } from './source-apis.ts';
 
 /** How long requests share the same balance, in milliseconds, because reading it takes a query to every server. */
 const SHARED_FOR = 500;
@@ -109,6 +109,7 @@ interface SourceState {
   unpublished: number;
   running: boolean;
   changed?: number;
+  sent?: number;
   /** Progress in publishing all rows of a table for the first time, or again. */
   walk?: NonNullable<Balance['sources'][number]['walk']> | null;
   stopped?: StoppedTable[];
@@ -117,7 +118,9 @@ interface SourceState {
 }
 
 async function readSourceState(api: SourceApi, pool: Pool): Promise<SourceState> {
-  const { rows, unpublished, state, tables = [], stopped = [], dropped = [] } = await readSource(api);
+  const answer = await readSource(api);
+  const { rows, unpublished, state, tables = [], stopped = [], dropped = [] } = answer;
+  const sent = sentBy(answer);
   const walks = tables.flatMap(({ table, walk }) =>
     walk && !stopped.some((one) => one.table === table) ? [{ table, ...walk }] : [],
   );
@@ -136,6 +139,7 @@ async function readSourceState(api: SourceApi, pool: Pool): Promise<SourceState>
     running,
     walk: walks[0] ?? null,
     tables: names,
+    ...(sent > 0 && { sent }),
     ...(stopped.length > 0 && { stopped }),
   };
 }

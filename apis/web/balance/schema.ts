@@ -48,6 +48,12 @@ export const Balance = named('Balance', {
             'Published rows that have changed since. The destination has their previous content until the next run.',
         }),
       ),
+      sent: Type.Optional(
+        Type.Integer({
+          description:
+            'Published messages of ingestion.send. They count as rows, but the source cannot list or repeat them. Missing if there are none.',
+        }),
+      ),
       walk: Type.Optional(
         nullable(
           Type.Object({

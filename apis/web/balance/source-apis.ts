@@ -48,6 +48,10 @@ const SourceAnswer = Type.Object({
 });
 export type SourceAnswer = Static<typeof SourceAnswer>;
 
+/** Counts the published messages of `ingestion.send`, which are the part of a source's rows that no table has. */
+export const sentBy = ({ rows, unpublished, tables }: SourceAnswer): number =>
+  tables?.reduce((left, table) => left - (table.rows - table.unpublished), rows - unpublished) ?? 0;
+
 /** Reads the state of a source. Rejects like `ask`, or if another source has this URL. */
 export async function readSource(api: SourceApi): Promise<SourceAnswer> {
   const answer = await ask(api, '/v0/process', SourceAnswer);

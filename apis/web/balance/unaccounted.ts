@@ -8,7 +8,7 @@ import { RELEASED } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { named, Next, PageQuery } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { ask, readSource } from './source-apis.ts';
+import { ask, readSource, sentBy } from './source-apis.ts';
 
 const UnaccountedRow = Type.Object({
   message_id: Type.String(),
@@ -21,7 +21,13 @@ export const UnaccountedPage = named('UnaccountedPage', {
   rows: Type.Array(UnaccountedRow),
   next: Next,
   looked_at: Type.Integer({ description: 'Number of source rows that were checked for this page.' }),
+  note: Type.Optional(
+    Type.String({ description: 'Only set if the source has messages that this list cannot contain.' }),
+  ),
 });
+
+const NOTE_ON_SENT =
+  'Messages of ingestion.send cannot be listed, because the outbox keeps no copy. docs/backup.md says how to find lost ones and send them again.';
 
 /** `GET /v0/balance/{source}/unaccounted`: the rows that are missing in the balance. */
 export function registerUnaccounted(
@@ -50,7 +56,8 @@ export function registerUnaccounted(
           'SOURCE_UNKNOWN',
           `Unknown source ${source}: setting SOURCE_API_URLS does not contain it.`,
         );
-      const { tables } = await readSource(api);
+      const answer = await readSource(api);
+      const { tables } = answer;
       // Sources of releases before 1.2.0 do not name their tables, and could not attach any.
       const read = listings.find((one) => tables?.some(({ kind }) => kind === one.kind) ?? true)?.read ?? readRows;
       const found: SourcePage['rows'] = [];
@@ -73,7 +80,7 @@ export function registerUnaccounted(
       const rows = found.map((row) =>
         row.key ? { ...row, key: shownKeyOf(kinds, { ...row, source }, row.key) } : row,
       );
-      return { rows, next: after, looked_at: lookedAt };
+      return { rows, next: after, looked_at: lookedAt, ...(sentBy(answer) > 0 && { note: NOTE_ON_SENT }) };
     },
   );
 }

@@ -270,7 +270,7 @@ export function startBalance(page) {
 }
 
 /** Lists unaccounted rows. Rows that were deleted from the source cannot be listed. @param {Desk} page @param {SourceBalance} source */
-function showUnaccounted(page, { source, difference }) {
+function showUnaccounted(page, { source, difference, sent }) {
   const { formats } = page;
   const { text, count } = page.text;
   const tooMany = Math.max(0, -(difference ?? 0));
@@ -284,7 +284,10 @@ function showUnaccounted(page, { source, difference }) {
   let lookedAt = 0;
   openTable(page, {
     title: text('unaccounted.title', { source }),
-    lead: tooMany > 0 ? count('unaccounted.lead.too-many', tooMany) : text('unaccounted.lead'),
+    lead:
+      tooMany > 0
+        ? count('unaccounted.lead.too-many', tooMany)
+        : text(sent ? 'unaccounted.lead.sent' : 'unaccounted.lead'),
     columns: [...columns, text('message.id')],
     path: `/v0/balance/${encodeURIComponent(source)}/unaccounted`,
     itemsOf(/** @type {UnaccountedPage} */ answer) {
