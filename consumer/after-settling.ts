@@ -14,6 +14,8 @@ export interface PublishContext extends RecordContext {
   transport: RetryTransport;
   trust: Trust;
   publish: Publish;
+  /** Whether a message has returned to its queue. Its redelivery then publishes the ticket or dead letter, so that there is only one. */
+  isReturned?: (messageId: string) => boolean;
   /** Receives the successful attempts that are not recorded. */
   tally?: (attempts: readonly Attempt[]) => void;
 }
@@ -60,7 +62,15 @@ function publicationsAfter(
   const letters = messages
     .filter(({ state }) => state === 'dead')
     .map((letter) => deadLetter(letter, expirationOf(context.kinds, letter.kind)));
-  return record().then(() => [...ticketsAt(Math.max(knownAt, Date.now()), waiting, context), ...letters]);
+  const isOurs = (messageId = '') => !context.isReturned?.(messageId);
+  return record().then(() => [
+    ...ticketsAt(
+      Math.max(knownAt, Date.now()),
+      waiting.filter(({ id }) => isOurs(id)),
+      context,
+    ),
+    ...letters.filter(({ messageId }) => isOurs(messageId)),
+  ]);
 }
 
 type TicketContext = Pick<PublishContext, 'lanes' | 'transport' | 'trust'>;

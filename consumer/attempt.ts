@@ -4,6 +4,7 @@ import type { Attempt, KeptMessage, Message } from '../messages/message.ts';
 import { recordLastAttempts } from '../messages/record.ts';
 import { type PublishContext, recordAttempts } from './after-settling.ts';
 import { replaceIfNewer } from './canceled.ts';
+import type { Claims } from './claims.ts';
 import { createHandlers, type End, type HandlerOptions } from './handlers.ts';
 import type { Named } from './in-flight.ts';
 import { isOfCopy, judge, type Verdicts } from './judge.ts';
@@ -18,6 +19,7 @@ import type { Tables } from './tables.ts';
 export interface AttemptsContext extends PublishContext, HandlerOptions, AcceptContext, Omit<SettleContext, 'kinds'> {
   tables: Tables;
   events: Events;
+  claims?: Claims;
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
 }
@@ -41,7 +43,7 @@ const LARGEST_READ_AHEAD = 32 * 1024;
  * each step, and for how many messages at a time. `leases` are those under which messages of the line run.
  */
 export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 'start' | 'holdGroup'>) {
-  const { pool, hold, kinds, lanes, tables, events, cutOff } = context;
+  const { pool, hold, kinds, lanes, tables, events, claims, cutOff } = context;
   const runWithBody = createHandlers({ ...context, startLease: leases.start });
   /** Reading one large body at a time keeps the order, and leaves the pool to the commits. */
   const inOrder = pLimit(1);
@@ -104,11 +106,12 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
     async examine(messages: readonly Named[]): Promise<Omit<Verdicts, 'unrecorded'>> {
       const messageIds = messages.map(({ messageId }) => messageId);
       const expected = messages.filter(probablyHasRow).length;
+      const isClaimed = claims && (await hold(() => claims.read()));
       const rows = await hold(() => readMessages(pool, messageIds, expected, LARGEST_READ_AHEAD));
       for (const { messageId, members } of messages)
         if (rows.get(messageId)?.reason === 'canceled') await replaceIfNewer(members, context);
       await checkRedeliveries(messages, rows, context);
-      const verdicts = judge(messages, rows, (message) => isForLine(message, kinds, lanes));
+      const verdicts = judge(messages, rows, (message) => isForLine(message, kinds, lanes), isClaimed);
       if (verdicts.unrecorded.length > 0) await recordLastAttempts(verdicts.unrecorded, context);
       await hold(() => tables.prepare(verdicts.run));
       return verdicts;

@@ -16,6 +16,8 @@ export function createCommits(options: {
   limit: () => number;
   /** While this returns true, only one batch is in progress at a time. */
   isCareful: () => boolean;
+  /** While this returns true, earlier batches may be waiting for the broker, and the next one is committed regardless. */
+  isDisconnected: () => boolean;
   /** If true, commits never overlap. */
   isSerial: boolean;
   activities: Activities;
@@ -29,7 +31,10 @@ export function createCommits(options: {
 
   const mayCommit = () =>
     commits.length === 0 || (!isSerial && commits.length < COMMITS_AT_ONCE && finished.length >= limit());
-  const mayBegin = () => (isCareful() ? batches === 0 : batches < BATCHES_AT_ONCE && mayCommit());
+  const mayBegin = () => {
+    if (options.isDisconnected()) return commits.length === 0;
+    return isCareful() ? batches === 0 : batches < BATCHES_AT_ONCE && mayCommit();
+  };
 
   const inTurn: InTurn = async (commit) => {
     const committing = commit(commits.length > 0 ? Promise.all(commits) : undefined);

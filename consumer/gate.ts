@@ -3,7 +3,7 @@ import { backoffDelay, MAX_TIMER } from '../runtime/abort.ts';
 
 /** Milliseconds between attempts to reach a service that is unavailable. */
 export const PROBES = { shortest: 1_000, longest: 30_000 };
-/** Milliseconds after which a hold ends if the line has no message with which to probe the service. Other consumers have taken them. */
+/** Milliseconds after which a hold ends if no message is left with which to probe the service. Other consumers have taken them. */
 const UNPROBED = 5_000;
 /** With this many handlers at a time, a lane without a limit has recovered from a hold. */
 const RECOVERED = 1_000;
@@ -121,7 +121,7 @@ export function createGate<Item>(options: {
     hold.probe = undefined;
     schedule(hold, backoffDelay(hold.failures, PROBES), () => {
       hold.isDue = true;
-      if (hold.isForLine) endUnlessProbed(hold);
+      endUnlessProbed(hold);
       startNext();
     });
   };

@@ -1,4 +1,5 @@
 import type { ConsumeMessage } from 'amqplib';
+import type { Message } from '../messages/message.ts';
 import type { Delivery, Member } from './deliveries.ts';
 
 /** Everything that deliveries say about one message. */
@@ -24,6 +25,8 @@ interface Entry<Raw> extends Named {
   next: Entry<Raw> | undefined;
   /** True if the message also waits in the destination. */
   hasRow: boolean;
+  /** Set from the start of its handler until its attempt is settled. */
+  running: Message | undefined;
 }
 
 /**
@@ -34,6 +37,10 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
   const inProgress = new Map<string, Entry<Raw>>();
   let turn = 0;
   let size = 0;
+  const noteRunning = (messageId: string, message: Message | undefined): void => {
+    const entry = inProgress.get(messageId);
+    if (entry) entry.running = message;
+  };
 
   return {
     /** Returns the messages that can be judged now. */
@@ -61,6 +68,7 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
             turn,
             next: undefined,
             hasRow: false,
+            running: undefined,
           };
           if (current) current.next = entry;
           else {
@@ -74,6 +82,7 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
     /** Returns messages in progress, to judge them once more. The consumer that has moved them may have crashed. A lease allows no second start. */
     again: (messageIds: readonly string[]): Named[] =>
       messageIds.flatMap((messageId) => {
+        noteRunning(messageId, undefined);
         const members = inProgress.get(messageId)?.members.map(withoutLease);
         return members ? { messageId, members, redelivered: true } : [];
       }),
@@ -81,9 +90,16 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
     forget: (messageIds: readonly string[]): void => {
       for (const messageId of messageIds) {
         const entry = inProgress.get(messageId);
-        if (entry) entry.members.length = 0;
+        if (!entry) continue;
+        entry.members.length = 0;
+        entry.running = undefined;
       }
     },
+    noteRunning,
+    running: (): Message[] => [...inProgress.values()].flatMap(({ running }) => running ?? []),
+    /** Whether a message is in progress, and all of its current deliveries meet a condition. */
+    isOnlyFor: (messageId: string, condition: (raw: Raw) => boolean): boolean =>
+      inProgress.get(messageId)?.deliveries.every(({ raw }) => condition(raw)) === true,
     isRedelivered: (messageId: string): boolean => inProgress.get(messageId)?.redelivered === true,
     /** Notes that a message in progress also waits in the destination. */
     noteRow: (messageId: string): void => {

@@ -12,6 +12,8 @@ export interface NewerVersion {
 export interface Verdicts {
   /** Messages whose next attempt has to run. */
   run: Message[];
+  /** Messages whose next attempt is already running. They have to be judged again later. */
+  claimed: Named[];
   /** Messages that have moved on. The consumer that moved them may have crashed before it published what follows. */
   finish: KeptMessage[];
   /** Messages whose ticket came too early. */
@@ -44,9 +46,11 @@ export function judge(
   messages: readonly Named[],
   rows: ReadonlyMap<string, KeptMessage>,
   isForLine: (message: Message) => boolean = () => false,
+  isClaimed?: (message: Message) => boolean,
 ): Verdicts {
   const verdicts: Verdicts = {
     run: [],
+    claimed: [],
     finish: [],
     early: [],
     newer: [],
@@ -56,13 +60,16 @@ export function judge(
     unknown: [],
     unrecorded: [],
   };
-  const runOrAccept = (message: Message) => (isForLine(message) ? verdicts.accept : verdicts.run).push(message);
+  const runOrAccept = (message: Message, named: Named) =>
+    isClaimed?.(message)
+      ? verdicts.claimed.push(named)
+      : (isForLine(message) ? verdicts.accept : verdicts.run).push(message);
   for (const named of messages) {
     const { messageId, redelivered } = named;
     const row = rows.get(messageId);
     let arrived = newestOf(named.members);
     if (!row) {
-      if (arrived) runOrAccept(arrived);
+      if (arrived) runOrAccept(arrived, named);
       else verdicts.unknown.push(messageId);
       continue;
     }
@@ -93,7 +100,7 @@ export function judge(
     }
     const continued = members.find(({ cycle, attempt }) => cycle === row.cycle && attempt === row.attempt);
     if (row.state === 'waiting' && continued && (isDue || !redelivered)) {
-      if (isDue) runOrAccept(row);
+      if (isDue) runOrAccept(row, named);
       else verdicts.early.push(row);
       if (continued.isForeign && row.attempt > 0) verdicts.unrecorded.push(row);
     } else if (redelivered && members.length > 0) verdicts.finish.push(withBody(row, arrived));

@@ -5,6 +5,7 @@ import type { Logger } from '../runtime/logger.ts';
 import type { Tracing } from '../runtime/tracing.ts';
 import type { AttemptsContext } from './attempt.ts';
 import type { Broker } from './broker.ts';
+import type { Claims } from './claims.ts';
 import type { ConsumerSetup } from './configuration.ts';
 import type { PublishContext } from './after-settling.ts';
 import type { Strays } from './late-attempts.ts';
@@ -24,6 +25,7 @@ export interface SharedContext extends Omit<ConsumerSetup, 'listeners'> {
   broker: Broker;
   tables: Tables;
   strays: Strays;
+  claims: Claims;
   bells: Bells;
   keeper: LeaseKeeper;
   events: Events;
@@ -74,6 +76,7 @@ export function openLane(
     stores,
     tables,
     strays,
+    claims: shared.claims,
     bells,
     keeper,
     events,

@@ -8,6 +8,7 @@ import { ticketsNow } from '../rabbitmq/tickets.ts';
 import { follow } from '../runtime/abort.ts';
 import { createActivities } from './activities.ts';
 import { type AttemptsContext, createAttempts, type InTurn } from './attempt.ts';
+import { CLAIM_INTERVAL } from './claims.ts';
 import { createCommits } from './commits.ts';
 import { readDelivery } from './deliveries.ts';
 import { finishMessages, ticketsOf } from './after-settling.ts';
@@ -16,6 +17,7 @@ import type { End } from './handlers.ts';
 import { createInFlight, type Named } from './in-flight.ts';
 import type { Held } from './line/leases.ts';
 import { createPump, type PumpContext } from './line/pump.ts';
+import type { Link } from './link.ts';
 import type { ConsumerMetrics } from './observers/metrics.ts';
 import { addNeighbor } from './quarantine/isolation.ts';
 import { supersede } from './supersede.ts';
@@ -23,6 +25,7 @@ import { supersede } from './supersede.ts';
 export interface PipelineContext extends AttemptsContext, PumpContext {
   lane: Lane;
   subscription: Pick<Subscription, 'next' | 'acknowledge' | 'fail'>;
+  link?: Pick<Link, 'isLost' | 'isReturned' | 'onLost'>;
   /** How long an incomplete batch of deliveries waits for more, in milliseconds. */
   batchWait: number;
   /** Receives the gate of the lane, through which it can be paused. */
@@ -52,7 +55,11 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   /** Interrupts handlers when the lane cannot go on. All unacknowledged deliveries return to the queue then. */
   const interruption = new AbortController();
   const cutOff = follow(given.cutOff, interruption.signal);
-  const context: PipelineContext = { ...given, cutOff: cutOff.signal };
+  const { link } = given;
+  /** Such a message must not start, because another consumer may have received it. */
+  const isReturned = (messageId: string): boolean =>
+    link !== undefined && inFlight.isOnlyFor(messageId, link.isReturned);
+  const context: PipelineContext = { ...given, cutOff: cutOff.signal, isReturned };
   const activities = createActivities((error) => {
     interruption.abort();
     // Ends `subscription.next`, which could otherwise wait for the next delivery indefinitely.
@@ -79,10 +86,19 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     conclude,
     limit: batchSize.limit,
     isCareful,
+    isDisconnected: () => link?.isLost() === true,
     // A batch that overtook an earlier one would have its rows replaced by older ones with the same key.
     isSerial: [...kinds.values()].some(({ name, key }) => key && lanes.of(name) === lane.name),
     activities,
   });
+
+  link?.onLost(() => {
+    done(gate.takeBack(new Set(gate.waiting().filter(({ messageId }) => isReturned(messageId)))).map(idOf));
+    commits.schedule();
+  });
+  const stopClaiming = given.claims?.add(inFlight.running);
+  /** Messages whose attempts are running elsewhere. Their deliveries stay unacknowledged, in case that consumer dies. */
+  const deferred: Named[] = [];
 
   /** This is separate from the loop, whose variables would keep the messages in memory until the next deliveries arrive. */
   async function receive(raw: readonly ConsumeMessage[]): Promise<void> {
@@ -94,7 +110,9 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   }
 
   async function judgeAndStart(messages: readonly Named[]): Promise<void> {
-    const { run, finish, early, newer, accept, bells, stale, unknown } = await attempts.examine(messages);
+    const { run, claimed, finish, early, newer, accept, bells, stale, unknown } = await attempts.examine(messages);
+    deferred.push(...claimed.filter(({ messageId }) => !isReturned(messageId)));
+    done(claimed.map(idOf).filter(isReturned));
     const isHere = (message: Message) => isLeased(message) || lanes.of(message.kind) === lane.name;
     const [here, elsewhere, blocked]: [Message[], Message[], Message[]] = [[], [], []];
     for (const message of run) (!isHere(message) ? elsewhere : tables.admits(message) ? here : blocked).push(message);
@@ -157,6 +175,12 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   }
 
   function start(message: Message): void {
+    if (isReturned(message.messageId)) {
+      gate.dropped(message);
+      done([message.messageId]);
+      return;
+    }
+    if (!isLeased(message)) inFlight.noteRunning(message.messageId, message);
     const running = attempts.run(message, onEnd);
     if (running instanceof Promise) activities.run(running);
   }
@@ -171,6 +195,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
       return;
     }
     if ('unavailable' in end) {
+      inFlight.noteRunning(message.messageId, undefined);
       if (gate.unavailable(message, end.unavailable) === 'released') activities.run(sendAgain([message]));
       return;
     }
@@ -194,8 +219,9 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     });
   }
 
-  /** Leases do not count toward the prefetch limit, and neither do running handlers while the lane allows more of them. */
-  const inProgress = () => inFlight.size() - pump.size() - (gate.running() < lane.concurrency ? gate.running() : 0);
+  /** Leases and deferred messages do not count toward the prefetch limit, and neither do running handlers while the lane allows more of them. */
+  const inProgress = () =>
+    inFlight.size() - pump.size() - deferred.length - (gate.running() < lane.concurrency ? gate.running() : 0);
 
   let waitedBefore: ReadonlySet<Message> = new Set();
   const returning = setInterval(() => {
@@ -203,6 +229,9 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     waitedBefore = new Set(gate.waiting());
     if (old.length > 0) activities.run(sendAgain(old));
   }, LONGEST_WAIT);
+  const rejudging = setInterval(() => {
+    if (deferred.length > 0) activities.run(judgeAndStart(deferred.splice(0)));
+  }, CLAIM_INTERVAL);
   const removeNeighbor = addNeighbor({
     suspend: gate.suspend,
     isQuiet: () => gate.running() === 0 && commits.isIdle(),
@@ -222,11 +251,13 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     gate.close();
     pump.stop();
     clearInterval(returning);
+    clearInterval(rejudging);
     interruption.abort();
     // Attempts that have ended are settled and followed up, if the failure allows it.
     await new Promise(setImmediate);
     await activities.ended();
     await pump.close();
+    stopClaiming?.();
     attempts.close();
     removeNeighbor();
     cutOff.release();

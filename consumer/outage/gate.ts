@@ -4,6 +4,7 @@ import { probeDestination } from '../../db/destination/probes.ts';
 import { RetryTransportUnavailableError } from '../../rabbitmq/tickets.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { reasonOf } from '../../runtime/logger.ts';
+import { createClaims } from '../claims.ts';
 import { createStrays } from '../late-attempts.ts';
 import { createBells } from '../line/bells.ts';
 import { createLeaseKeeper } from '../line/keeper.ts';
@@ -15,7 +16,7 @@ import { createTables } from '../tables.ts';
 const FIRST_BATCH = 300;
 
 /** The parts of a session's context that the outage gate adds. */
-type Provided = 'firstBatch' | 'onOpen' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 'bells' | 'keeper';
+type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 'bells' | 'keeper' | 'claims';
 
 /**
  * The outage gate. It opens a session only while the destination database accepts writes and the broker responds. Nothing is
@@ -43,6 +44,8 @@ export function consumeWhilePossible(
   // The rules are also confirmed between sessions, so that an outage of the broker does not let another config loosen them.
   const ended = new AbortController();
   void rules.run(ended.signal);
+  const claims = createClaims(context);
+  const claiming = claims.run(ended.signal);
   const report = (reason: string | undefined) => {
     metrics.outage.set(reason === undefined ? 0 : 1);
     keeper.onOutage(reason !== undefined);
@@ -71,8 +74,8 @@ export function consumeWhilePossible(
         strays,
         bells,
         keeper,
+        claims,
         firstBatch,
-        onOpen: () => report(undefined),
         onSettled: works,
         onOutage: report,
       });
@@ -86,5 +89,8 @@ export function consumeWhilePossible(
         logger.warn({ err: error }, 'consuming is paused until the destination database and the broker respond');
       },
     },
-  ).finally(() => ended.abort());
+  ).finally(() => {
+    ended.abort();
+    return claiming;
+  });
 }

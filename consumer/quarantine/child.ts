@@ -8,6 +8,7 @@ import { createLogger } from '../../runtime/logger.ts';
 import { openTracing } from '../../runtime/tracing.ts';
 import { createAnnouncer } from '../observers/announcer.ts';
 import { openBroker } from '../broker.ts';
+import { createClaims } from '../claims.ts';
 import type { ConsumerSetup } from '../configuration.ts';
 import { publishContextOf } from '../lane.ts';
 import { createStrays } from '../late-attempts.ts';
@@ -67,6 +68,7 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
       logger,
       tables: createTables({ ...setup, pool, logger, migrates: configuration.migrates, served: [lane] }),
       strays: createStrays(),
+      claims: createClaims({ configuration, pool, logger }),
       bells: createBells(),
       keeper: createLeaseKeeper(configuration),
       stop: stop.signal,
@@ -79,9 +81,10 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
       ttl,
       stop: stop.signal,
     });
-    closers.push('late attempts', () => {
+    const claiming = shared.claims.run(stop.signal);
+    closers.push('late attempts and claims', () => {
       end();
-      return checking;
+      return Promise.all([checking, claiming]);
     });
     await runWorker(lane, { ...shared, onHandler: () => report({ isHandling: true }) });
   } catch (error) {

@@ -11,6 +11,7 @@ import { ticketsNow } from '../../rabbitmq/tickets.ts';
 import { backoffDelay, pause } from '../../runtime/abort.ts';
 import { retry } from '../../runtime/keep-running.ts';
 import { type Attempts, type AttemptsContext, createAttempts } from '../attempt.ts';
+import { CLAIM_INTERVAL } from '../claims.ts';
 import { type Delivery, type Member, readDelivery } from '../deliveries.ts';
 import { finishMessages } from '../after-settling.ts';
 import { PROBES } from '../gate.ts';
@@ -58,12 +59,20 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
   const attempts = createAttempts(context, suspects.leases);
   /** How many handlers in a row have found a service unavailable. */
   let refusals = 0;
+  /** The messages of the current delivery whose handlers have started. */
+  let started: Message[] = [];
+  const stopClaiming = context.claims?.add(() => started);
   const sequence: Sequence = {
     ...attempts,
+    examine(messages) {
+      started = [];
+      return attempts.examine(messages);
+    },
     async run(message, crashes = 0) {
       events.received([message]);
       if (crashes >= CRASHES_ALLOWED) return attempts.run(message, endOf, () => crashed(message, crashes, context));
       context.onHandler?.();
+      if (!message.placement) started.push(message);
       const end = await attempts.run(message, endOf);
       refusals = end && 'unavailable' in end ? refusals + 1 : 0;
       return end;
@@ -98,11 +107,13 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
       const refusalsBefore = refusals;
       const [raw] = await subscription.next(1, 0);
       if (raw === undefined || !(await guard(() => processDelivery(raw), mayHaveCrashed(raw)))) return;
+      started = [];
       subscription.acknowledge([raw]);
       // Suspects probe the service, so they use the backoff of a held lane.
       if (refusals > refusalsBefore) await pause(backoffDelay(refusals, PROBES), stop);
     }
   } finally {
+    stopClaiming?.();
     attempts.close();
     suspects.leases.close();
   }
@@ -120,7 +131,7 @@ const endOf = (_message: Message, end: End): End => end;
 async function clearInnocent(delivery: Delivery, sequence: Sequence, context: QuarantineContext): Promise<Member[]> {
   const { pool, hold, lanes, cutOff } = context;
   const named = createInFlight(() => undefined).take([delivery]);
-  const { run, finish, newer, accept } = await sequence.examine(named);
+  const { run, finish, newer, accept, claimed } = await sequence.examine(named);
   const missed = await sequence.accept(accept);
   const paused = await hold(() => readPausedLanes(pool));
   const attempts: Attempt[] = [];
@@ -136,7 +147,10 @@ async function clearInnocent(delivery: Delivery, sequence: Sequence, context: Qu
   }
   const { settled } = await sequence.conclude(attempts);
   await finishMessages(finish, context);
-  const left = new Set([...missed, ...[...run, ...newer.map(({ row }) => row)].map(({ messageId }) => messageId)]);
+  const left = new Set([
+    ...missed,
+    ...[...run, ...claimed, ...newer.map(({ row }) => row)].map(({ messageId }) => messageId),
+  ]);
   for (const messageId of settled) left.delete(messageId);
   return delivery.members.filter(({ messageId }) => left.has(messageId));
 }
@@ -146,7 +160,8 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
   const { pool, hold } = context;
   const { members } = delivery;
   const messageId = members[0]?.messageId ?? '';
-  const { run, finish, newer, accept } = await sequence.examine([{ messageId, members, redelivered: true }]);
+  const { run, finish, newer, accept, claimed } = await sequence.examine([{ messageId, members, redelivered: true }]);
+  if (claimed.length > 0) return pause(CLAIM_INTERVAL, context.cutOff).then(() => false);
   if (accept.length > 0) return (await sequence.accept(accept)).length === 0;
   if (newer.length > 0) {
     await supersede(newer, context);

@@ -24,20 +24,26 @@ const SUSPICIOUS_DELIVERIES = 2;
 const isSuspect = ({ properties: { headers } }: ConsumeMessage): boolean =>
   readCount(headers, HEADERS.suspect) > 0 || readCount(headers, HEADERS.deliveries) >= SUSPICIOUS_DELIVERIES;
 
+/** Leaves a delivery one return away from suspicion, so that `spareFromSuspicion` replaces it, too. */
+function lowerCount({ properties: { headers = {} } }: ConsumeMessage): void {
+  headers[HEADERS.deliveries] = Math.min(readCount(headers, HEADERS.deliveries), SUSPICIOUS_DELIVERIES - 1);
+}
+
 /**
  * Returns a subscription without suspect deliveries. They go to the quarantine of their lane unread, because even reading one may have
- * crashed the consumer. `onMoved` is called with their number.
+ * crashed the consumer. `onMoved` is called with their number. `isExplained` says whether a lost connection has caused the redeliveries.
  */
 export function withoutSuspects(
   subscription: Pick<Subscription, 'next' | 'acknowledge' | 'fail'>,
   publish: Publish,
   onMoved: (deliveries: number) => void,
-  quarantine: Quarantine,
+  quarantine: Quarantine & { isExplained?: () => Promise<boolean> },
 ): Pick<Subscription, 'next' | 'acknowledge' | 'fail'> {
   return {
     async next(...wanted) {
       for (;;) {
         const deliveries = await subscription.next(...wanted);
+        if (deliveries.some(isSuspect) && (await quarantine.isExplained?.())) deliveries.forEach(lowerCount);
         const suspects = deliveries.filter(isSuspect);
         if (suspects.length === 0) return deliveries;
         await publish(suspects.map((delivery) => inQuarantine(delivery, quarantine)));

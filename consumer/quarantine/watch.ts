@@ -1,9 +1,9 @@
-import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { readQueueDepth } from '../../rabbitmq/management.ts';
 import { quarantineQueue } from '../../rabbitmq/topology.ts';
 import { backoffDelay } from '../../runtime/abort.ts';
 import type { Backoff } from '../../runtime/keep-running.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import type { Broker } from '../broker.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 
 /** Starts a worker that empties a quarantine. Returns a function that stops it, or undefined if no worker can be started. */
@@ -24,13 +24,13 @@ const BACKOFF = { shortest: 1_000, longest: 60_000 };
 export function watchQuarantine(options: {
   lane: string;
   startWorker: StartWorker;
-  publishing: BrokerConnection;
+  broker: Pick<Broker, 'publishing'>;
   metrics: ConsumerMetrics;
   logger: Logger;
   interval: number;
   backoff?: Backoff;
 }) {
-  const { lane, startWorker, publishing, metrics, logger, interval, backoff = BACKOFF } = options;
+  const { lane, startWorker, broker, metrics, logger, interval, backoff = BACKOFF } = options;
   let stopWorker: ReturnType<StartWorker>;
   let isClosed = false;
   /** The number of workers that have failed since one last made progress. */
@@ -67,7 +67,7 @@ export function watchQuarantine(options: {
     });
   };
   const look = async (): Promise<void> => {
-    if (!stopWorker && (await readQueueDepth(publishing, quarantineQueue(lane)))) start();
+    if (!stopWorker && (await readQueueDepth(broker.publishing, quarantineQueue(lane)))) start();
   };
   const timer = setInterval(() => void look(), interval);
   void look();

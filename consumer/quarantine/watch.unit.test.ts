@@ -21,7 +21,7 @@ async function watch(reports: Report[], code: number, shortest: number) {
   const metrics = createConsumerMetrics();
   const quarantine = watchQuarantine({
     startWorker: forkedWorker('primary', { metrics, logger }),
-    ...{ lane: 'primary', publishing: {} as BrokerConnection, metrics, logger },
+    ...{ lane: 'primary', broker: { publishing: {} as BrokerConnection }, metrics, logger },
     ...{ interval: 600_000, backoff: { shortest, longest: 600_000 } },
   });
   onTestFinished(async () => {

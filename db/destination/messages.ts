@@ -11,6 +11,7 @@ import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClien
 import { selectionOf } from '../selection.ts';
 import { runTogether, type Statement } from '../together.ts';
 import { keepBodies } from './bodies.ts';
+import { CLAIMED_IDS } from './claims.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
 import { addArrivals, PLACEMENT, PLACED_VALUES } from './line/arrivals.ts';
 
@@ -291,7 +292,7 @@ export async function postponeMessages(pool: Pool, messages: readonly Message[],
 /**
  * Passes messages that are overdue by more than `overdue` ms to `publishAgain`, and then sets their due time to now, so that the next
  * sweep skips them. `except` are kinds of messages that have a reason to be late. Resolves with the number of messages, which is 0 while
- * another process sweeps. Messages of the line are left out, because they need no tickets.
+ * another process sweeps. Messages of the line are left out, because they need no tickets, and so are those whose attempts are running.
  */
 export const sweepOverdue = (
   pool: Pool,
@@ -307,6 +308,7 @@ export const sweepOverdue = (
       // Larger bodies are not needed, and 200 of them could exceed the memory of the process.
       text: `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)}
         where m.due_at < now() - $1 * interval '1 ms' and m.kind <> all ($3::text[]) and m.lane is null
+          and m.message_id not in (${CLAIMED_IDS})
         order by m.due_at limit $2`,
       values: [overdue, limit, except],
     });

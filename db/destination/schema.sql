@@ -347,6 +347,12 @@ CREATE TABLE ingestion.audit (
 );
 CREATE INDEX audit_refusals ON ingestion.audit USING btree (at) WHERE (action = ANY (ARRAY['refused'::text, 'login_refused'::text]));
 
+CREATE TABLE ingestion.claims (
+  consumer uuid NOT NULL, attempts text[] NOT NULL, disconnected text[] NOT NULL, backend integer NOT NULL,
+  seen_at timestamp with time zone NOT NULL, until timestamp with time zone NOT NULL,
+  CONSTRAINT claims_pkey PRIMARY KEY (consumer)
+);
+
 CREATE TABLE ingestion.commands (
   message_id uuid NOT NULL, action text NOT NULL, issued bigint NOT NULL, outcome text,
   frees_key boolean NOT NULL DEFAULT false,

@@ -1,0 +1,102 @@
+// Neither a redelivery nor an overdue message proves that a consumer has died. So consumers tell each other through the destination which
+// attempts they are running, and that they have survived the loss of a connection. Fast attempts end before they would be claimed.
+import { randomUUID } from 'node:crypto';
+import pLimit from 'p-limit';
+import { claimOf, deleteClaims, readClaims, writeClaims } from '../db/destination/claims.ts';
+import type { Pool } from '../db/pool.ts';
+import type { Message } from '../messages/message.ts';
+import { inTime, pause, shareReading } from '../runtime/abort.ts';
+import type { Logger } from '../runtime/logger.ts';
+
+/** How often claims are renewed, and how long a reading of them is used, in milliseconds. */
+export const CLAIM_INTERVAL = 500;
+/** Milliseconds for which redeliveries wait, so that a consumer that has only lost its connection can claim their attempts. */
+export const TIME_TO_CLAIM = 2 * CLAIM_INTERVAL;
+/** Milliseconds after a reconnect, in addition to three heartbeats, until even a cluster has returned the old deliveries. */
+const TIME_TO_RETURN = 120_000;
+
+interface ClaimsContext {
+  pool: Pool;
+  configuration: { leaseTime: number; rabbitmq: { heartbeat: number } };
+  logger: Logger;
+}
+
+/** Create it once for each process. */
+export function createClaims({ pool, configuration, logger }: ClaimsContext) {
+  const consumer = randomUUID();
+  const lists = new Set<() => readonly Message[]>();
+  /** The lanes that may still receive the deliveries that a lost connection has returned. */
+  const disconnected = new Set<string>();
+  /** Infinity until the consumer has reconnected. */
+  let returnedAt = -Infinity;
+  let runningBefore = new WeakSet<Message>();
+  let hasRow = false;
+  const oneAtATime = pLimit(1);
+
+  async function write(): Promise<void> {
+    const running = [...lists].flatMap((list) => list());
+    const claimed = running.filter((message) => returnedAt === Infinity || runningBefore.has(message));
+    runningBefore = new WeakSet(running);
+    const lanes = performance.now() < returnedAt ? [...disconnected] : [];
+    if (claimed.length + lanes.length > 0) {
+      hasRow = true;
+      await writeClaims(
+        pool,
+        consumer,
+        { attempts: claimed.map(claimOf), disconnected: lanes },
+        configuration.leaseTime,
+      );
+    } else if (hasRow) {
+      await deleteClaims(pool, consumer);
+      hasRow = false;
+    }
+  }
+  const renew = () => oneAtATime(write).catch((err: unknown) => logger.debug({ err }, 'claims could not be renewed'));
+
+  const read = shareReading(
+    async () => {
+      const rows = await readClaims(pool);
+      return { attempts: new Set(rows.flatMap((row) => row.attempts)), lanes: rows.flatMap((row) => row.disconnected) };
+    },
+    (took) => CLAIM_INTERVAL - took,
+  );
+
+  return {
+    /** `list` returns the messages whose attempts have started and are not settled. Returns a function that removes it. */
+    add(list: () => readonly Message[]): () => void {
+      lists.add(list);
+      return () => void lists.delete(list);
+    },
+    /** Resolves with a check for running attempts, if there are any. Read the rows afterwards, because a claim ends after its commit. */
+    async read(): Promise<((message: Message) => boolean) | undefined> {
+      const { attempts } = await read();
+      return attempts.size > 0 ? (message) => attempts.has(claimOf(message)) : undefined;
+    },
+    onDisconnect(lanes: Iterable<string>): void {
+      for (const lane of lanes) disconnected.add(lane);
+      returnedAt = Infinity;
+      void renew();
+    },
+    onConnect(): void {
+      if (returnedAt === Infinity)
+        returnedAt = performance.now() + TIME_TO_RETURN + 3_000 * configuration.rabbitmq.heartbeat;
+    },
+    /** The broker sends returned deliveries before new ones. */
+    onFirstDelivery(lane: string): void {
+      if (performance.now() > returnedAt) disconnected.delete(lane);
+    },
+    /** Whether a consumer that is still alive accounts for the redeliveries of a lane. */
+    explainsRedeliveries: async (lane: string): Promise<boolean> =>
+      disconnected.has(lane) || (await read()).lanes.includes(lane),
+    /** Renews the claims until `stop` is aborted, and then ends them. Never rejects. */
+    async run(stop: AbortSignal): Promise<void> {
+      while (!stop.aborted) {
+        await pause(CLAIM_INTERVAL, stop);
+        if (oneAtATime.activeCount === 0) void renew();
+      }
+      disconnected.clear();
+      await inTime(renew(), CLAIM_INTERVAL);
+    },
+  };
+}
+export type Claims = ReturnType<typeof createClaims>;

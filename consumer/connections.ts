@@ -1,0 +1,157 @@
+import { once, setMaxListeners } from 'node:events';
+import type { ConsumeMessage } from 'amqplib';
+import { MOST_IN_LIST } from '../messages/body.ts';
+import { hasTotal, type Lane, laneOf } from '../messages/lanes.ts';
+import { type BrokerConnection, BrokerUnavailableError, openConnection } from '../rabbitmq/connection.ts';
+import { adviseOnTimeout } from '../rabbitmq/consumer-timeout.ts';
+import { HEADERS, readCount } from '../rabbitmq/headers.ts';
+import { createSubscription, type Subscription } from '../rabbitmq/subscription.ts';
+import { MOST_NAMED } from '../rabbitmq/tickets.ts';
+import { laneQueue, PRIMARY_QUEUE, realName } from '../rabbitmq/topology.ts';
+import { follow } from '../runtime/abort.ts';
+import { type Closers, createClosers } from '../runtime/lifecycle.ts';
+import { type Broker, openBroker } from './broker.ts';
+import { longestInFlight, prefetchOf } from './configuration.ts';
+import { openIntakes } from './intake/intake.ts';
+import { publishContextOf, type SharedContext } from './lane.ts';
+import type { Connections } from './link.ts';
+import { DestinationOutageError, type OutageHold } from './outage/hold.ts';
+import type { PipelineContext } from './pipeline.ts';
+import { runSweeper } from './sweeper.ts';
+import { type CopyProgress, runWaitingCopies } from './waiting-copies.ts';
+
+/** Milliseconds from the timeout of a handler until its attempt is normally settled. */
+const TIME_TO_SETTLE = 5_000;
+
+interface ConnectionsContext extends Omit<SharedContext, 'broker'>, Pick<PipelineContext, 'metrics' | 'onSettled'> {
+  stop: AbortSignal;
+  all: Map<string, Lane>;
+  served: readonly Lane[];
+  hold: OutageHold;
+  copies: CopyProgress;
+  onBlocked: (reason: string | undefined) => void;
+}
+
+interface OpenConnections extends Connections {
+  /** Consumes the intake queues until the connections are lost or the session ends. Rejects with a `DestinationOutageError`. */
+  run(): Promise<void>;
+  close(): Promise<void>;
+}
+
+/** Connects to the broker, and starts the work that runs no handlers and can therefore end with its connections. */
+export async function openConnections(context: ConnectionsContext): Promise<OpenConnections> {
+  const { configuration, lanes, all, served, logger } = context;
+  const closers = createClosers(logger);
+  const lost = new AbortController();
+  const { signal: cutOff, release } = follow(context.cutOff, lost.signal);
+  setMaxListeners(0, cutOff);
+  closers.push('signal of the connections', release);
+  const watch = ({ model, lastError }: BrokerConnection) => {
+    const onClose = (cause = lastError()) =>
+      lost.abort(new BrokerUnavailableError(`the connection to the broker closed${cause ? `: ${cause.message}` : ''}`));
+    model.once('close', onClose);
+    closers.push('listener of a connection', () => void model.off('close', onClose));
+  };
+  try {
+    const broker = await openBroker({ ...context, lanes: { ...lanes, all } }, closers);
+    watch(broker.publishing);
+    const advice = await adviseOnTimeout(
+      configuration.rabbitmq.replication.management,
+      realName(broker.publishing, PRIMARY_QUEUE),
+      longestInFlight(configuration),
+    );
+    if (advice !== undefined) logger.warn(advice);
+    startChores({ ...context, broker }, closers);
+    const subscribing = served.map(
+      async (lane) => [lane.name, await subscribe(lane, broker.url, context, closers, watch)] as const,
+    );
+    // Each one has to register its connection before they are closed.
+    await Promise.allSettled(subscribing);
+    const subscriptions = new Map(await Promise.all(subscribing));
+    const intakes = await openIntakes(served, { ...context, broker, cutOff }, closers);
+    lost.signal.throwIfAborted();
+    const onError = (error: unknown) => {
+      if (error instanceof DestinationOutageError) throw error;
+      if (!cutOff.aborted) lost.abort(error);
+    };
+    const run = async () => {
+      const ended = cutOff.aborted || once(cutOff, 'abort', { signal: context.stop }).catch(() => undefined);
+      await Promise.all(intakes.map((intake) => intake().catch(onError)));
+      await ended;
+    };
+    return { broker, subscriptions, lost, run, close: () => closers.closeAll() };
+  } catch (error) {
+    await closers.closeAll();
+    throw error;
+  }
+}
+
+/** Their work can be dropped at any time, because the next round finds the same messages. */
+function startChores(context: ConnectionsContext & { broker: Broker }, closers: Closers): void {
+  const { configuration, pool, logger, metrics } = context;
+  const { stop, inBackground } = createBackground(closers);
+  const chores = { ...publishContextOf(context, stop), pool, logger, ttl: configuration.attemptLogTtl, stop };
+  inBackground(
+    'sweeper',
+    runSweeper({
+      ...chores,
+      publishing: context.broker.publishing,
+      metrics,
+      interval: configuration.sweepInterval,
+      // Consumers of releases up to 1.3.0 do not claim the attempts that they are running.
+      overdue: Math.max(configuration.sweepOverdue, configuration.handlerTimeout + TIME_TO_SETTLE),
+      overdueInBacklog: Math.max(configuration.sweepOverdue, longestInFlight(configuration)),
+    }),
+  );
+  inBackground('waiting copies', runWaitingCopies(chores, context.copies));
+  inBackground('late attempts', context.strays.run(chores));
+}
+
+/** The closers abort `stop`, and wait for the work. */
+export function createBackground(closers: Closers) {
+  const background = new AbortController();
+  const inBackground = (name: string, work: Promise<void>) =>
+    closers.push(name, () => {
+      background.abort();
+      return work;
+    });
+  return { stop: background.signal, inBackground };
+}
+
+/**
+ * Every lane has a separate connection, because reading from a connection pauses while too many bytes are unacknowledged, and one lane must
+ * not pause the others.
+ */
+async function subscribe(
+  lane: Lane,
+  url: string,
+  { configuration, kinds, lanes, stop }: ConnectionsContext,
+  closers: Closers,
+  watch: (connection: BrokerConnection) => void,
+): Promise<Subscription> {
+  const connection = await openConnection(url, { ...configuration.rabbitmq, name: `consumer: ${lane.name}` });
+  closers.push(`connection of lane ${lane.name}`, () => connection.close());
+  watch(connection);
+  const onlyAccepts = hasTotal(lane) || lanes.kindsIn(lane.name).every((kind) => kinds.get(kind)?.group !== undefined);
+  // The limits of a lane do not apply to deliveries that run no handlers.
+  const prefetch = prefetchOf(onlyAccepts ? laneOf(lane.name) : lane, configuration.batchSize);
+  const subscription = await createSubscription(connection, laneQueue(lane.name), prefetch, {
+    weigh: messagesOf,
+    isLast: endsChanges,
+    stop,
+  });
+  closers.push(`subscription of lane ${lane.name}`, () => subscription.close());
+  return subscription;
+}
+
+/** Returns how many messages a delivery names. Any publisher can set the header, so its value is capped. */
+export function messagesOf({ content, properties }: ConsumeMessage): number {
+  const isList = content[0] === '['.charCodeAt(0);
+  return Math.min(MOST_NAMED, readCount(properties.headers, HEADERS.members) || (isList ? MOST_IN_LIST : 1));
+}
+
+/** A source fills its lists, so a shorter one ends the changes that it has found. */
+function endsChanges({ properties: { headers } }: ConsumeMessage): boolean {
+  const members = readCount(headers, HEADERS.members);
+  return members > 1 && members < MOST_IN_LIST && readCount(headers, HEADERS.version) > 0;
+}
