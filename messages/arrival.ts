@@ -12,7 +12,7 @@ import {
 } from './body.ts';
 import { contentOf, titleOf } from './content.ts';
 import { LONGEST_STACK, storableError, storableText, textOf } from './failure.ts';
-import { maskFailure, maskOf, maskUnknown } from './hide.ts';
+import { maskFailure, maskOfBody } from './hide.ts';
 import { ignoredTypeOf } from './ignored.ts';
 import { exactNumber, parseJson, writeJson } from './json.ts';
 import { type AnyKind, namesOf } from './kind.ts';
@@ -167,7 +167,7 @@ function jsonOf(payload: Payload): { json?: string; error?: string } {
 function storableDeath({ reason, error: given, title }: NonNullable<Incoming['dead']>, incoming: Incoming): Dead {
   const { kind, payload, metadata } = incoming;
   const body = { data: 'data' in payload ? payload.data : undefined, received: metadata };
-  const error = kind.hide ? maskFailure(given, 'data' in payload ? maskOf(kind.hide, body) : maskUnknown) : given;
+  const error = kind.hide ? maskFailure(given, maskOfBody(kind.hide, body)) : given;
   const titled = title === undefined ? kind : { ...kind, title: () => title };
   return {
     reason,

@@ -11,7 +11,7 @@ import {
   parsedOfKept,
 } from './body.ts';
 import { isInvalidMessage, isPlain, storableText, textOf } from './failure.ts';
-import { type Mask, maskOf, maskUnknown } from './hide.ts';
+import { type Mask, maskOf, maskOfBody } from './hide.ts';
 import { exactNumber, hasLongNumbers, UnrepresentableError, writeJson } from './json.ts';
 import type { AnyKind, Kinds } from './kind.ts';
 import { timeIn } from './later.ts';
@@ -121,8 +121,7 @@ export function maskOfMessage(message: Message, kinds: Kinds): Mask | undefined 
   const content = contentOf(message, kinds);
   if ('kind' in content) return content.mask;
   const body = message.asciiBody ?? message.body();
-  const parsed = body && parsedOfKept(message.messageId, body);
-  return fieldsOf(parsed).data === undefined ? (text) => maskUnknown(maskOf(hide, parsed)(text)) : maskOf(hide, parsed);
+  return maskOfBody(hide, body && parsedOfKept(message.messageId, body));
 }
 
 /**

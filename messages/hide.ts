@@ -17,7 +17,7 @@ export type Mask = (text: string) => string;
 /** These names belong to the envelope of a body, even if a hidden field has the same one. */
 const ENVELOPE = /^\.(?:message_id|schema_version|origin(?:\..*)?|data|key|key_data|received)$/;
 /** Metadata that can repeat values of the payload, such as a header with an error or with the arguments of a task. */
-const REPEATING = /^\.received\.(?!(?:bytes|type|action|queue|exchange)$)/;
+const REPEATING = /^\.received\.(?!(?:bytes|rawproperties|type|action|queue|exchange)$)/;
 
 /** Finds the mistakes in the option. */
 export function faultsOfHidden({ hide, verbatim }: { hide?: unknown; verbatim?: true }): string[] {
@@ -50,10 +50,13 @@ export function jsonIn(text: string): object | undefined {
 function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => unknown, mask?: Mask): unknown {
   const endings = hide.map((name) => `.${name.toLowerCase()}`);
   const isHidden = (path: string) => endings.some((ending) => path.endsWith(ending)) && !ENVELOPE.test(path);
+  const { data, received } = fieldsOf(root);
+  // A value without a name, such as a positional argument of a task, could be any of the hidden ones.
+  const unnamedAt = hide.length > 0 && received && Array.isArray(data) ? '.data' : undefined;
   const ancestors = new Set<unknown>();
   const visit = (value: unknown, path: string): unknown => {
     if (value === null || value === undefined) return value;
-    if (isHidden(path)) return replace(value);
+    if (isHidden(path) || (path === unnamedAt && !isObject(value))) return replace(value);
     if (typeof value === 'string') {
       const inner = jsonIn(value);
       const shown = visit(inner, path);
@@ -80,11 +83,17 @@ export const hideFields = (hide: Hide, data: unknown): unknown =>
 /** Masks a parsed body. The original payload of a received message is left out, because it has the same data in a format that we cannot read. */
 export function hideInBody(hide: Hide, body: unknown): unknown {
   if (!isObject(body)) return HIDDEN;
-  const shown = fieldsOf(replaceHidden(hide, body, () => HIDDEN, maskOf(hide, body)));
+  // The headers of another program's dead letter quote its payload, even if we cannot read that.
+  const mask = fieldsOf(body.received).death ? maskOfBody(hide, body) : maskOf(hide, body);
+  const shown = fieldsOf(replaceHidden(hide, body, () => HIDDEN, mask));
   if (hide.length > 0 && typeof shown.data === 'string') shown.data = HIDDEN;
   if (isObject(shown.received)) {
     const { error } = shown.received;
-    Object.assign(shown.received, { bytes: undefined, error: typeof error === 'string' ? maskUnknown(error) : error });
+    Object.assign(shown.received, {
+      bytes: undefined,
+      rawProperties: undefined,
+      error: typeof error === 'string' ? maskUnknown(error) : error,
+    });
   }
   return shown;
 }
@@ -155,6 +164,12 @@ export function maskOfValues(values: unknown): Mask {
 
 /** The mask for a message whose data cannot be read. Its errors may quote any part of it, so all quotations and values go. */
 export const maskUnknown: Mask = outlineOf;
+
+/** Returns the mask for texts about a parsed body, which may have no readable data. */
+export function maskOfBody(hide: Hide, body: unknown): Mask {
+  const mask = maskOf(hide, body);
+  return fieldsOf(body).data === undefined ? (text) => maskUnknown(mask(text)) : mask;
+}
 
 export const maskFailure = ({ kind, message, stack }: Failure, mask: Mask): Failure => ({
   kind,

@@ -42,7 +42,7 @@ test.skipIf(!hasPip)(`a task of Celery gets all its retries after each redrive${
   onTestFinished(() => rm(cwd, { recursive: true }));
   const system = await startSystem(installedBroker());
   onTestFinished(() => system.stop());
-  const options = { cwd, env: { ...process.env, BROKER: system.env.RABBITMQ_URL } };
+  const options = { cwd, env: { ...process.env, BROKER: system.env.RABBITMQ_URL, PYTHONWARNINGS: 'ignore' } };
   const python = (...args: string[]) => promisify(execFile)('python3', args, options);
   await python('-m', 'pip', 'install', '--quiet', '--no-compile', '--target', '.', 'celery>=5.5,<5.8');
   await writeFile(join(cwd, 'tasks.py'), TASKS);

@@ -255,7 +255,7 @@ for (const { title, broker } of eachBroker()) {
         channel.sendToQueue('old', Buffer.from(JSON.stringify({ n })), { messageId: 'same', headers });
       }
       await channel.waitForConfirms();
-      const options = { queue: 'old', kind: 'bill', as: 'dead' } as const;
+      const options = { queue: 'old', kind: 'fee', as: 'dead' } as const;
       expect(await previewImport(env, config, options)).toMatchObject({
         found: 3,
         causes: [{ cause: 'invoice # is unknown', count: 3 }],
@@ -265,8 +265,8 @@ for (const { title, broker } of eachBroker()) {
       expect(await messagesIn(env.RABBITMQ_URL, 'old')).toBe(0);
       const audit = await system.pool.query(`select from ingestion.audit where starts_with(action, 'import')`);
       expect(audit.rowCount).toBe(2);
-      await system.redrive('bill');
-      await system.untilLetters('bill', [{ state: 'stored' }, { state: 'stored' }]);
+      await system.redrive('fee');
+      await system.untilLetters('fee', [{ state: 'stored' }, { state: 'stored' }]);
       expect(system.handled).toEqual(expect.arrayContaining([{ n: 1 }, { n: 2 }]));
     });
 
@@ -275,7 +275,7 @@ for (const { title, broker } of eachBroker()) {
       await channel.assertQueue('limited', { arguments: { 'x-queue-type': 'quorum', 'x-delivery-limit': 0 } });
       await publishByHand(env.RABBITMQ_URL, 'limited', { n: 1 });
       await eventually(async () => expect(await messagesIn(env.RABBITMQ_URL, 'limited')).toBe(1));
-      const options = { queue: 'limited', kind: 'bill', as: 'dead' } as const;
+      const options = { queue: 'limited', kind: 'fee', as: 'dead' } as const;
       expect(await previewImport(env, config, options)).toMatchObject({ found: 1, read: 0, hasDeliveryLimit: true });
       expect((await system.take('limited')).fields.redelivered).toBe(false);
     });

@@ -13,7 +13,7 @@ import type { DeadLettersOptions } from './options.ts';
 
 const OPTIONS = optionsOf<DeadLettersOptions>({
   ...{ name: 1, aliases: 1, url: 1, source: 1 },
-  ...{ errorHeader: 1, returnTo: 1, watch: 1, keep: 1 },
+  ...{ errorHeader: 1, returnTo: 1, watch: 1, keep: 1, hide: 1 },
 });
 
 /** Each message in flight has a channel of its own. */
@@ -34,8 +34,9 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
     watch = '10s',
   } = options;
   const title = (body: unknown) => {
-    const { death, type, properties } = fieldsOf(receivedOf(body));
-    const parts = [fieldsOf(death).queue ?? name, type, fieldsOf(properties).messageId];
+    const { death, properties } = fieldsOf(receivedOf(body));
+    const { messageId, correlationId } = fieldsOf(properties);
+    const parts = [fieldsOf(death).queue ?? name, typeOf(body), messageId ?? correlationId];
     return parts.filter((part) => typeof part === 'string').join(' ');
   };
   return {
@@ -44,6 +45,7 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
     lane: { name, concurrency: CONCURRENCY },
     retries: { attempts: 1 },
     ...(options.keep !== undefined && { keep: options.keep }),
+    ...(options.hide !== undefined && { hide: options.hide }),
     steps: ['send', 'watch'],
     plugins: [queuesPlugin, deadLettersPlugin],
     reads: {
@@ -68,6 +70,20 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
 }
 
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
+
+/** Looks where Celery, Spring AMQP, Symfony Messenger, NServiceBus, MassTransit and NestJS name the task or the class of a message. */
+function typeOf(body: unknown): string | undefined {
+  const { type, headers } = receivedOf(body) ?? {};
+  const { task, __TypeId__: javaClass, type: phpClass, 'NServiceBus.EnclosedMessageTypes': types } = fieldsOf(headers);
+  const data = fieldsOf(fieldsOf(body).data);
+  const pattern = 'data' in data ? data.pattern : undefined;
+  return [
+    ...[type, task, javaClass, phpClass],
+    isText(types) && types.split(/[,;]/)[0],
+    fieldsOf(data.messageType)[0],
+    pattern && (isText(pattern) ? pattern : JSON.stringify(pattern)),
+  ].find(isText);
+}
 
 function faultOf(queue: unknown, options: DeadLettersOptions): string | undefined {
   if (!isText(queue)) return 'the first argument must be the name of a dead-letter queue';

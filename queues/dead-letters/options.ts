@@ -21,6 +21,8 @@ export interface DeadLettersOptions {
   watch?: string;
   /** How long letters stay after they were sent back or discarded. `stored` is also how long they can be sent again, by default 7 days. */
   keep?: AnyKind['keep'];
+  /** Names of fields and headers whose values are not shown. A letter is still sent back with them. */
+  hide?: readonly string[];
 }
 
 export interface ImportOptions {

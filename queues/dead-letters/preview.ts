@@ -3,6 +3,7 @@ import type { ConsumeMessage } from 'amqplib';
 import { fieldsOf } from '../../messages/body.ts';
 import { causeOf } from '../../messages/cause.ts';
 import { storableError } from '../../messages/failure.ts';
+import { maskOfBody } from '../../messages/hide.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../rabbitmq/connection.ts';
 import type { Management } from '../../rabbitmq/management.ts';
@@ -36,7 +37,8 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
   const count = (delivery: ConsumeMessage) => {
     const { metadata, payload } = incomingOf(delivery, kind, { source: foreign.source, queueName: queue });
     const death = deathOf(metadata.headers ?? {}, { deadLetterQueue: queue, errorHeader });
-    const cause = causeOf(storableError(death.message));
+    const mask = kind.hide && maskOfBody(kind.hide, { data: fieldsOf(payload).data, received: metadata });
+    const cause = causeOf(storableError(mask?.(death.message) ?? death.message));
     const key = JSON.stringify([cause, death.queue]);
     groups.set(key, { cause, queue: death.queue, count: (groups.get(key)?.count ?? 0) + 1 });
     if ('error' in payload && !kind.sendsBack) preview.undecodable += 1;

@@ -13,7 +13,7 @@ import { createClosers } from '../../runtime/lifecycle.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';
-import { OPERATOR, SIGNING_SECRET } from '../../test/harness/secret.ts';
+import { OPERATOR, PASSWORD, SIGNING_SECRET } from '../../test/harness/secret.ts';
 import { createVhost, type RunningBroker } from '../../test/harness/vhosts.ts';
 
 /** The example of the manual, which is for the queues `billing` and `billing.dlq`, and the exchange `events`. */
@@ -45,14 +45,14 @@ export async function startSystem(broker: RunningBroker) {
   const limited = new URL(vhost.url);
   limited.username = `desk-${randomUUID()}`;
   const manage = callManagement.bind(undefined, broker.managementUrl);
-  await manage(`/users/${limited.username}`, 'PUT', { password: limited.password, tags: '' });
+  await manage(`/users/${limited.username}`, 'PUT', { password: PASSWORD, tags: '' });
   closers.push('user', async () => void (await manage(`/users/${limited.username}`, 'DELETE')));
   await manage(`/permissions${limited.pathname}/${limited.username}`, 'PUT', documentedPermissions());
 
   const handled: unknown[] = [];
   const config = defineConfig({
     kinds: [
-      defineKind({ name: 'bill', data: Type.Object({ n: Type.Number() }), handle: (data) => void handled.push(data) }),
+      defineKind({ name: 'fee', data: Type.Object({ n: Type.Number() }), handle: (data) => void handled.push(data) }),
       deadLettersOf('brief.dlq', { watch: '0s', errorHeader: 'error' }),
       deadLettersOf('long.dlq', { watch: '1h' }),
       deadLettersOf('spring.dlq', { watch: '0s', returnTo: 'listener', keep: { stored: '30d' } }),
@@ -106,7 +106,7 @@ export async function startSystem(broker: RunningBroker) {
     },
     /** Resolves with the body of the response. */
     async requestRedrive(title: string, more: object) {
-      token ??= (await post('/v0/sessions', OPERATOR)).token;
+      token ??= (await post('/v0/login', OPERATOR)).token;
       return post('/v0/dead-letters/redrive', { selection: { filter: { title } }, ...more });
     },
     async redrive(title: string, maxDeadShare: number | null = null) {
