@@ -1,6 +1,7 @@
 // Reads from the headers of a dead letter why it died, and in which queue.
 import type { Route } from '../../db/destination/sent-letters.ts';
 import { fieldsOf } from '../../messages/body.ts';
+import { exceptionOf } from './symfony.ts';
 
 type Headers = Readonly<Record<string, unknown>>;
 
@@ -20,6 +21,7 @@ export interface DeathOptions {
   deadLetterQueue: string;
   /** The header with the error text, if the user has named one. */
   errorHeader?: string | undefined;
+  body?: Buffer;
 }
 
 /** The error that a consumer has reported in the headers. */
@@ -92,9 +94,11 @@ function rascal(headers: Headers): Report {
   };
 }
 
-function reportOf(headers: Headers, { deadLetterQueue, errorHeader }: DeathOptions): Report {
+function reportOf(headers: Headers, { deadLetterQueue, errorHeader, body }: DeathOptions): Report {
   const reports = [spring(headers), massTransit(headers, deadLetterQueue), nServiceBus(headers), rascal(headers)];
-  const report = reports.find(({ message }) => message !== undefined) ?? {};
+  const report = reports.find(({ message }) => message !== undefined) ?? {
+    message: joined(...exceptionOf(headers, body)),
+  };
   const value = errorHeader === undefined ? undefined : headers[errorHeader];
   const named = textOf(typeof value === 'object' && value !== null ? JSON.stringify(value) : value)?.trim();
   if (named === undefined) return report;

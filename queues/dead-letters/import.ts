@@ -136,7 +136,8 @@ async function store(
   const incoming = deliveries.map((delivery): Incoming => {
     const one = incomingOf(delivery, kind, options);
     if (as === 'waiting') return one;
-    return { ...one, dead: deadOf(deathOf(one.metadata.headers ?? {}, { deadLetterQueue: queueName, errorHeader })) };
+    const death = deathOf(one.metadata.headers ?? {}, { deadLetterQueue: queueName, errorHeader, body: one.bytes });
+    return { ...one, dead: deadOf(death) };
   });
   const arrivals = incoming.map((one) => arrivalOf(one));
   const receipts = await receiveAll(arrivals, options);

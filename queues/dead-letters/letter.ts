@@ -6,6 +6,7 @@ import type { Incoming } from '../../messages/arrival.ts';
 import { hashOf, idOfBytes, UUID_TEXT } from '../../messages/body.ts';
 import { joinProperties, rawPropertiesOf, splitProperties } from '../../rabbitmq/raw-properties.ts';
 import type { Death } from './death.ts';
+import { withoutStamps } from './symfony.ts';
 
 /** Its value is our ID of the letter and the cycle in which it was sent. */
 export const LETTER_HEADER = 'x-ingestion-letter';
@@ -32,7 +33,7 @@ export function hashesOf(delivery: ConsumeMessage): LetterHashes {
   const { exchange, routingKey } = delivery.fields;
   const rest = hash('sha256', joinProperties({ ...properties, headers: sorted }), 'hex');
   return {
-    body,
+    body: idOfBytes(withoutStamps(delivery.content)),
     id: properties.messageId?.length ? idOfBytes(properties.messageId) : undefined,
     death: hashOf(JSON.stringify([body, exchange, routingKey, rest])),
   };

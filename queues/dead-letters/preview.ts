@@ -36,7 +36,7 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
   const groups = new Map<string, ImportPreview['causes'][number]>();
   const count = (delivery: ConsumeMessage) => {
     const { metadata, payload } = incomingOf(delivery, kind, { source: foreign.source, queueName: queue });
-    const death = deathOf(metadata.headers ?? {}, { deadLetterQueue: queue, errorHeader });
+    const death = deathOf(metadata.headers ?? {}, { deadLetterQueue: queue, errorHeader, body: delivery.content });
     const mask = kind.hide && maskOfBody(kind.hide, { data: fieldsOf(payload).data, received: metadata });
     const cause = causeOf(storableError(mask?.(death.message) ?? death.message));
     const key = JSON.stringify([cause, death.queue]);

@@ -6,6 +6,7 @@ import { deathOf } from './death.ts';
 import type { KeptLetter } from './kept.ts';
 import type { Binding, Lookups, QueueRouting } from './lookups.ts';
 import { originalExchangeOf, type RedriveExchange, redriveExchangeOf } from './redrive-exchange.ts';
+import { resetStamps } from './symfony.ts';
 
 export interface Plan {
   route: Route;
@@ -21,6 +22,9 @@ export interface Refused {
 export async function planReturn(letter: KeptLetter, options: SendingBack, broker: Lookups): Promise<Plan | Refused> {
   if (isExpiredTask(letter))
     return { refusal: 'the task has expired, so Celery would discard it. Discard the letter, and send a new task' };
+  const signed = letter.headers?.['Body-Sign'] === undefined ? undefined : Buffer.from(letter.bytes, 'base64');
+  if (signed && !resetStamps(signed, '').equals(signed))
+    return { refusal: 'its signature covers its failures, so Symfony would not retry it. Dispatch a new message' };
   const target = await targetOf(letter, options, broker);
   if ('refusal' in target) return target;
   const { queue } = target;

@@ -88,3 +88,11 @@ test('only a task of Celery that has expired stays dead', async () => {
   for (const expires of [null, '2999-01-01T00:00:00'])
     expect(await plan({ task: 'add', expires })).toHaveProperty('route');
 });
+
+test('a signed message of Symfony is refused if its body would have to change', async () => {
+  const name = String.raw`Symfony\\Component\\Messenger`;
+  const bytesWith = (stamp: string) =>
+    btoa(String.raw`O:36:\"${name}\\Envelope\" ${name}\\Stamp\\${stamp}\";a: Envelope\0message`);
+  expect(await plan({ 'Body-Sign': '' }, { bytes: bytesWith('RedeliveryStamp') })).toEqual(refused('signature'));
+  expect(await plan({ 'Body-Sign': '' }, { bytes: bytesWith('BusNameStamp') })).toHaveProperty('route');
+});

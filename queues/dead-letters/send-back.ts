@@ -9,6 +9,7 @@ import { keptLetterOf } from './kept.ts';
 import { writeMark } from './letter.ts';
 import { planReturn } from './route.ts';
 import { createSender } from './sender.ts';
+import { resetStamps } from './symfony.ts';
 
 /** The share of `HANDLER_TIMEOUT` after which the broker counts as unavailable. The timeout itself would cost an attempt. */
 const SHARE_OF_TIMEOUT = 2 / 3;
@@ -38,11 +39,12 @@ export function createSendBack(kind: AnyKind, { rabbitmq, handlerTimeout }: Cons
     // This comes first, because the letter can die again before the broker has confirmed it.
     const cycle = await noteSending(query, { messageId, hashes, route }, keepFor);
     if (cycle === undefined) throw new InvalidMessageError('only a redrive sends a dead letter back');
+    const mark = writeMark(messageId, cycle);
     const { refusal, warning } = await broker.send({
       ...plan,
       rawProperties: Buffer.from(letter.rawProperties, 'base64'),
-      body: Buffer.from(letter.bytes, 'base64'),
-      changes: { mark: writeMark(messageId, cycle), cc: route.cc, expiration, errorHeader: sendsBack.errorHeader },
+      body: resetStamps(Buffer.from(letter.bytes, 'base64'), mark),
+      changes: { mark, cc: route.cc, expiration, errorHeader: sendsBack.errorHeader },
     });
     if (refusal !== undefined) throw refuse(refusal);
     if (warning !== undefined) log.warn({ queue: route.queue }, `a dead letter was sent back, but ${warning}`);

@@ -50,6 +50,7 @@ function letterOf(delivery: ConsumeMessage, options: StoreOptions): Letter {
   const headers = incoming.metadata.headers ?? {};
   const death = deathOf(headers, {
     deadLetterQueue: options.queueName,
+    body: delivery.content,
     errorHeader: options.kind.sendsBack?.errorHeader,
   });
   const hashes = hashesOf(delivery);

@@ -31,6 +31,24 @@ describeDesk((desk) => {
     expect(errors()).toEqual([]);
   });
 
+  test('offers to send a stored letter of another program again, and says why that would fail', async () => {
+    desk.state.letters = [{ ...fakeLetter({ message_id: ID, sends_back: true }), ...ALIVE, state: 'stored' }];
+    const { page } = await desk.open({}, '/desk');
+    await page.getByRole('button', { name: 'Log in' }).first().click();
+    await fillLogin(page, 'ana', 'right');
+    await page.getByRole('button', { name: 'Log out' }).waitFor();
+    await page.goto(new URL(`#letter=${ID}`, page.url()).href);
+    const refusals = [{ reason: 'queue billing does not exist', count: 1 }];
+    const asked: unknown[] = [];
+    await page.route('**/dead-letters/redrive', (route) => {
+      asked.push(route.request().postDataJSON());
+      return route.fulfill({ json: { count: 1, sources: [], kinds: [], causes: [], refusals } });
+    });
+    await page.getByRole('dialog').getByRole('button', { name: 'Redrive', exact: true }).click();
+    await page.getByText('queue billing does not exist').waitFor();
+    expect(asked).toEqual([{ selection: { message_ids: [ID] }, again: true, dry_run: true }]);
+  });
+
   test('shows changes by others in an open letter', async () => {
     const dead = fakeLetter({ message_id: ID });
     desk.state.letters = [dead];
