@@ -1,3 +1,4 @@
+import { DEEPEST_NESTING, isDeeperThan } from '../../messages/body.ts';
 import { UnreadableFileError } from './file.ts';
 import type { Line } from './delimited.ts';
 import type { RejectedRow } from './rows.ts';
@@ -29,6 +30,7 @@ export function jsonFormOf(head: string): JsonForm | undefined {
 export function parseObject(json: string): JsonObject | string {
   try {
     const value: unknown = JSON.parse(json);
+    if (isDeeperThan(value, DEEPEST_NESTING)) return `this is nested deeper than ${DEEPEST_NESTING} levels`;
     const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
     return isObject ? (value as JsonObject) : 'this is not a JSON object';
   } catch {

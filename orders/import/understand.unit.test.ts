@@ -196,3 +196,9 @@ describe('a total is not an order:', () => {
     expect(totals.map((row) => Number.parseInt(row))).toEqual(lines);
   });
 });
+
+it('an object that is nested too deeply is rejected with the limit', async () => {
+  const deep = `${'['.repeat(10_000)}${']'.repeat(10_000)}`;
+  const rows = await rowsOf(`{"product":"Mug","price":1}\n{"product":${deep},"price":1}\n`);
+  expect(rows[1]).toContain('nested deeper than 500 levels');
+});
