@@ -146,7 +146,7 @@ for (const { title, broker } of eachBroker()) {
       await query('alter table ingestion.received_totals rename to away');
       await publishByHand(url, 'billing', { n: 1 });
       await eventually(() => expect(consumer.notReady()).toContain('storing failed'));
-      proxy.cut();
+      proxy.reset();
       await eventually(async () => expect(await messagesIn(url, 'billing')).toBe(1));
       await query('alter table ingestion.away rename to received_totals');
       // This dead letter is stored after the redelivery.
@@ -173,7 +173,7 @@ for (const { title, broker } of eachBroker()) {
         await declare(theirs, type, type);
         await publishByHand(theirs, type, { n: 1 });
       }
-      for (const kind of [kindFrom({ queue: 'stream', url }), deadLettersOf({ name: 'a', queue: 'stream', url })]) {
+      for (const kind of [kindFrom({ queue: 'stream', url }), deadLettersOf('stream', { url })]) {
         expect(await complaintsAbout(ours, kind)).toContain('problem: queue stream is a stream');
         await expect(start(ours, [kind])).rejects.toThrow('queue stream is a stream');
       }
