@@ -30,7 +30,7 @@ export const webhooksPart: WebPart = {
     // A scope has its own parsers. It is also loaded last, when all routes that a path could collide with exist.
     void app.register((scope) => {
       scope.removeAllContentTypeParsers();
-      scope.addContentTypeParser('*', { parseAs: 'buffer' }, (_request, body, done) => done(null, body));
+      scope.addContentTypeParser('*', scope.readBody);
       return Promise.resolve().then(() => {
         for (const route of routesOf(context.kinds))
           registerRoute(scope, route, { ...shared, logIgnored: createIgnoredLog(route.kind, context.logger) });
@@ -111,6 +111,7 @@ function registerRoute(app: FastifyInstance, route: Route, shared: Shared): void
         const advice = `the body has more than ${request.routeOptions.bodyLimit} bytes. Raise http.bodyLimit to accept it`;
         shared.refusals.note(kind, 'too_large', request, advice);
       } else if (error.statusCode === 415) shared.refusals.note(kind, 'encoding', request, error.message);
+      else if (error.code === 'BUSY') shared.refusals.note(kind, 'busy', request, error.message);
       done();
     },
   });
@@ -182,7 +183,7 @@ async function store(
   return { status: status === 'new' ? 'accepted' : status, message_id: messageId };
 }
 
-const REASONS = ['signature', 'too_large', 'encoding', 'error'] as const;
+const REASONS = ['signature', 'too_large', 'encoding', 'busy', 'error'] as const;
 type Reason = (typeof REASONS)[number];
 
 /** For each kind and reason. Anyone can send requests, and they must not fill the disk. */
@@ -192,7 +193,7 @@ const LOGGED_PER_MINUTE = 20;
 function createRefusals({ kinds, registry }: RouteContext) {
   const refused = createMeters(registry).counter(
     'storefront_webhooks_refused_total',
-    'Webhook requests that were refused: for their signature or encoding, as too large, or because the hook failed.',
+    'Webhook requests that were refused: for their signature or encoding, as too large, for lack of memory, or because the hook failed.',
     'kind',
     'why',
   );

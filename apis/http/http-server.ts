@@ -16,6 +16,7 @@ import { answerAndClose, answerClientError } from '../../runtime/client-errors.t
 import type { Logger } from '../../runtime/logger.ts';
 import { createMeters } from '../../runtime/meters.ts';
 import { registerBasePath, withoutBase } from './base-path.ts';
+import { limitBodyMemory } from './bodies.ts';
 import { type ApiDescription, documentRoutes, registerDocumentation } from './documentation.ts';
 import { isForPerson } from './error-page.ts';
 import { ApiError, compileValidator, createErrorHandler, sendError } from './errors.ts';
@@ -78,6 +79,7 @@ export async function createHttpServer(options: {
   app.setValidatorCompiler(compileValidator);
   app.setErrorHandler(handleError);
   answerUnknownRequests(app);
+  limitBodyMemory(app);
   acceptJson(app);
   app.addHook('onRequest', (request, reply, done) => {
     limitBodyTime(request, reply, bodyTimeout);

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { IncomingHttpHeaders } from 'node:http';
 import { TextDecoder } from 'node:util';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { DEEPEST_NESTING, isDeeperThan } from '../../messages/body.ts';
 import { parseJson } from '../../messages/json.ts';
 import { ApiError, invalidRequest, refuseCompressed } from './errors.ts';
@@ -17,22 +17,16 @@ const TOO_DEEP = `The body is nested deeper than ${DEEPEST_NESTING} levels. Send
 export function acceptJson(app: FastifyInstance): void {
   const parse = app.getDefaultJsonParser('error', 'error');
   app.removeAllContentTypeParsers();
-  app.addContentTypeParser<Buffer>(JSON_TYPE, { parseAs: 'buffer' }, (request, body, done) => {
-    try {
-      const text = decodeBody(body, request.headers);
-      if (text.trim() === '') {
-        done(null, undefined);
-        return;
-      }
-      void parse(request, text, (error, parsed) => {
-        const fault = error ? faultOf(text) : repeatedField(text);
-        if (fault !== undefined) done(new ApiError(400, 'FST_ERR_CTP_INVALID_JSON_BODY', fault));
-        else if (isDeeperThan(parsed, DEEPEST_NESTING)) done(invalidRequest(TOO_DEEP));
-        else done(null, parseJson(text));
-      });
-    } catch (error) {
-      done(error as Error);
-    }
+  app.addContentTypeParser(JSON_TYPE, async (request: FastifyRequest) => {
+    refuseCompressed(request.headers);
+    const text = decodeBody(await app.readBody(request), request.headers);
+    if (text.trim() === '') return undefined;
+    const isValid = await new Promise((resolve) => void parse(request, text, (error) => resolve(!error)));
+    const fault = isValid ? repeatedField(text) : faultOf(text);
+    if (fault !== undefined) throw new ApiError(400, 'FST_ERR_CTP_INVALID_JSON_BODY', fault);
+    const body = parseJson(text);
+    if (isDeeperThan(body, DEEPEST_NESTING)) throw invalidRequest(TOO_DEEP);
+    return body;
   });
 }
 

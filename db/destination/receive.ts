@@ -165,16 +165,12 @@ async function readKnown(pool: Pool, arrivals: readonly Arrival[]): Promise<Map<
   return new Map(await rowsOf<[string, boolean]>(pool, { rowMode: 'array', text, values: [ids] }));
 }
 
-/** Limits the memory of a process while the destination is slower than its senders. */
-const MOST_WAITING_BYTES = 256 * 1024 * 1024;
-
 /**
  * Returns a function that receives one arrival. Those that come while a transaction is open share the next one. It rejects if the
- * destination is unavailable or too far behind.
+ * destination is unavailable.
  */
 export function createReceiver(pool: Pool): (arrival: Arrival) => Promise<Receipt> {
   const waiting: { arrival: Arrival; resolve: (receipt: Receipt) => void; reject: (error: unknown) => void }[] = [];
-  let waitingBytes = 0;
   let isWriting = false;
 
   async function writeAll(): Promise<void> {
@@ -186,15 +182,12 @@ export function createReceiver(pool: Pool): (arrival: Arrival) => Promise<Receip
       } catch (error) {
         for (const { reject } of group) reject(error);
       }
-      for (const arrival of arrivals) waitingBytes -= sizeOf(arrival);
     }
     isWriting = false;
   }
 
   return (arrival) =>
     new Promise((resolve, reject) => {
-      if (waitingBytes > MOST_WAITING_BYTES) throw new Error('too many messages are waiting to be stored');
-      waitingBytes += sizeOf(arrival);
       waiting.push({ arrival, resolve, reject });
       if (isWriting) return;
       isWriting = true;
