@@ -49,7 +49,7 @@ test('a prefetch limit that is far too high is lowered at once', async () => {
 test('large deliveries wait on disk before the broker gives up on a paused connection, and return in order', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
-  const consume = vi.fn((_queue: string, _take: (delivery: object) => void) => ({ consumerTag: '' }));
+  const consume = vi.fn<(queue: string, take: (delivery: object) => void) => object>(() => ({ consumerTag: '' }));
   const channel = { consume, on: vi.fn(), once: vi.fn(), prefetch: vi.fn(), ack: vi.fn(), close: vi.fn() };
   const socket = { isPaused: false };
   const pause = () => {
