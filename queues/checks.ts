@@ -21,7 +21,7 @@ import { responseTimeout } from '../runtime/response-timeout.ts';
 import { rabbitmqSettings } from '../runtime/settings.ts';
 import { redriveExchangeOf } from './dead-letters/redrive-exchange.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
-import { connectTo, refuseStream, StreamError } from './reader.ts';
+import { connectTo, NO_COUNTS, refuseStream, StreamError, unlessRefused } from './reader.ts';
 
 /** Milliseconds. During an alarm, the broker does not answer a connection that has published. */
 const PUBLISH_TIMEOUT = 3_000;
@@ -71,9 +71,12 @@ async function checkQueue(
           'names that contain ingestion-redrive. The dry run of a redrive says what else it needs',
       );
     if (queue.binding) await checkExchange(report, connection, queue.binding.exchange, target);
-    const state = await readQueue(connection, name).catch(unlessMissing);
-    if (state) {
-      await refuseStream(connection, queue);
+    const state = await refuseStream(connection, queue)
+      .then(() => readQueue(connection, name).catch(unlessRefused))
+      .catch(unlessMissing);
+    if (state === 'refused')
+      report[kind.ordered ? 'problem' : 'warning']('queue', `queue ${name} exists, but ${NO_COUNTS}`);
+    else if (state) {
       report.ok('queue', `queue ${name} exists, and has ${state.ready} messages ready`);
       const own = state.consumers && (await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name)));
       // Only one of ours reads the queue of an ordered kind, and none does while it has others.
@@ -109,9 +112,11 @@ async function checkExchange(
   name: string,
   target: Target,
 ): Promise<void> {
-  const exists = await onChannel(connection, (channel) => channel.checkExchange(name).then(() => true)).catch(
-    unlessMissing,
-  );
+  const exists = await onChannel(connection, (channel) => channel.checkExchange(name).then(() => true))
+    .catch(unlessRefused)
+    .catch(unlessMissing);
+  // Consumers report a missing exchange when they bind their queue.
+  if (exists === 'refused') return;
   if (exists) report.ok('exchange', `exchange ${name} exists`);
   else report.problem('exchange', `exchange ${name} ${isMissing(target)}`);
 }

@@ -16,7 +16,7 @@ import { reasonOf } from '../runtime/logger.ts';
 import { createMeters } from '../runtime/meters.ts';
 import { LOOK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
 import { brokerUrlOf, queuesOf, type ReadQueue, topologyOf } from './queue.ts';
-import { connectTo, orderedQueueInlet, queueInlet, refuseStream, StreamError } from './reader.ts';
+import { connectTo, orderedQueueInlet, queueInlet, refuseStream, StreamError, unlessRefused } from './reader.ts';
 import { createSoleReader } from './sole-reader.ts';
 import { storeDeliveries } from './store.ts';
 
@@ -238,7 +238,7 @@ async function consumeQueue(
       while (!stop.aborted) {
         step = 'opening';
         // Notices a lost connection or a deleted queue while the lane is closed, too.
-        await readQueue(connection, queue.name);
+        await readQueue(connection, queue.name).catch(unlessRefused);
         succeeds('opening');
         report();
         step = 'reading';

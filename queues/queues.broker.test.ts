@@ -1,5 +1,6 @@
+import type { Channel } from 'amqplib';
 import { pino } from 'pino';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createReport, type Finding } from '../doctor/finding.ts';
 import { deadLettersOf, defineConfig, defineKind, startConsumer, Type } from '../index.ts';
 import type { AnyKind } from '../messages/kind.ts';
@@ -17,6 +18,7 @@ import {
   withChannel,
 } from '../test/harness/vhosts.ts';
 import { checksOfQueues } from './checks.ts';
+import { queuesPart } from './web.ts';
 
 const data = Type.Object({ n: Type.Integer() });
 const declare = (url: string, queue: string, type = 'quorum') =>
@@ -25,6 +27,8 @@ const consumersOf = async (url: string, queue: string) =>
   (await withChannel(url, (channel) => channel.checkQueue(queue))).consumerCount;
 
 const kindFrom = (from: object, name = 'a') => defineKind({ name, data, from: from as never, handle: () => 0 });
+const orderedFrom = (from: object) =>
+  defineKind({ name: 'ordered', data, from: from as never, group: () => 'all', ordered: true, handle: () => 0 });
 
 async function complaintsAbout(url: string, ...kinds: AnyKind[]): Promise<string> {
   const findings: Finding[] = [];
@@ -164,11 +168,13 @@ for (const { title, broker } of eachBroker()) {
       const [ours, theirs] = [await newVhost(), await newVhost()];
       const url = await createSourceUser(broker, theirs);
       const { pathname, username } = new URL(url);
-      await callManagement(broker.managementUrl, `/permissions${pathname}/${username}`, 'PUT', {
-        configure: '^from_a$',
-        write: '^(from_a|amq.default)$',
-        read: '^(classic|quorum|stream|from_a|amq.topic)$',
-      });
+      const allowWriting = (write: string) =>
+        callManagement(broker.managementUrl, `/permissions${pathname}/${username}`, 'PUT', {
+          configure: '^from_a$',
+          write,
+          read: '^(classic|quorum|stream|from_a|amq.topic)$',
+        });
+      await allowWriting('^amq.default$');
       for (const type of ['classic', 'quorum', 'stream']) {
         await declare(theirs, type, type);
         await publishByHand(theirs, type, { n: 1 });
@@ -178,12 +184,40 @@ for (const { title, broker } of eachBroker()) {
         await expect(start(ours, [kind])).rejects.toThrow('queue stream is a stream');
       }
 
-      const kinds = ['classic', 'quorum'].map((queue) => kindFrom({ queue, url }, queue));
+      await allowWriting('^from_a$');
+      const kinds: AnyKind[] = [kindFrom({ queue: 'classic', url }, 'classic'), orderedFrom({ queue: 'quorum', url })];
+      const [source] = queuesPart.sources?.(defineConfig({ kinds }).kinds) ?? [];
+      expect(await source?.queue?.readBacklog({ RABBITMQ_URL: ours })).toBe(1);
       kinds.push(kindFrom({ exchange: 'amq.topic', routingKey: '#', url }));
       expect(await complaintsAbout(ours, ...kinds)).toBe('');
       const { states } = await start(ours, kinds);
       await publishByHand(theirs, 'from_a', { n: 1 });
       await eventually(async () => expect(await states()).toEqual([{ state: 'stored', count: 3 }]));
+    });
+
+    test('a queue is read although the broker refuses passive declarations, as 4.2.6 and 4.3.0 do', async () => {
+      const url = await newVhost();
+      await declare(url, 'billing');
+      await publishByHand(url, 'billing', { n: 1 });
+      // A confirm channel inherits from the ordinary one.
+      const channels = await withChannel(url, (one) =>
+        Promise.resolve(Object.getPrototypeOf(Object.getPrototypeOf(one)) as Channel),
+      );
+      for (const method of ['checkQueue', 'checkExchange'] as const) {
+        const check = Reflect.get(channels, method);
+        const spy = vi.spyOn(channels, method).mockImplementation(function (this: Channel, name) {
+          if (!['billing', 'missing', 'amq.topic'].includes(name)) return check.call(this, name);
+          return Promise.reject(Object.assign(new Error('ACCESS_REFUSED'), { code: 403 }));
+        });
+        onTestFinished(() => spy.mockRestore());
+      }
+      const from = { queue: 'billing' };
+      expect(await complaintsAbout(url, kindFrom(from))).toMatch(/^warning: .* permission configure/);
+      expect(await complaintsAbout(url, orderedFrom(from))).toMatch(/^problem: .* permission configure/);
+      expect(await complaintsAbout(url, kindFrom({ queue: 'missing' }))).toContain('does not exist');
+      expect(await complaintsAbout(url, kindFrom({ exchange: 'amq.topic', routingKey: '#' }))).toBe('');
+      const { states } = await start(url, [kindFrom(from)]);
+      await eventually(async () => expect(await states()).toEqual([{ state: 'stored', count: 1 }]));
     });
 
     test('doctor finds missing queues, permissions and other consumers, and changes nothing', async () => {

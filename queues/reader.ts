@@ -21,6 +21,16 @@ export async function connectTo(queue: ForeignQueue, rabbitmq: BrokerAccess, nam
   return connection;
 }
 
+/** RabbitMQ 4.2.6 and 4.3.0 refuse a passive declaration unless the user has `configure`. Reading a queue must not depend on one. */
+export function unlessRefused(error: unknown): 'refused' {
+  if (replyCodeOf(error) !== 403) throw error;
+  return 'refused';
+}
+
+export const NO_COUNTS =
+  'the broker refuses to count its messages and consumers, which the balance and ordered kinds need. If it is RabbitMQ 4.2.6 or 4.3.0, ' +
+  'upgrade it, or give the user the permission configure on the queue';
+
 export class StreamError extends ConfigurationError {}
 
 /**

@@ -8,6 +8,7 @@ import type { BrokerConnection } from '../rabbitmq/connection.ts';
 import { readQueue } from '../rabbitmq/management.ts';
 import { inTime } from '../runtime/abort.ts';
 import type { ForeignQueue } from './queue.ts';
+import { NO_COUNTS, unlessRefused } from './reader.ts';
 
 /** Milliseconds for which a claim lasts, after which it is renewed, and for which giving it up may delay a shutdown. */
 const CLAIM_TIME = 10_000;
@@ -31,13 +32,19 @@ export function createSoleReader({ name, source }: ForeignQueue, pool: Pool) {
     return claimedAt !== undefined;
   }
 
+  async function countConsumers(connection: BrokerConnection): Promise<number> {
+    const state = await readQueue(connection, name).catch(unlessRefused);
+    if (state === 'refused') throw new Error(NO_COUNTS);
+    return state.consumers;
+  }
+
   return {
     /**
      * Resolves with true if this process may subscribe now. It waits until the queue has no consumer, because only then has the previous reader
      * returned its deliveries. Rejects if another consumer stays, or if a server is unavailable.
      */
     async mayBegin(connection: BrokerConnection): Promise<boolean> {
-      const isCrowded = (await claim()) && (await readQueue(connection, name)).consumers > 0;
+      const isCrowded = (await claim()) && (await countConsumers(connection)) > 0;
       crowdedSince = isCrowded ? (crowdedSince ?? performance.now()) : undefined;
       if (crowdedSince !== undefined && performance.now() - crowdedSince > TIME_TO_LEAVE) throw new Error(CROWDED);
       // The claim may have run out while the broker was slow to answer.
@@ -46,7 +53,7 @@ export function createSoleReader({ name, source }: ForeignQueue, pool: Pool) {
     /** Renews the claim. Resolves with false if it is lost, or if the queue has a second consumer. Rejects if a server is unavailable. */
     async mayContinue(connection: BrokerConnection): Promise<boolean> {
       if (claimedAt !== undefined && performance.now() - claimedAt < RENEWED_AFTER) return true;
-      return (await claim()) && (await readQueue(connection, name)).consumers <= 1;
+      return (await claim()) && (await countConsumers(connection)) <= 1;
     },
     /** Lets another consumer take over at once. Never rejects. */
     async release(): Promise<void> {
