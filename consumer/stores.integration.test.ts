@@ -255,6 +255,16 @@ test.each(TRANSACTIONS)(
   },
 );
 
+test('a commit that fails because of an ignored error is followed by an ordinary rollback', async () => {
+  const outcomes = await openLane(async (n, { client }) => {
+    const failing = drizzle(client).transaction((inner) => inner.execute('select 1 / 0').catch(swallow));
+    await expect(failing).rejects.toThrow('commit');
+    await insert(client, n);
+  })(numbers(1));
+  expect(outcomes).toMatchObject([{ state: 'stored' }]);
+  expect(await effects()).toEqual([0]);
+});
+
 test('savepoints inside a transaction work, unless their rollback undoes a statement from outside', async () => {
   const outcomes = await openLane((n, { client }) =>
     drizzle(client).transaction(async (outer) => {

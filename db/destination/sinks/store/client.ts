@@ -14,6 +14,8 @@ interface Lender {
  * transaction if the name of the class contains "Pool".
  */
 class LentPool {
+  /** A minifier would change the name. */
+  static readonly name = 'LentPool';
   readonly #lender: Lender;
   readonly escapeIdentifier = pg.escapeIdentifier;
   readonly escapeLiteral = pg.escapeLiteral;
@@ -81,6 +83,8 @@ export function lend(connection: pg.ClientBase): Loan {
   let pending = 0;
   let depth = 0;
   let isRevoked = false;
+  /** The last statement has failed, so the transaction only accepts a rollback. */
+  let isAborted = false;
   const savepoints = trackSavepoints();
 
   const refuse = (why: string): never => {
@@ -95,8 +99,9 @@ export function lend(connection: pg.ClientBase): Loan {
     const control = controlOf(text);
     if (control === 'constraints') loan.hasSetConstraints = true;
     if (control === undefined || control === 'constraints') return query;
-    depth += control === 'begin' ? 1 : -1;
-    const nested = depth < 0 ? undefined : NESTED[control];
+    const next = depth + (control === 'begin' ? 1 : -1);
+    const nested = next < 0 ? undefined : NESTED[control];
+    if (!isAborted || control === 'rollback') depth = next;
     return (
       nested ??
       refuse(
@@ -108,11 +113,14 @@ export function lend(connection: pg.ClientBase): Loan {
   async function run(sender: LentPool, query: Query, values: unknown, isConcurrent = false): Promise<pg.QueryResult> {
     try {
       const allowed = checked(query) as string;
-      savepoints.note(textOf(allowed), sender, isConcurrent && sender === root);
-      return await connection.query(allowed, values as unknown[]).catch((error: unknown) => {
+      savepoints.note(textOf(allowed), sender, isConcurrent && sender === root, isAborted);
+      const result = await connection.query(allowed, values as unknown[]).catch((error: unknown) => {
         loan.errors.push(error);
+        isAborted ||= error instanceof pg.DatabaseError;
         throw error;
       });
+      isAborted = false;
+      return result;
     } finally {
       pending -= 1;
     }
@@ -137,7 +145,7 @@ export function lend(connection: pg.ClientBase): Loan {
     faultOfTransactions() {
       if (savepoints.hasLostWork())
         return 'transactions in store must not overlap with each other or with other statements, because the rollback of one has also undone the others. Await each transaction, and use only its own client inside it';
-      return depth > 0
+      return depth > 0 && !isAborted
         ? 'store returned while one of its transactions was open. Await each transaction, and end it with commit or rollback'
         : undefined;
     },
@@ -161,9 +169,11 @@ function trackSavepoints() {
   return {
     hasLostWork: () => hasLostWork,
     /** `isAmbiguous` means that several tasks use `sender` at once. */
-    note(text: string, sender: LentPool, isAmbiguous: boolean): void {
+    note(text: string, sender: LentPool, isAmbiguous: boolean, isAborted: boolean): void {
       for (const one of open) one.isShared ||= isAmbiguous || one.owner !== sender;
-      for (const { verb, name } of savepointsIn(text)) {
+      const steps = savepointsIn(text);
+      if (isAborted && steps[0]?.verb !== 'rollback') return;
+      for (const { verb, name } of steps) {
         const index = open.findLastIndex((one) => one.name === name);
         const found = open[index];
         if (verb === 'savepoint') {
