@@ -14,7 +14,9 @@ test('a message that its source repeats after the retention takes effect once, a
     createDatabase(),
     createDatabase(),
   ]);
-  onTestFinished(async () => void (await Promise.all([vhost.delete(), app.drop(), destination.drop()])));
+  onTestFinished(async () => {
+    await Promise.all([vhost.delete(), app.drop(), destination.drop()]);
+  });
   const { logger } = recordingLogger();
   const application = createPool(app.url, { name: 'application', logger });
   onTestFinished(() => application.end());
