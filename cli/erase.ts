@@ -19,9 +19,9 @@ export const erase = asksWeb(
 )
   .addHelpText(
     'after',
-    '\nWaiting and dead messages become discarded, and cannot be restored. The command can be repeated.\n' +
-      'Exit code: 0 if everything was erased, 1 if no such message exists, 2 if a store could not be cleaned yet or a deletion\n' +
-      'has not taken effect, 3 if the request failed.',
+    '\nWaiting and dead messages become discarded for good, except for changes of source rows. The command can be repeated.\n' +
+      'Exit code: 0 if everything was erased, 1 if no such message exists, 2 if the erasure is not complete\n' +
+      '(the output says why), 3 if the request failed.',
   )
   .action((ids: string[], options: WebOptions & EraseOptions) =>
     inTerminal(options, async (terminal) => {

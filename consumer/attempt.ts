@@ -65,7 +65,9 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
   async function runMirrored(message: Message): Promise<End> {
     noteStart(message);
     mirrored.set(message.messageId, message);
-    const end = await runHandler(message);
+    const running = runHandler(message);
+    if (running instanceof Promise) context.strays?.track(message, running);
+    const end = await running;
     if (end ? 'unavailable' in end : !cutOff.aborted) await checkMirrored([message.messageId]);
     return end;
   }

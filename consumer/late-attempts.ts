@@ -2,11 +2,11 @@
 // service after the attempt for the current content has, the service is wrong. So a consumer that cannot rule this out repeats the current
 // content in a new cycle. This ends, because an attempt for the current content causes no repeat, and a redelivery causes at most one.
 import { insertAllWaiting, readMessages } from '../db/destination/messages.ts';
-import { beginRepeats } from '../db/destination/repeats.ts';
+import { beginRepeats, reportLateAttempts } from '../db/destination/repeats.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Kinds } from '../messages/kind.ts';
 import type { KeptMessage, Message } from '../messages/message.ts';
-import { retentionOf } from '../messages/retention.ts';
+import { heartbeatIntervalOf, retentionOf } from '../messages/retention.ts';
 import { MOST_NAMED, ticketsNow } from '../rabbitmq/tickets.ts';
 import { pause } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
@@ -101,7 +101,7 @@ async function repeat(rows: readonly KeptMessage[], context: RepeatContext): Pro
   if (bodiless.length > 0)
     logger.warn(
       someOf(bodiless),
-      'cannot repeat messages after late attempts, because they were retired, or stored before their kind had onDelete. ' +
+      'cannot repeat messages after late attempts, because they were erased, retired, or stored before their kind had onDelete. ' +
         'If their table is still published, run republish with --rerun',
     );
   await repeat(moved, context);
@@ -126,14 +126,33 @@ const CHECK_INTERVAL = 250;
  */
 export function createStrays() {
   const ended: Message[] = [];
+  const running = new Map<Promise<unknown>, { messageId: string; reportedAt: number }>();
+
+  function track(message: Message, working: Promise<unknown>): void {
+    running.set(working, { messageId: message.messageId, reportedAt: Date.now() });
+    const forget = () => running.delete(working);
+    working.then(forget, forget);
+  }
+
+  async function report({ pool, kinds }: Pick<RepeatContext, 'pool' | 'kinds'>): Promise<void> {
+    if (running.size === 0) return;
+    const [now, interval] = [Date.now(), heartbeatIntervalOf(kinds)];
+    const due = [...running.values()].filter(({ reportedAt }) => now - reportedAt >= interval);
+    const messageIds = due.map(({ messageId }) => messageId);
+    if (due.length > 0) await reportLateAttempts(pool, messageIds);
+    for (const one of due) one.reportedAt = now;
+  }
 
   return {
+    /** Reports an attempt to the destination for as long as it runs, unless it ends soon. */
+    track,
     add: (message: Message): void => void ended.push(message),
     /**
      * Adds a message when its handler ends. If the handler fails, it has probably aborted a request that the service may still be working on,
      * so the message is added once more after `timeout` ms.
      */
     watch(message: Message, working: Promise<unknown>, timeout: number): void {
+      track(message, working);
       const add = () => void ended.push(message);
       working.then(add, () => {
         add();
@@ -146,6 +165,7 @@ export function createStrays() {
       while (!stop.aborted) {
         const some = ended.splice(0, MOST_NAMED);
         try {
+          await report(context);
           if (some.length > 0) await checkUnsettled(some, { ...context, hold: (operation) => operation() });
           if (ended.length > 0) continue;
         } catch (error) {

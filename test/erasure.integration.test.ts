@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { createWebClient, type WebClient } from '../apis/web/client.ts';
 import type { Balance } from '../apis/web/balance/schema.ts';
 import type { Erasure } from '../apis/web/erasure/routes.ts';
-import { selectedIds } from '../apis/web/erasure/selection.ts';
+import { select } from '../apis/web/erasure/selection.ts';
 import { openFeed } from '../apis/web/feed/client.fixture.ts';
 import { type EraseOptions, runErase } from '../cli/desk/erase.ts';
 import { createTerminal } from '../cli/desk/terminal.ts';
@@ -90,7 +90,23 @@ async function start() {
     await Promise.all([vhost.delete(), app.drop(), destination.drop(), log.drop()]);
   }
   const web: WebClient = createWebClient({ INGESTION_TOKEN: token }, server.url);
-  return { vhost, app, destination, log, toLog, source, pool, lines, server, web, publisher, running, stop };
+  return {
+    consumer,
+    sourceApi,
+    vhost,
+    app,
+    destination,
+    log,
+    toLog,
+    source,
+    pool,
+    lines,
+    server,
+    web,
+    publisher,
+    running,
+    stop,
+  };
 }
 
 let system: Awaited<ReturnType<typeof start>>;
@@ -295,20 +311,21 @@ test('a deletion that is followed takes the earlier bodies of its row with it, a
   await balances();
 });
 
-test('an erased row continues with its next change, and an erasure is finished once the attempt log is back', async () => {
+test('a failed change of a row is left to take effect, and an erasure is finished once the attempt log is back', async () => {
   const { source, pool, toLog } = system;
   await source.query(`insert into people values ('4', 'Alan Turing', -1)`);
   const id = await idOfRow('4', 'dead');
   await eventually(async () => expect(await placesOf('Turing')).toContain('dlq_queue'));
+  expect(await erase([id])).toMatchObject({ code: 2, messages: [], problems: [expect.stringContaining(id)] });
+  await source.query(`update people set name = 'anonymous', age = 1 where email = '4'`);
+  await reaches(id, { state: 'stored' });
   await toLog.cut();
   expect(await erase([id])).toMatchObject({
     code: 2,
-    messages: [{ state: 'discarded', row_exists: true }],
+    messages: [{ state: 'stored', row_exists: true }],
     problems: [expect.stringContaining('the attempt log was not cleaned')],
   });
   await toLog.mend();
-  await source.query(`update people set name = 'anonymous', age = 1 where email = '4'`);
-  await reaches(id, { state: 'stored' });
   await isGone('Turing');
   expect(await rowsOf(pool, `select name from people where email = '4'`)).toEqual([{ name: 'anonymous' }]);
 });
@@ -319,10 +336,27 @@ test('a key still selects a message that retention has deleted', async () => {
   await system.pool.query('delete from ingestion.messages where message_id = $1', [id]);
   await system.pool.query(`insert into ingestion.totals_changes (kind, source, state, attempt, messages)
                            select kind, source, 'stored', 1, 1 from ingestion.messages where kind = 'mail' limit 1`);
-  const select = (keep: 'forever' | { stored: string }) => {
+  const idsWith = async (keep: 'forever' | { stored: string }) => {
     const { kinds } = defineConfig({ kinds: [defineKind({ name: 'mail', data, handle: () => undefined })], keep });
-    return selectedIds({ kind: 'mail', key: 'gone' }, { deskPool: system.pool, kinds, sourceApis: [] });
+    return (await select({ kind: 'mail', key: 'gone' }, { deskPool: system.pool, kinds, sourceApis: [] })).messageIds;
   };
-  expect(await select({ stored: '30d' })).toContain(id);
-  expect(await select('forever')).toEqual([]);
+  expect(await idsWith({ stored: '30d' })).toContain(id);
+  expect(await idsWith('forever')).toEqual([]);
+});
+
+test('the erasure of a group is incomplete while an invalid message may belong to it, or its queue or an outbox is not being emptied', async () => {
+  const group = 'edsger@example.com';
+  await system.publisher.send('event', { to: group }, { key: 'invalid' });
+  const invalid = `select from ingestion.messages where kind = 'event' and reason = 'invalid_message'`;
+  await eventually(async () => expect(await rowsOf(system.pool, invalid)).toHaveLength(1));
+  await Promise.all([system.consumer.stop(), system.sourceApi.stop()]);
+  await send('event', group, 'pass');
+  expect(await erase([], { kind: 'event', group })).toMatchObject({
+    code: 2,
+    problems: [
+      expect.stringContaining('may belong to the group'),
+      expect.stringContaining('Source app is unavailable'),
+      expect.stringContaining('have a backlog'),
+    ],
+  });
 });

@@ -56,10 +56,12 @@ export async function runErase(
         report.problems.push(`The log files were not cleaned: ${reasonOf(error)}. Repeat the command.`),
     );
   }
-  if (deletions.length > 0)
+  for (const { reason: why, message_ids: left } of erasure.incomplete ?? [])
+    report.problems.push(left.length > 0 ? `${why} Messages: ${listOf(left)}.` : why);
+  // A web process of release 1.3.0 gives no reasons.
+  if (!erasure.incomplete && deletions.length > 0)
     report.problems.push(
-      `These deletions have not taken effect, so they keep their keys and errors: ${listOf(deletions)}. Let them finish, or redrive them, and ` +
-        'repeat the command.',
+      `These deletions have not taken effect: ${listOf(deletions)}. Let them finish, and erase again.`,
     );
   terminal.print(report, () => linesOf(report, terminal.width));
   if (report.problems.length > 0) return EXIT.inProgress;
@@ -133,6 +135,10 @@ function linesOf(report: Report, width: number): string[] {
       messages.some((one) => one.row_exists),
       'The source still has the row, as far as the destination knows. So its key is kept, and its next change is processed as usual. To remove ' +
         'the key, too, delete the row and repeat the command.',
+    ),
+    ...paragraph(
+      messages.some((one) => one.state !== one.state_before),
+      `Discarded messages never run. If one of them was sent to remove data, ${isDryRun ? 'let it finish first' : 'send it again with a new key'}.`,
     ),
     ...paragraph(unknown.length > 0, `The destination has no message with these IDs: ${listOf(unknown)}. ${missing}`),
     ...paragraph(left.length > 0, `These follow-ups are left as they are: ${listOf(left)}.`),

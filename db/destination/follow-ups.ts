@@ -83,7 +83,8 @@ const LINK_AND_COUNT = `
   with linked as (
     insert into ingestion.follow_ups (${LINKS.names}) select * from ${LINKS.unnest(4)}
         on conflict (message_id) do update
-       set parent_id = excluded.parent_id, cycle = excluded.cycle, attempt = excluded.attempt, call = excluded.call
+       set parent_id = excluded.parent_id, cycle = excluded.cycle, attempt = excluded.attempt, call = excluded.call,
+           deleted_ancestors = null, deleted_groups = null, follows_row = null
   )
   insert into ingestion.received_totals as t (source, slot, received, duplicates, ignored) values ($1, pg_backend_pid() % ${SLOTS}, $2, $3, 0)
       on conflict (source, slot) do update set received = t.received + excluded.received, duplicates = t.duplicates + excluded.duplicates`;
@@ -100,7 +101,9 @@ const RELATIVE = `m.message_id as "messageId", m.kind, m.state, m.due_at as "due
 
 /** Resolves with undefined if the message is not a follow-up, or if its parent was deleted. */
 export async function readParent(pool: Pool, messageId: string): Promise<Relative | undefined> {
-  const text = `select ${RELATIVE} from ingestion.follow_ups f join ingestion.messages m on m.message_id = f.parent_id where f.message_id = $1`;
+  const text = `
+    select ${RELATIVE} from ingestion.follow_ups f join ingestion.messages m on m.message_id = f.parent_id
+     where f.message_id = $1 and f.deleted_ancestors is null`;
   return (await rowsOf<Relative>(pool, text, [messageId]))[0];
 }
 
@@ -108,6 +111,6 @@ export async function readParent(pool: Pool, messageId: string): Promise<Relativ
 export async function readFollowUps(pool: Pool, messageId: string, limit?: number): Promise<Relative[]> {
   const text = `
     select ${RELATIVE} from ingestion.follow_ups f join ingestion.messages m using (message_id)
-     where f.parent_id = $1 order by f.cycle desc, f.attempt desc, f.call desc limit $2`;
+     where f.parent_id = $1 and f.deleted_ancestors is null order by f.cycle desc, f.attempt desc, f.call desc limit $2`;
   return (await rowsOf<Relative>(pool, text, [messageId, limit])).reverse();
 }

@@ -27,6 +27,15 @@ export async function keepForRepeats(client: PoolClient, settled: readonly Attem
   });
 }
 
+/** Keeps erasures and retention from deleting what has to be repeated once these attempts end. The next report covers locked rows. */
+export async function reportLateAttempts(pool: Pool, messageIds: readonly string[]): Promise<void> {
+  await pool.query(
+    `update ingestion.message_bodies set late_attempt_at = now() where message_id = any (array(
+       select message_id from ingestion.message_bodies where message_id = any ($1::uuid[]) for update skip locked))`,
+    [messageIds],
+  );
+}
+
 const POSITIONS = bulkOf<KeptMessage>({
   message_id: ['uuid', ({ messageId }) => messageId],
   was: ['text', ({ state }) => state],

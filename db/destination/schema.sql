@@ -375,7 +375,7 @@ CREATE INDEX erasures_due ON ingestion.erasures USING btree (due_at);
 
 CREATE TABLE ingestion.follow_ups (
   message_id uuid NOT NULL, parent_id uuid NOT NULL, cycle integer NOT NULL, attempt integer NOT NULL,
-  call integer NOT NULL,
+  call integer NOT NULL, deleted_ancestors uuid[], deleted_groups uuid[], follows_row boolean,
   CONSTRAINT follow_ups_pkey PRIMARY KEY (message_id)
 );
 CREATE INDEX follow_ups_of_parent ON ingestion.follow_ups USING btree (parent_id, cycle, attempt, call);
@@ -433,6 +433,7 @@ CREATE INDEX line_waiting ON ingestion.line USING btree (lane, group_key, place)
 CREATE TABLE ingestion.message_bodies (
   message_id uuid NOT NULL, traceparent text, body bytea NOT NULL, progress json, is_received boolean,
   kept_cycle integer, kept_until timestamp with time zone,
+  late_attempt_at timestamp with time zone,
   CONSTRAINT message_bodies_pkey PRIMARY KEY (message_id)
 );
 

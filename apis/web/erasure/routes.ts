@@ -1,16 +1,18 @@
 import Type, { type Static } from 'typebox';
-import { eraseMessages, type FoundMessage } from '../../../db/destination/erasure/erase.ts';
+import { eraseMessages, type FoundMessage, LATE_ATTEMPT_WINDOW } from '../../../db/destination/erasure/erase.ts';
 import { readProgress } from '../../../db/destination/erasure/pending.ts';
-import { KAFKA_QUEUE } from '../../../rabbitmq/topology.ts';
+import { BACKLOG_THAT_EXPLAINS } from '../../../rabbitmq/management.ts';
+import { intakeQueue, KAFKA_QUEUE, laneQueue } from '../../../rabbitmq/topology.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { ApiError, errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { readSource } from '../balance/source-apis.ts';
 import type { Feed } from '../feed/feed.ts';
 import { onDestination, plainText } from '../requests.ts';
 import { named, nullable, strict } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { cleanFeed } from './feed.ts';
-import { selectedIds, Selection, type SelectionServices } from './selection.ts';
+import { select, Selection, type SelectionServices } from './selection.ts';
 
 const tags = ['desk'];
 
@@ -48,7 +50,12 @@ export const Erasure = named('Erasure', {
     { description: 'The erased messages.' },
   ),
   pending_deletions: Ids(
-    'Deletions of source rows, and their follow-ups, that wait or are dead. Only their history was erased, because they still have to take effect.',
+    'Changes and deletions of source rows, and their follow-ups, that may still have to remove data. Only their history was erased.',
+  ),
+  incomplete: Type.Optional(
+    Type.Array(Type.Object({ reason: Type.String(), message_ids: Ids('The messages concerned, if they are known.') }), {
+      description: 'Why the erasure is not complete, and what to do. Missing in release 1.3.0.',
+    }),
   ),
   unknown: Ids('IDs that the destination does not have. They are removed from the other stores all the same.'),
   follow_ups_left: Ids('Follow-ups that were not erased, because `follow_ups` was false.'),
@@ -78,11 +85,12 @@ const progressSchema = {
   response: { 200: ErasureProgress, ...errorAnswers({ 404: 'There is no such erasure.' }) },
 };
 
-type ErasureServices = SelectionServices & Pick<Services, 'pool' | 'guard' | 'queues' | 'logger'> & { feed: Feed };
+type ErasureServices = SelectionServices &
+  Pick<Services, 'pool' | 'guard' | 'lanes' | 'queues' | 'logger'> & { feed: Feed };
 
 /** `POST /v0/erasures` and `GET /v0/erasures/{id}`. */
 export function registerErasures(app: HttpServer, services: ErasureServices): void {
-  const { pool, deskPool, feed, guard, queues, logger } = services;
+  const { pool, deskPool, feed, guard, lanes, queues, logger } = services;
   const onRequest = guard.requireRole('operator');
 
   app.post('/v0/erasures', { onRequest, schema: eraseSchema }, async (request): Promise<Erasure> => {
@@ -90,14 +98,32 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
     const comment = plainText('reason', reason);
     if (comment === null && !isDryRun) throw invalidRequest('An erasure needs a "reason" for the audit log.');
     const by = comment === null || isDryRun ? undefined : { actor: guard.actorOf(request).name, comment };
-    const messageIds = await selectedIds(selection, services);
-    const erasure = await onDestination(() => eraseMessages(deskPool, { messageIds, withFollowUps, by }));
+    // These are read in the order in which a message passes them, so that it cannot slip through.
+    const outboxes = 'group' in selection ? await readOutboxes(services) : [];
+    const backlogs = await readBacklogs(services);
+    const backlogged = [...backlogs.keys()].flatMap((lane) => lanes.namesIn(lane));
+    const { messageIds, orphans, doubtful } = await select(selection, services);
+    const erasure = await onDestination(() =>
+      eraseMessages(deskPool, { messageIds, orphans, backlogged, withFollowUps, by }),
+    );
     if (by) await cleanFeed(pool, feed).catch((err: unknown) => logger.warn({ err }, 'the feed will be cleaned later'));
     const found = new Set(erasure.messages.map(({ messageId }) => messageId));
+    const left = [
+      ...Object.entries(PENDING).map(([pending, why]) => ({
+        reason: why,
+        message_ids: erasure.messages.flatMap((one) => (one.pending === pending ? one.messageId : [])),
+      })),
+      { reason: DOUBTFUL, message_ids: [...new Set(doubtful)].filter((id) => !found.has(id)) },
+    ].filter(({ message_ids: ids }) => ids.length > 0);
+    // A group can have more messages in the broker, and a row more versions.
+    const openKinds =
+      'group' in selection ? [selection.kind] : erasure.messages.flatMap((one) => (one.isRow ? one.kind : []));
+    const unsearched = new Set([...outboxes, ...openKinds.flatMap((kind) => backlogs.get(lanes.of(kind)) ?? [])]);
     return {
       id: erasure.request ?? null,
-      messages: erasure.messages.filter((one) => !one.isPendingDeletion).map(shownErased),
-      pending_deletions: erasure.messages.flatMap((one) => (one.isPendingDeletion ? one.messageId : [])),
+      messages: erasure.messages.filter((one) => !one.pending).map(shownErased),
+      pending_deletions: erasure.messages.flatMap((one) => (one.pending ? one.messageId : [])),
+      incomplete: [...left, ...[...unsearched].map((why) => ({ reason: why, message_ids: [] }))],
       unknown: messageIds.filter((id) => !found.has(id)),
       follow_ups_left: erasure.followUps,
       out_of_reach: [...(await readOutOfReach(queues)), ...OUT_OF_REACH],
@@ -120,10 +146,54 @@ const shownErased = ({ messageId, kind, state, isFollowUp, rowExists }: FoundMes
   row_exists: rowExists,
 });
 
+const PENDING: Record<NonNullable<FoundMessage['pending']>, string> = {
+  change:
+    'Changes of source rows have not taken effect, and were kept because they may remove data. Delete or anonymize the rows if you have not. ' +
+    'Let the changes finish, or restore and redrive them, and erase again.',
+  'follow-up':
+    'Follow-ups of source rows have not taken effect, and were kept because they may remove data. Let them finish, or cancel or discard those ' +
+    'that remove nothing, and erase again.',
+  repeat:
+    'The latest version of a row, or the key of a deleted one, was kept because it has to run again if a late attempt restores older data. ' +
+    `Erase again ${LATE_ATTEMPT_WINDOW} after its last change, and after the end of any handler that still runs for it.`,
+};
+const DOUBTFUL =
+  'Some messages may belong to the group, but are invalid, or their bodies or parents are deleted. Check them with messages show, and erase them by ID.';
+
+/** Maps the lanes whose queues are not about to be emptied to the reason for the operator. */
+async function readBacklogs({ lanes, queues }: ErasureServices): Promise<Map<string, string>> {
+  const backlogs = new Map<string, string>();
+  const read = async (lane: string) => {
+    const [intake, own] = await Promise.all(
+      [intakeQueue(lane), laneQueue(lane)].map((queue) => queues.readQueue(queue).catch(() => undefined)),
+    );
+    if (own && own.ready + (intake?.ready ?? 0) < (own.consumers > 0 ? BACKLOG_THAT_EXPLAINS : 1)) return;
+    const why = own ? 'have a backlog' : 'are unavailable';
+    backlogs.set(
+      lane,
+      `The queues of lane ${lane} ${why}, and cannot be searched. Erase again once consumers have caught up.`,
+    );
+  };
+  await Promise.all([...lanes.all.keys()].map(read));
+  return backlogs;
+}
+
+/** Gives a reason for each source whose outbox is not about to be emptied. */
+async function readOutboxes({ sourceApis }: ErasureServices): Promise<string[]> {
+  const reasons = sourceApis.map(async (api) => {
+    const answer = await readSource(api).catch(() => undefined);
+    const waiting = answer?.tables?.reduce((left, table) => left - table.unpublished, answer.unpublished) ?? 0;
+    if (answer && waiting < (answer.state === 'failed' ? 1 : BACKLOG_THAT_EXPLAINS)) return [];
+    const why = answer ? 'has a backlog' : 'is unavailable';
+    return `Source ${api.system} ${why}, so its outbox may have messages of the group. Erase again once it has caught up.`;
+  });
+  return (await Promise.all(reasons)).flat();
+}
+
 const OUT_OF_REACH = [
   'your own tables: source rows, their copies, and the results of handlers',
   'the services that handlers have called, and what other programs have taken from our queues, even if they have not acknowledged it',
-  'messages that a consumer has received, until their first attempt has ended',
+  'messages in an outbox, and those that a consumer has received, until their first attempt has ended',
   'Kafka, if attempts are published to it',
   'log collectors, the logs of containers, traces, and notifications that were already sent',
   'backups, and the files of the servers until they reuse the space: WAL, dead tuples, the logs of quorum queues',

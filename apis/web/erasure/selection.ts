@@ -1,10 +1,20 @@
 // Turns what an operator has asked to erase into message IDs. A key is personal data, so no error repeats it.
 import Type, { type Static } from 'typebox';
-import { findByRowKey, findInGroup, findInvalid } from '../../../db/destination/erasure/find.ts';
+import {
+  findByRowKey,
+  findInGroup,
+  findInvalid,
+  findNearGroup,
+  findOrphans,
+  findUntraceable,
+} from '../../../db/destination/erasure/find.ts';
 import { findExisting, possibleIdsOf } from '../../../db/destination/keys.ts';
+import { readMessages, withLargeBody } from '../../../db/destination/messages.ts';
+import { contentOf } from '../../../messages/content.ts';
 import { namesFor } from '../../../messages/kind.ts';
 import { hasRetention } from '../../../messages/retention.ts';
 import { reasonOf } from '../../../runtime/logger.ts';
+import { inParts } from '../../../runtime/parts.ts';
 import { counted } from '../../../runtime/progress.ts';
 import { ApiError, invalidRequest } from '../../http/errors.ts';
 import { ask } from '../balance/source-apis.ts';
@@ -34,19 +44,68 @@ export const Selection = Type.Union([
   ),
 ]);
 export type Selection = Static<typeof Selection>;
+type OfGroup = Extract<Selection, { group: string }>;
 
 export type SelectionServices = Pick<Services, 'deskPool' | 'kinds' | 'sourceApis'>;
 
-/** Resolves with the IDs that the selection names, which need not exist. Rejects with an `ApiError`. */
-export async function selectedIds(selection: Selection, services: SelectionServices): Promise<string[]> {
-  const ids = await findSelected(selection, services);
+interface Selected {
+  /** The IDs that the selection names, which need not exist. */
+  messageIds: string[];
+  /** The follow-ups of the messages of a group that retention has deleted. */
+  orphans: string[];
+  /** Messages that may belong to the selected group. */
+  doubtful: string[];
+}
+
+/** Rejects with an `ApiError`. */
+export async function select(selection: Selection, services: SelectionServices): Promise<Selected> {
+  const selected =
+    'group' in selection
+      ? await selectGroup(selection, services)
+      : { messageIds: await findSelected(selection, services), orphans: [], doubtful: [] };
+  const ids = [...selected.messageIds, ...selected.orphans];
   // The destination may still have messages of a kind that was removed from the config.
   if (ids.length === 0 && 'kind' in selection && !services.kinds.has(selection.kind))
     throw invalidRequest(`The config has no kind "${selection.kind}", and no such message was found. Check the name.`);
-  return ids;
+  return selected;
 }
 
-async function findSelected(selection: Selection, services: SelectionServices): Promise<string[]> {
+/** The number of bodies that are read at a time. */
+const PAGE = 200;
+
+/** A message is stored without its group if it is invalid or older than the option `group`. Its body then decides. */
+function selectGroup({ kind, group }: OfGroup, { deskPool: pool, kinds }: SelectionServices): Promise<Selected> {
+  plainText('kind', kind);
+  plainText('group', group);
+  const names = namesFor(kind, kinds);
+  return onDestination(async () => {
+    const messageIds = await findInGroup(pool, names, group);
+    const doubtful = await findUntraceable(pool, names);
+    for (const page of inParts(await findNearGroup(pool, names, group), PAGE))
+      for (const row of (await readMessages(pool, page)).values()) {
+        const message = await withLargeBody(pool, row);
+        const content = contentOf(message, kinds);
+        const own = 'message' in content ? content.group : undefined;
+        if (own === group) messageIds.push(row.messageId);
+        else if (own === undefined && mayName(message.body(), group)) doubtful.push(row.messageId);
+      }
+    return { messageIds, orphans: await findOrphans(pool, names, group), doubtful };
+  });
+}
+
+/** A key may be made of several fields, so its words are looked for separately. */
+function mayName(body: Buffer | undefined, key: string): boolean {
+  const text = body?.toString().toLowerCase();
+  return (
+    text === undefined ||
+    key
+      .toLowerCase()
+      .split(/[^a-z0-9]+/)
+      .every((word) => text.includes(word))
+  );
+}
+
+async function findSelected(selection: Exclude<Selection, OfGroup>, services: SelectionServices): Promise<string[]> {
   const { deskPool: pool, kinds } = services;
   const withInvalid = async (ids: readonly string[], claimed = ids) => [
     ...new Set([...ids, ...(await findInvalid(pool, claimed))]),
@@ -57,10 +116,6 @@ async function findSelected(selection: Selection, services: SelectionServices): 
 
   const names = namesFor(selection.kind, kinds);
   plainText('kind', selection.kind);
-  if ('group' in selection) {
-    plainText('group', selection.group);
-    return onDestination(() => findInGroup(pool, names, selection.group));
-  }
   const values = valuesOf(selection.key);
   return onDestination(async () => {
     const possible = values.length === 1 ? await possibleIdsOf(pool, kinds, values.join(), names) : [];

@@ -1,12 +1,17 @@
 // Erases the content of messages in the destination. Their rows stay, so the books still balance and duplicates are still recognized.
 import { causeKey } from '../../../messages/cause.ts';
-import { FILTERED } from '../../../messages/content.ts';
 import type { MessageState } from '../../../messages/message.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { holdRetention } from '../retention/step.ts';
 import { WITHOUT_HISTORY } from './history.ts';
+import { followsRow } from './lineage.ts';
 
 export interface EraseCommand {
   messageIds: readonly string[];
+  /** The follow-ups of selected messages that retention has deleted, and whose IDs are unknown. */
+  orphans: readonly string[];
+  /** The kinds whose queues have a backlog, which may contain the redelivery of a late attempt. */
+  backlogged: readonly string[];
   withFollowUps: boolean;
   /** Without it, nothing is changed. */
   by?: { actor: string; comment: string } | undefined;
@@ -22,8 +27,12 @@ export interface FoundMessage {
   isFollowUp: boolean;
   /** The destination has not heard of the deletion of its source row. */
   rowExists: boolean;
-  /** It is a deletion that has not taken effect, or such a follow-up of one. Discarding it would leave the data where it was copied to. */
-  isPendingDeletion: boolean;
+  isRow: boolean;
+  /**
+   * Why only its history is erased. Any change of a source row may remove data where the row was copied to, and so may its follow-ups, or its
+   * repeat after a late attempt.
+   */
+  pending: 'change' | 'follow-up' | 'repeat' | null;
 }
 
 export interface Erasure {
@@ -34,6 +43,9 @@ export interface Erasure {
   followUps: string[];
 }
 
+/** For so long after a change or a report of a late attempt, a consumer that is cut off may still run one. It is RabbitMQ's default limit for a delivery. */
+export const LATE_ATTEMPT_WINDOW = '30 minutes';
+
 /** All erased letters have the same cause. */
 const CAUSE = causeKey('erased', 'erased', 'erased');
 /** Stands for every cycle of a message that has no row. */
@@ -43,23 +55,31 @@ const LAST_CYCLE = 2 ** 31 - 1;
  * Changes the destination in one transaction, which also asks the web processes to clean the other stores. They do that for IDs without a
  * row, too, because retention may have deleted it.
  */
-export const eraseMessages = (pool: Pool, { messageIds, withFollowUps, by }: EraseCommand): Promise<Erasure> =>
+export const eraseMessages = (
+  pool: Pool,
+  { messageIds, orphans, backlogged, withFollowUps, by }: EraseCommand,
+): Promise<Erasure> =>
   inTransaction(pool, async (client) => {
+    await holdRetention(client);
+    const unlinked = [...orphans, ...(await readOrphans(client, [...messageIds, ...orphans]))];
     const named = new Set(messageIds);
     const family = new Set(named);
     const messages: FoundMessage[] = [];
     const followUps: string[] = [];
     // A message is locked before its follow-ups are read, so that an attempt in flight cannot add any.
-    for (let generation = [...named]; generation.length > 0;) {
-      const found = await readMessages(client, generation, by !== undefined);
+    let generation = [...named];
+    do {
+      const found = await readMessages(client, generation, backlogged, by !== undefined);
       for (const one of found) messages.push({ ...one, isFollowUp: !named.has(one.messageId) });
-      const sent = (await readSent(client, generation)).filter((id) => !family.has(id) && family.add(id));
+      const sent = [...unlinked.splice(0), ...(await readSent(client, generation))].filter(
+        (id) => !family.has(id) && family.add(id),
+      );
       if (!withFollowUps) for (const id of sent) followUps.push(id);
       generation = withFollowUps ? sent : [];
-    }
-    if (!by || named.size === 0) return { request: undefined, messages, followUps };
+    } while (generation.length > 0);
+    if (!by || named.size + messages.length === 0) return { request: undefined, messages, followUps };
 
-    const erased = messages.filter((one) => !one.isPendingDeletion).map(({ messageId }) => messageId);
+    const erased = messages.filter((one) => !one.pending).map(({ messageId }) => messageId);
     const known = new Set(messages.map(({ messageId }) => messageId));
     const unknown = messageIds.filter((id) => !known.has(id));
     const detail = { comment: by.comment, total: erased.length, message_ids: [...erased, ...unknown] };
@@ -71,29 +91,42 @@ export const eraseMessages = (pool: Pool, { messageIds, withFollowUps, by }: Era
     await askToClean(client, request, messages, unknown);
     await client.query(`with ${WITHOUT_HISTORY} select`, [[...known]]);
     await eraseDifferences(client, erased);
-    await eraseRows(client, erased, by.actor);
+    await eraseRows(client, erased, by.actor, erased.length < messages.length);
     await eraseRemarks(client, erased);
     await leaveLines(client, erased);
     return { request, messages, followUps };
   });
 
-const isDeletion = (m: string) =>
-  `(${m}.version is not null and coalesce(${m}.content, '${FILTERED}') = '${FILTERED}')`;
-
-const readMessages = (client: PoolClient, messageIds: readonly string[], locks: boolean) =>
+const readMessages = (
+  client: PoolClient,
+  messageIds: readonly string[],
+  backlogged: readonly string[],
+  locks: boolean,
+) =>
   rowsOf<Omit<FoundMessage, 'isFollowUp'>>(
     client,
     `select m.message_id as "messageId", m.kind, m.state, m.cycle, m.content is not null as "rowExists",
-            m.state in ('waiting', 'dead') and (${isDeletion('m')} or exists (
-              select from ingestion.follow_ups f join ingestion.messages p on p.message_id = f.parent_id
-               where f.message_id = m.message_id and f.cycle = p.cycle and ${isDeletion('p')})) as "isPendingDeletion"
+            m.version is not null as "isRow",
+            case when m.version is null then case when m.state in ('waiting', 'dead') and ${followsRow('m.message_id')} then 'follow-up' end
+                 when m.state not in ('stored', 'deleted') then case when coalesce(m.reason, '') not in ('erased', 'canceled') then 'change' end
+                 when (select m.kind = any ($2) or greatest(m.changed_at, late_attempt_at) > now() - interval '${LATE_ATTEMPT_WINDOW}'
+                         from ingestion.message_bodies where message_id = m.message_id and kept_cycle = m.cycle) then 'repeat'
+            end as pending
        from ingestion.messages m where m.message_id = any ($1::uuid[]) order by m.message_id ${locks ? 'for update of m' : ''}`,
-    [messageIds],
+    [messageIds, backlogged],
   );
 
 async function readSent(client: PoolClient, parents: readonly string[]): Promise<string[]> {
   const text = 'select message_id as id from ingestion.follow_ups where parent_id = any ($1::uuid[])';
   return (await rowsOf<{ id: string }>(client, text, [parents])).map(({ id }) => id);
+}
+
+/** Finds the follow-ups of deleted messages. No index helps with that. */
+async function readOrphans(client: PoolClient, ancestors: readonly string[]): Promise<string[]> {
+  const text = `
+    select message_id as id from ingestion.follow_ups
+     where deleted_ancestors is not null and exists (select from unnest(deleted_ancestors) as id where id = any ($1::uuid[]))`;
+  return (await rowsOf<{ id: string }>(client, text, [ancestors])).map(({ id }) => id);
 }
 
 async function askToClean(
@@ -103,9 +136,9 @@ async function askToClean(
   unknown: readonly string[],
 ): Promise<void> {
   const rows = [
-    ...messages.map(({ messageId: id, state, cycle, isPendingDeletion }) => ({
+    ...messages.map(({ messageId: id, state, cycle, pending }) => ({
       id,
-      cycle: isPendingDeletion ? cycle - 1 : cycle,
+      cycle: pending ? cycle - 1 : cycle,
       // Only a new cycle takes a message out of the dead letters.
       has_died: state === 'dead' || state === 'discarded' || cycle > 0,
     })),
@@ -131,8 +164,13 @@ async function eraseDifferences(client: PoolClient, messageIds: readonly string[
   );
 }
 
-/** An attempt in flight can no longer be settled, because its message no longer waits. */
-async function eraseRows(client: PoolClient, messageIds: readonly string[], actor: string): Promise<void> {
+/** An attempt in flight can no longer be settled, because its message no longer waits. With `keepsKeys`, the same selection finds them again. */
+async function eraseRows(
+  client: PoolClient,
+  messageIds: readonly string[],
+  actor: string,
+  keepsKeys: boolean,
+): Promise<void> {
   const ifUnfinished = (value: string) => `case when state not in ('stored', 'deleted') then ${value} end`;
   await client.query(
     `with bodies as (delete from ingestion.message_bodies where message_id = any ($1::uuid[])),
@@ -140,15 +178,15 @@ async function eraseRows(client: PoolClient, messageIds: readonly string[], acto
      update ingestion.messages
         set erased_cycle = cycle, revision = revision + 1, title = ${ifUnfinished(`'(erased)'`)},
             error_stack = null, failures = null, owner = null,
-            group_key = case when lane is not null then '' end,
+            group_key = case when $4 then group_key when lane is not null then '' end,
             -- The key of a row that exists is needed to notice if its source loses it. The books need to know that there was a key.
-            row_key = case when content is null and row_key is not null then '{}' else row_key end,
+            row_key = case when content is null and row_key is not null and not $4 then '{}' else row_key end,
             state = coalesce(${ifUnfinished(`'discarded'`)}, state), due_at = null, died_at = ${ifUnfinished('coalesce(died_at, now())')},
             changed_at = case when state in ('waiting', 'dead') then now() else changed_at end,
             reason = ${ifUnfinished(`'erased'`)}, error_kind = ${ifUnfinished(`'erased'`)},
             error_message = ${ifUnfinished(`'erased by ' || $2`)}, cause_key = ${ifUnfinished('$3::uuid')}
       where message_id = any ($1::uuid[])`,
-    [messageIds, actor, CAUSE],
+    [messageIds, actor, CAUSE, keepsKeys],
   );
 }
 

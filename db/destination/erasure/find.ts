@@ -1,6 +1,7 @@
 // Finds the messages that an erasure is about where no index helps. Each of these statements may take seconds in a large destination.
 import { UUID_TEXT } from '../../../messages/body.ts';
 import { inTransaction, type Pool, rowsOf } from '../../pool.ts';
+import { hashOfGroup } from './lineage.ts';
 
 /** Finds the ID that a body claims, if it is a single message that begins with its envelope. JavaScript and PostgreSQL read it alike. */
 export const CLAIMED_ID = String.raw`^\s*\{[^{]*"message_id"\s*:\s*"(${UUID_TEXT})"`;
@@ -15,6 +16,39 @@ const scan = (pool: Pool, text: string, values: unknown[]): Promise<string[]> =>
 
 export const findInGroup = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
   scan(pool, 'select message_id from ingestion.messages where group_key = $2 and kind = any ($1)', [kinds, group]);
+
+const MAY_HAVE_CONTENT = `
+  m.erased_cycle is distinct from m.cycle and (
+    num_nonnulls(m.title, m.owner, m.row_key) > 0 or m.cycle > 0 or m.attempt > 1
+    or exists (select from ingestion.message_bodies where message_id = m.message_id)
+    or exists (select from ingestion.follow_ups where parent_id = m.message_id))`;
+
+/** Finds messages that may belong to a group without being stored under it: they have no group yet, or their body contains its key. */
+export const findNearGroup = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
+  scan(
+    pool,
+    `select message_id from ingestion.messages m left join ingestion.message_bodies b using (message_id)
+      where kind = any ($1) and case when group_key is null then ${MAY_HAVE_CONTENT} else group_key <> $2 and position($3 in b.body) > 0 end`,
+    [kinds, group, Buffer.from(group)],
+  );
+
+const descendsFrom = (group: string) =>
+  `deleted_groups && array(select ${hashOfGroup('name', group)} from unnest($1::text[]) as name)`;
+
+/** Finds the follow-ups of the messages of a group that retention has deleted. */
+export const findOrphans = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
+  scan(pool, `select message_id from ingestion.follow_ups where ${descendsFrom('$2::text')}`, [kinds, group]);
+
+/** Finds the follow-ups that may descend from any group of these kinds: their deleted ancestors had no group, or release 1.3.0 has deleted them. */
+export const findUntraceable = (pool: Pool, kinds: readonly string[]): Promise<string[]> =>
+  scan(
+    pool,
+    `select message_id from ingestion.follow_ups f join ingestion.messages m using (message_id)
+      where (${descendsFrom('null')}
+             or (parent_id is distinct from deleted_ancestors[1] and not exists (select from ingestion.messages where message_id = f.parent_id)))
+        and ${MAY_HAVE_CONTENT}`,
+    [kinds],
+  );
 
 /** Finds source rows without asking their source. `key` has the values of the primary key. */
 export const findByRowKey = (pool: Pool, kinds: readonly string[], key: readonly string[]): Promise<string[]> =>

@@ -1,6 +1,7 @@
 // The statements of retention. They read ranges of pages, because an index on the time of a message would slow down every insert.
 import { PRIMARY_LANE } from '../../../messages/lanes.ts';
 import { type PoolClient, rowsOf } from '../../pool.ts';
+import { RELINK_FOLLOW_UPS } from '../erasure/lineage.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { IS_EDITED } from '../verifications.ts';
 import { HORIZON } from './horizons.ts';
@@ -75,6 +76,8 @@ const IS_OLD_MESSAGE = `
   m.changed_at < ${ago(AGE_OF_MESSAGE)}
   and not exists (select from horizons h where h.lane = coalesce(r.lane, '${PRIMARY_LANE}') and h.source in ('', m.source) and h.at <= m.changed_at)
   and (m.lane is null or not exists (select from ingestion.line e where e.message_id = m.message_id offset 0))
+  and (m.version is null or not exists (
+        select from ingestion.message_bodies b where b.message_id = m.message_id and b.late_attempt_at >= ${ago('r.deleted')} offset 0))
   -- The first message of an idempotency key is the only way to find its latest one.
   and (m.reused_as is null or not exists (select from ingestion.messages n where n.message_id = m.reused_as offset 0))`;
 
@@ -85,6 +88,7 @@ const STATEMENTS: Record<Part, string> = {
     ${deleteWhere('messages', 'm', IS_OLD_MESSAGE, 'left join rules r using (kind)')},
     its_acts as (delete from ingestion.acts where message_id = any (array(select message_id from gone)) returning operation),
     ${blankEdits('its_acts')}, ${WITH_MESSAGE.join(', ')},
+    ${RELINK_FOLLOW_UPS},
     counted as (
       select kind, source, state, case when state = 'stored' then attempt end as attempt, reason, operation, count(*) as messages
         from gone group by 1, 2, 3, 4, 5, 6

@@ -61,6 +61,11 @@ export const takeStep = (pool: Pool, { id, interval, rules }: Pass): Promise<Ste
     return times && { ...times, deleted: { part, rows } };
   });
 
+/** Waits for a running step, and prevents others until the end of the transaction. */
+export async function holdRetention(client: PoolClient): Promise<void> {
+  await client.query('select pg_advisory_xact_lock_shared(hashtextextended($1, 0))', [LOCK]);
+}
+
 /** Makes the next step due now, even if it begins a new pass. */
 export async function resumePass(pool: Pool, { id }: Pass): Promise<void> {
   await pool.query('update ingestion.retention set due_at = now() where rules = $1', [id]);

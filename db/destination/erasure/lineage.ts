@@ -1,0 +1,44 @@
+// SQL for what a follow-up descends from. Retention saves this in its link when it deletes an ancestor.
+
+/** A chain of follow-ups can be endless, so a link keeps only this many ancestors and groups from each of its ends. */
+const KEPT_PER_END = 50;
+
+/** A null `group` stands for the messages of a kind that had no groups. */
+export const hashOfGroup = (kind: string, group: string): string =>
+  `md5(json_build_array(${kind}, ${group})::text)::uuid`;
+
+/** Whether a message descends from a source row. Keys that are used again can form a loop, which `union` ends. */
+export const followsRow = (messageId: string): string => `exists (
+  with recursive up as (
+    select parent_id, follows_row from ingestion.follow_ups where message_id = ${messageId}
+     union select above.parent_id, above.follows_row from up join ingestion.follow_ups above on above.message_id = up.parent_id
+  )
+  select from up where follows_row or (select version is not null from ingestion.messages where message_id = up.parent_id))`;
+
+const endsOf = (list: string) => `(
+  select a[:${KEPT_PER_END}] || a[greatest(${KEPT_PER_END}, cardinality(a) - ${KEPT_PER_END}) + 1:] from (select ${list} as a offset 0) whole)`;
+const distinct = (list: string) =>
+  `array(select id from unnest(${list}) with ordinality as u (id, n) group by id order by min(n))`;
+const isGone = (messageId: string) => `(${messageId} in (select message_id from gone))`;
+
+/** Common table expressions for a statement that deletes the messages `gone`. They visit each link once, from the top of its chain. */
+export const RELINK_FOLLOW_UPS = `
+  lineage as (
+    with recursive down as (
+      select message_id, coalesce(parent_id, message_id) as parent_id, deleted_ancestors, deleted_groups, follows_row, true as is_gone
+        from (select distinct parent_id as message_id from ingestion.follow_ups where parent_id = any (array(select message_id from gone))) parents
+        left join ingestion.follow_ups using (message_id) where ${isGone('parent_id')} is not true
+       union all
+      select f.message_id, d.parent_id, ${endsOf('d.deleted_ancestors || d.message_id || f.deleted_ancestors')},
+             ${endsOf(distinct(`d.deleted_groups || ${hashOfGroup('p.kind', 'p.group_key')} || f.deleted_groups`))},
+             d.follows_row or p.version is not null or f.follows_row, ${isGone('f.message_id')}
+        from down d, lateral (select * from ingestion.messages where message_id = d.message_id offset 0) p,
+             lateral (select * from ingestion.follow_ups where parent_id = d.message_id offset 0) f
+       where d.is_gone
+    )
+    select * from down where not is_gone
+  ), relinked as (
+    update ingestion.follow_ups f
+       set parent_id = l.parent_id, deleted_ancestors = l.deleted_ancestors, deleted_groups = l.deleted_groups, follows_row = l.follows_row
+      from lineage l where f.message_id = l.message_id
+  )`;
