@@ -13,7 +13,7 @@ const SLOW = [
   // They mostly wait for periodic work or for a timeout.
   'test/{erasure,overview,prefix,retention}.integration.test.ts',
   'apis/{source/trouble,web/balance/balance,web/dead-letters/worker,web/totals/totals}.integration.test.ts',
-  '{consumer/connections,consumer/descriptions,consumer/line/pump,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
+  '{consumer/connections,consumer/descriptions,consumer/line/pump,consumer/other-kinds,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
   // They try long random sequences.
   '{apis/web/any-request,db/attached/attached,test/search-index}.integration.test.ts',
 ];

@@ -1,5 +1,6 @@
 import pLimit from 'p-limit';
 import { readMessages, withLargeBody } from '../db/destination/messages.ts';
+import { contentOf, mayNeedOtherKind } from '../messages/content.ts';
 import type { Attempt, KeptMessage, Message } from '../messages/message.ts';
 import { recordLastAttempts } from '../messages/record.ts';
 import { type PublishContext, recordAttempts } from './after-settling.ts';
@@ -12,6 +13,7 @@ import { checkRedeliveries, checkUnsettled, isMirrored, noteStart } from './late
 import { type AcceptContext, createAccept, isForLine } from './line/accept.ts';
 import type { Leases } from './line/leases.ts';
 import type { Events } from './observers/events.ts';
+import { createOtherKinds } from './other-kinds.ts';
 import type { SettleContext } from './settle.ts';
 import { recordBeforeNewCycle } from './supersede.ts';
 import type { Tables } from './tables.ts';
@@ -44,6 +46,7 @@ const LARGEST_READ_AHEAD = 32 * 1024;
  */
 export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 'start' | 'holdGroup'>) {
   const { pool, hold, kinds, lanes, tables, events, claims, cutOff } = context;
+  const otherKinds = createOtherKinds(context, context.lane.name);
   const runWithBody = createHandlers({ ...context, startLease: leases.start });
   /** Reading one large body at a time keeps the order, and leaves the pool to the commits. */
   const inOrder = pLimit(1);
@@ -100,23 +103,44 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
     return withPublications(recordAttempts(moved, context), { settled, others });
   }
 
+  /** Takes the messages out of `run` whose kinds only other consumers have, and resolves with those that are done here. */
+  async function passOn(verdicts: Verdicts, messages: readonly Named[]): Promise<Message[]> {
+    await otherKinds.refreshFor(verdicts.run);
+    const passed: Message[] = [];
+    for (const message of verdicts.run) {
+      if (!otherKinds.has(message.kind)) continue;
+      // Reading a row adds its kind if a pattern matches its table.
+      const content = contentOf(await hold(() => withLargeBody(pool, message)), kinds);
+      if (otherKinds.has(message.kind) && mayNeedOtherKind(content)) passed.push(message);
+    }
+    if (passed.length === 0) return [];
+    verdicts.run = verdicts.run.filter((message) => !passed.includes(message));
+    const named = new Map(messages.map((one) => [one.messageId, one]));
+    const missed = await otherKinds.passOn(passed, ({ messageId }) => named.get(messageId)?.redelivered === true);
+    verdicts.claimed.push(...missed.flatMap(({ messageId }) => named.get(messageId) ?? []));
+    return passed.filter((message) => !missed.includes(message));
+  }
+
   return {
+    otherKinds,
+
     /**
      * Reads the rows of messages and judges them. A foreign ticket or a lapsed lease can arrive while a crashed consumer's attempt is known only to its row,
      * which the next attempt overwrites. So that attempt is recorded before this resolves.
      */
-    async examine(messages: readonly Named[]): Promise<Omit<Verdicts, 'unrecorded'>> {
+    async examine(messages: readonly Named[]): Promise<Omit<Verdicts, 'unrecorded'> & { passedOn: Message[] }> {
       const messageIds = messages.map(({ messageId }) => messageId);
       const expected = messages.filter(probablyHasRow).length;
       const isClaimed = claims && (await hold(() => claims.read()));
       const rows = await hold(() => readMessages(pool, messageIds, expected, LARGEST_READ_AHEAD));
       for (const { messageId, members } of messages)
-        if (rows.get(messageId)?.reason === 'canceled') await replaceIfNewer(members, context);
+        if (rows.get(messageId)?.reason === 'canceled') await replaceIfNewer(members, context, otherKinds);
       await checkRedeliveries(messages, rows, context);
       const verdicts = judge(messages, rows, (message) => isForLine(message, kinds, lanes), isClaimed);
       if (verdicts.unrecorded.length > 0) await recordLastAttempts(verdicts.unrecorded, context);
+      const passedOn = await passOn(verdicts, messages);
       await hold(() => tables.prepare(verdicts.run));
-      return verdicts;
+      return { ...verdicts, passedOn };
     },
 
     /** Takes the verdict `accept`. Resolves with the IDs of the messages that have to be judged again. */

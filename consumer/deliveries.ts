@@ -1,6 +1,6 @@
 import type { ConsumeMessage } from 'amqplib';
 import { claimedMessageId, claimedSource, fieldsOf, idOfBytes, MOST_IN_LIST, parseBody } from '../messages/body.ts';
-import { digestOf, FILTERED, readContent } from '../messages/content.ts';
+import { digestOf, FILTERED, mayNeedOtherKind, readContent } from '../messages/content.ts';
 import { type Arrived, type Content, type Message, newMessage, type Version } from '../messages/message.ts';
 import { storableText, textOf } from '../messages/failure.ts';
 import { writeJson } from '../messages/json.ts';
@@ -46,11 +46,16 @@ export interface Delivery<Raw = ConsumeMessage> {
 /**
  * Reads a delivery: a ticket, a message, or a list of messages. Never throws. An unreadable delivery is stored as a single message
  * whose ID is the hash of its bytes. The ID that it claims is ignored, so it cannot affect another message. `sources` are the RabbitMQ users
- * whose messages may bring new versions. The broker guarantees the user ID of a message.
+ * whose messages may bring new versions. The broker guarantees the user ID of a message. A message whose kind `isForOthers` keeps its ID.
  */
-export function readDelivery(raw: ConsumeMessage, kinds: Kinds, sources: ReadonlySet<unknown> = NOBODY): Delivery {
+export function readDelivery(
+  raw: ConsumeMessage,
+  kinds: Kinds,
+  sources: ReadonlySet<unknown> = NOBODY,
+  isForOthers?: (kind: string) => boolean,
+): Delivery {
   const redelivered = raw.fields.redelivered || replacesRedelivery(raw, sources);
-  const members = readMembers(raw, kinds, sources);
+  const members = readMembers(raw, kinds, sources, isForOthers);
   if (!Array.isArray(members)) return { raw, redelivered, members: [], description: members };
   // Anyone can set the header of a ticket.
   if (redelivered) for (const member of members) member.mayHaveRun = raw.fields.redelivered || !member.isForeign;
@@ -71,6 +76,7 @@ function readMembers(
   { content: body, properties }: ConsumeMessage,
   kinds: Kinds,
   sources: ReadonlySet<unknown>,
+  isForOthers?: (kind: string) => boolean,
 ): Member[] | SentDescription {
   const { type, headers, messageId, userId } = properties as {
     type?: unknown;
@@ -87,6 +93,7 @@ function readMembers(
   const named = typeof type === 'string' ? storableText(type) : '';
   // A message that arrives under an alias gets the current name.
   const kind = named === TICKET_TYPE ? named : ((named ? kinds.get(named) : primaryKindOf(kinds))?.name ?? named);
+  const isPassedOn = isForOthers?.(kind) === true;
   let parsed: unknown;
   try {
     parsed = parseBody(body);
@@ -106,7 +113,7 @@ function readMembers(
     const ids = list.map(claimedMessageId);
     if (list.length > 0 && list.length <= MOST_IN_LIST && !ids.includes(undefined)) {
       return list.map((one, n) =>
-        readMember(ids[n], kind, one, () => Buffer.from(writeJson(one)), traceparent, kinds, version),
+        readMember(ids[n], kind, one, () => Buffer.from(writeJson(one)), traceparent, kinds, version, isPassedOn),
       );
     }
     return [
@@ -116,7 +123,7 @@ function readMembers(
   const claimed = claimedMessageId(parsed);
   if (claimed !== undefined && messageId !== undefined && messageId !== claimed)
     return [unreadable(kind, parsed, body, 'the message_id in the body differs from the message_id property')];
-  const member = readMember(claimed, kind, parsed, () => body, traceparent, kinds, version);
+  const member = readMember(claimed, kind, parsed, () => body, traceparent, kinds, version, isPassedOn);
   member.issued = readCount(headers, HEADERS.issued);
   return [member];
 }
@@ -132,24 +139,27 @@ function readMember(
   traceparent: string | undefined,
   kinds: Kinds,
   version: ReadVersion,
+  isPassedOn: boolean,
 ): Member {
   if (messageId === undefined)
     return unreadable(kind, parsed, body(), 'message_id is missing or not a UUID in lower case');
   const isVersion = version.number > 0;
   const content = readContent(kind, parsed, kinds, isVersion);
   // An unreadable version keeps its ID, so that the corrected row replaces it.
-  if ('unreadable' in content && !isVersion) return unreadable(kind, parsed, body(), content.unreadable);
-  const known = isVersion ? versionOf(version, parsed, content) : undefined;
+  if ('unreadable' in content && !isVersion && !(isPassedOn && mayNeedOtherKind(content)))
+    return unreadable(kind, parsed, body(), content.unreadable);
+  const isDeletion = 'deletion' in content || (isPassedOn && typeof fieldsOf(parsed).deleted === 'string');
+  const known = isVersion ? versionOf(version, parsed, isDeletion) : undefined;
   return memberOf({ messageId, kind, source: sourceOf(parsed), traceparent, body, version: known }, content);
 }
 
-function versionOf({ number, isWalk, rerun }: ReadVersion, parsed: unknown, content: Content): Version {
+function versionOf({ number, isWalk, rerun }: ReadVersion, parsed: unknown, isDeletion: boolean): Version {
   const fields = fieldsOf(parsed);
   return {
     number,
     isWalk,
     rerun,
-    digest: 'deletion' in content ? (fields.filtered === true ? FILTERED : undefined) : digestOf(fields),
+    digest: isDeletion ? (fields.filtered === true ? FILTERED : undefined) : digestOf(fields),
     key: fields.key === undefined ? undefined : JSON.stringify(fields.key),
   };
 }

@@ -12,7 +12,7 @@ export interface NewerVersion {
 export interface Verdicts {
   /** Messages whose next attempt has to run. */
   run: Message[];
-  /** Messages whose next attempt is already running. They have to be judged again later. */
+  /** Messages whose next attempt is already running, or that another process has just inserted. They have to be judged again later. */
   claimed: Named[];
   /** Messages that have moved on. The consumer that moved them may have crashed before it published what follows. */
   finish: KeptMessage[];
@@ -101,6 +101,7 @@ export function judge(
     const continued = members.find(({ cycle, attempt }) => cycle === row.cycle && attempt === row.attempt);
     if (row.state === 'waiting' && continued && (isDue || !redelivered)) {
       if (isDue) runOrAccept(row, named);
+      else if (row.attempt === 0 && isForLine(row)) verdicts.accept.push(row);
       else verdicts.early.push(row);
       if (continued.isForeign && row.attempt > 0) verdicts.unrecorded.push(row);
     } else if (redelivered && members.length > 0) verdicts.finish.push(withBody(row, arrived));

@@ -102,7 +102,11 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   /** This is separate from the loop, whose variables would keep the messages in memory until the next deliveries arrive. */
   async function receive(raw: readonly ConsumeMessage[]): Promise<void> {
-    const deliveries = raw.map((delivery) => pump.withoutLeased(readDelivery(delivery, kinds, given.trust.sources)));
+    const { otherKinds } = attempts;
+    await otherKinds.refreshFor(raw);
+    const deliveries = raw.map((delivery) =>
+      pump.withoutLeased(readDelivery(delivery, kinds, given.trust.sources, otherKinds.has)),
+    );
     const descriptions = deliveries.flatMap(({ description }) => description ?? []);
     if (descriptions.length > 0) await hold(() => tables.receive(descriptions));
     subscription.acknowledge(deliveries.flatMap((one) => (one.members.length === 0 ? one.raw : [])));
@@ -110,7 +114,8 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   }
 
   async function judgeAndStart(messages: readonly Named[]): Promise<void> {
-    const { run, claimed, finish, early, newer, accept, bells, stale, unknown } = await attempts.examine(messages);
+    const { run, claimed, finish, early, newer, accept, bells, stale, unknown, passedOn } =
+      await attempts.examine(messages);
     deferred.push(...claimed.filter(({ messageId }) => !isReturned(messageId)));
     done(claimed.map(idOf).filter(isReturned));
     const isHere = (message: Message) => isLeased(message) || lanes.of(message.kind) === lane.name;
@@ -133,7 +138,8 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
       done(unknown);
     }
     for (const { placement } of [...bells, ...finish]) if (placement) given.bells.ring(placement.lane);
-    done(bells.map(idOf));
+    if (passedOn.some((one) => isLeased(one) && attempts.otherKinds.get(one.kind)?.isServed)) pump.yieldToOthers();
+    done([...bells, ...passedOn].map(idOf));
     if (here.length > 0) events.received(here);
     gate.add(here);
     if (accept.length > 0) await acceptIntoLine(accept);

@@ -93,6 +93,10 @@ function kindOfBody(
   return typeof target === 'object' ? target.kind : (target ?? unknown);
 }
 
+/** Whether a consumer with more kinds might be able to read a message that this one cannot. None accepts a copy from an untrusted sender. */
+export const mayNeedOtherKind = (content: Content): boolean =>
+  'unreadable' in content && content.unreadable !== UNTRUSTED;
+
 /** Parses the body of a message once, and returns its content. Never throws. */
 export const contentOf = (message: Message, kinds: Kinds): Content => (message.content ??= readKept(message, kinds));
 

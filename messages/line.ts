@@ -10,6 +10,9 @@ export const isScheduled = (placement: Placement | undefined): boolean => (place
 /** Such messages have no order, and the limits of a group do not apply to them. */
 export const NO_GROUP = '';
 
+/** A placement with this lane only sets the due time of a new row, which stays outside the line. */
+export const NO_LANE = '';
+
 /** In bytes. */
 const LONGEST_KEY = 255;
 

@@ -17,12 +17,14 @@ import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { readDelivery } from '../deliveries.ts';
 import type { SharedContext } from '../lane.ts';
 import { bellsFor } from '../line/bells.ts';
+import { type OtherKinds, placeUnread } from '../other-kinds.ts';
 import type { OutageHold } from '../outage/hold.ts';
 import { copyInLane } from '../quarantine/suspects.ts';
 
 export interface IntakeContext extends Pick<SharedContext, 'kinds' | 'lanes' | 'trust' | 'pool' | 'logger'> {
   hold: OutageHold;
   publish: Publish;
+  otherKinds: OtherKinds;
   /** Called with the kind of each readable message that continues without an order. */
   onUnordered: (kind: string) => void;
 }
@@ -32,7 +34,7 @@ export interface IntakeContext extends Pick<SharedContext, 'kinds' | 'lanes' | '
  * lane, where an invalid message becomes a dead letter like any other. The accepted messages of that copy only ring the bell.
  */
 export async function acceptDeliveries(raws: readonly ConsumeMessage[], context: IntakeContext): Promise<void> {
-  const { kinds, lanes, trust, publish, pool, hold } = context;
+  const { kinds, lanes, trust, publish, pool, hold, otherKinds } = context;
   for (const { properties, content } of raws) {
     const heartbeat = properties.type === TICKET_TYPE && trust.sources.has(properties.userId) && heartbeatIn(content);
     if (heartbeat) await hold(() => noteHeartbeat(pool, heartbeat));
@@ -43,18 +45,22 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
     .flatMap(partsOf)
     .map((raw) => ({
       raw,
-      messages: readDelivery(raw, kinds, trust.sources).members.flatMap(({ message }) => message ?? []),
+      messages: readDelivery(raw, kinds, trust.sources, otherKinds.has).members.flatMap(({ message }) => message ?? []),
     }));
   const placed = deliveries.flatMap(({ messages }) => messages.filter((message) => place(message, context)));
-  const accepted = await insertInOrder(placed, context);
+  const { accepted, inserted } = await insertInOrder(placed, context);
+  // A duplicate needs no second ticket. If a crash has prevented the first one, the sweeper finds the message.
+  const passedOn = placed.filter(({ kind, messageId }) => otherKinds.has(kind) && inserted.has(messageId));
+  if (passedOn.length > 0) await otherKinds.sendTickets(passedOn);
   await publish(
     deliveries.flatMap(({ raw, messages }) => {
       const left = messages.find((message) => !accepted.has(message));
       return left ? copyInLane(raw, { lane: laneOf(lanes.of(left.kind)), trust }) : [];
     }),
   );
+  const inLine = [...accepted].filter(({ kind }) => !otherKinds.has(kind));
   // A lost bell costs a second, so nothing waits for these. During a memory alarm, the intake queue has to keep shrinking.
-  publish(bellsFor(accepted, trust.user)).catch(() => undefined);
+  publish(bellsFor(inLine, trust.user)).catch(() => undefined);
 }
 
 /** Splits a list whose messages have different kinds into a delivery for each. */
@@ -77,7 +83,11 @@ const isType = (type: unknown): type is string =>
   typeof type === 'string' && type !== TICKET_TYPE && Buffer.byteLength(type) <= 255;
 
 /** Gives a message its placement, and returns whether it has one. Only a lane compares the versions of a row. */
-function place(message: Message, { kinds, lanes, onUnordered }: IntakeContext): boolean {
+function place(message: Message, { kinds, lanes, otherKinds, onUnordered }: IntakeContext): boolean {
+  if (otherKinds.has(message.kind) && !message.version) {
+    message.placement = placeUnread(message);
+    return true;
+  }
   const content = contentOf(message, kinds);
   if (!('message' in content)) return false;
   message.placement = message.version ? undefined : placementOf(content, lanes, content.sendAt);
@@ -85,15 +95,16 @@ function place(message: Message, { kinds, lanes, onUnordered }: IntakeContext): 
   return message.placement !== undefined;
 }
 
-/** Resolves with the messages that are in the destination now. A refused one does not stop those behind it. */
-async function insertInOrder(messages: Message[], { pool, hold, logger }: IntakeContext): Promise<Set<Message>> {
+/** Resolves with the messages that are in the destination now, and the IDs of the new ones. A refused one does not stop those behind it. */
+async function insertInOrder(messages: Message[], { pool, hold, logger }: IntakeContext) {
+  const inserted = new Set<string>();
   const insert = async (some: readonly Message[]) => {
-    await hold(() => insertAllWaiting(pool, some));
+    for (const messageId of await hold(() => insertAllWaiting(pool, some))) inserted.add(messageId);
   };
   const accepted = new Set(messages);
   for (const { item, reason } of await isolateRefused(messages, insert, refusalOf)) {
     accepted.delete(item);
     logger.warn({ messageId: item.messageId, reason }, 'the destination refuses a message, which loses its place');
   }
-  return accepted;
+  return { accepted, inserted };
 }

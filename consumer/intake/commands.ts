@@ -34,7 +34,7 @@ export async function acceptWithCommands(raws: readonly ConsumeMessage[], contex
 
 /** A message that replaces a canceled one gets its place behind those that are ahead of it in the queue. */
 async function acceptMessages(raws: readonly ConsumeMessage[], context: CommandsContext): Promise<void> {
-  const { pool, hold, kinds, trust } = context;
+  const { pool, hold, kinds, trust, otherKinds } = context;
   // Only a message that says when it was issued can replace another one.
   const ids = raws.map(({ properties }) =>
     readCount(properties.headers, HEADERS.issued) > 0
@@ -47,10 +47,11 @@ async function acceptMessages(raws: readonly ConsumeMessage[], context: Commands
   for (const [n, raw] of raws.entries()) {
     if (!canceled?.has(ids[n])) continue;
     if (n > next) await acceptDeliveries(raws.slice(next, n), context);
-    const { members } = readDelivery(raw, kinds, trust.sources);
+    const { members } = readDelivery(raw, kinds, trust.sources, otherKinds.has);
     await replaceIfNewer(
       members.filter(({ messageId }) => messageId === ids[n]),
       context,
+      otherKinds,
     );
     next = n;
   }
@@ -63,7 +64,10 @@ async function carryOut(command: Command, raw: ConsumeMessage, context: Commands
   const actor = `system:${storableText(command.system)}`;
   const issued = readCount(raw.properties.headers, HEADERS.issued) || undefined;
   const act = command.command === 'cancel' ? cancelMessage : runMessageNow;
-  const outcome = await context.hold<string>(() => act(messageId, actor, context, issued));
+  const { otherKinds } = context;
+  if (act === runMessageNow) await otherKinds.refresh();
+  const lanes = { of: (kind: string) => otherKinds.get(kind)?.lane ?? context.lanes.of(kind) };
+  const outcome = await context.hold<string>(() => act(messageId, actor, { ...context, lanes }, issued));
 
   const { replyTo, correlationId } = raw.properties as { replyTo?: unknown; correlationId?: unknown };
   // Any other address would let the sender publish to our queues as the consumer's user.

@@ -10,12 +10,16 @@ import { intakeQueue, intakeTopology, orderedKey, realName } from '../../rabbitm
 import { follow, pause } from '../../runtime/abort.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
 import { publishContextOf, type SharedContext } from '../lane.ts';
+import { createOtherKinds } from '../other-kinds.ts';
 import type { OutageHold } from '../outage/hold.ts';
-import type { IntakeContext } from './accept.ts';
+import { type IntakeContext, partsOf } from './accept.ts';
 import { acceptWithCommands, type CommandsContext, createReplier } from './commands.ts';
 
 /** Milliseconds between looks at a queue that delivers nothing. */
 const LOOK_INTERVAL = 10_000;
+
+/** Milliseconds until a consumer that has left a queue to the others subscribes again. */
+const STEP_BACK = 1_000;
 
 type Context = SharedContext & { hold: OutageHold; stop: AbortSignal; onSettled: () => void };
 
@@ -66,7 +70,14 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
     openConnection(broker.url, { ...rabbitmq, name: `consumer: replies of ${name}` }),
   );
   closers.push(`replies of the intake of ${name}`, close);
-  const accepting = { ...publishContextOf(context, cutOff), ...context, reply, onUnordered: createWarning(context) };
+  const publishing = { ...publishContextOf(context, cutOff), ...context };
+  const accepting = {
+    ...publishing,
+    lane: name,
+    otherKinds: createOtherKinds(publishing),
+    reply,
+    onUnordered: createWarning(context),
+  };
   const depth = () => readQueueDepth(connection, queue);
   return async () => {
     for (;;) {
@@ -76,8 +87,9 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
         // The next consumer takes over at once, while the lanes of this one finish their work.
         await subscription.close();
       }
+      await pause(STEP_BACK, stop);
       if (stop.aborted) return;
-      logger.debug(`messages wait in ${realName(connection, queue)}, and none arrive: subscribing again`);
+      logger.debug(`messages wait in ${realName(connection, queue)}: subscribing again`);
       subscription = await subscribeInOrder(connection, queue, stop);
     }
   };
@@ -86,11 +98,12 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
 /**
  * Resolves when the subscription is stopped, or if the queue has a backlog that does not shrink while nothing arrives. RabbitMQ 4.3 can be left
  * without an active consumer until one subscribes again. A consumer on standby cannot tell that from a busy queue, and loses nothing by leaving.
+ * It also leaves if another consumer of the queue has an ordered kind that this one lacks, because only that one can keep the order.
  */
 async function consumeUntilStalled(
   subscription: OrderedSubscription,
   readDepth: () => Promise<number | undefined>,
-  context: CommandsContext & Pick<Context, 'onSettled'>,
+  context: CommandsContext & Pick<Context, 'onSettled'> & { lane: string },
 ): Promise<void> {
   const done = new AbortController();
   /** The backlog at the last look. It is 0 if something has arrived since. */
@@ -109,6 +122,10 @@ async function consumeUntilStalled(
   try {
     for (let batch = await subscription.next(); batch.length > 0; batch = await subscription.next()) {
       isBusy = true;
+      const parts = batch.flatMap(partsOf);
+      await context.otherKinds.refreshFor(parts);
+      const others = parts.flatMap(({ properties }) => context.otherKinds.get(properties.type) ?? []);
+      if (others.some(({ lane, ordered, isServed }) => lane === context.lane && ordered && isServed)) return;
       await acceptWithCommands(batch, context);
       subscription.acknowledge(batch);
       context.onSettled();

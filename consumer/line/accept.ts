@@ -32,10 +32,15 @@ export function isForLine(message: Message, kinds: Kinds, lanes: Lanes): boolean
     return placementOf(content, lanes, sendTimeOf(content)) !== undefined;
   }
   const kind = kinds.get(message.kind);
-  if (!kind || !usesLine(kind, lanes)) return false;
+  if (!kind) return false;
+  // A consumer that lacks the kind stores a scheduled message outside the line.
+  if (!usesLine(kind, lanes))
+    return isBeforeFirstAttempt(message) && sendTimeOf(contentOf(message, kinds)) !== undefined;
   return message.largeBytes !== undefined || 'kind' in contentOf(message, kinds);
 }
 
+/** Large bodies have not been read. Their messages stay outside the line, and tickets bring them back when they are due. */
+const isBeforeFirstAttempt = ({ attempt, largeBytes }: Message) => attempt === 0 && largeBytes === undefined;
 const sendTimeOf = (content: ReturnType<typeof contentOf>) => ('message' in content ? content.sendAt : undefined);
 
 /**
@@ -50,7 +55,7 @@ export function createAccept(context: AcceptContext) {
     // Large bodies are read one at a time, and freed at once.
     const whole = message.largeBytes === undefined ? message : await hold(() => withLargeBody(pool, message));
     const content = contentOf(whole, kinds);
-    const at = message.state === 'new' ? sendTimeOf(content) : undefined;
+    const at = message.attempt === 0 ? sendTimeOf(content) : undefined;
     return { ...message, placement: placeInLine(message.kind, content, lanes, at) };
   }
 

@@ -8,7 +8,7 @@ import type { Delivery } from '../deliveries.ts';
 import type { Gate } from '../gate.ts';
 import type { OutageHold } from '../outage/hold.ts';
 import type { Bells } from './bells.ts';
-import type { LeaseKeeper } from './keeper.ts';
+import { type LeaseKeeper, POLL_INTERVAL } from './keeper.ts';
 import { createLeases, type Held } from './leases.ts';
 import { handOver, isSuspect, type SuspectsContext } from './suspects.ts';
 
@@ -57,6 +57,7 @@ export function createPump(context: PumpContext, { gate, activities, receive, do
   /** While a lane ends, it only renews and ends the leases that it has. */
   let isStopping = false;
   let alarm: NodeJS.Timeout | undefined;
+  let noAlarmUntil = 0;
 
   function room(): number {
     if (isBlocked()) return 0;
@@ -100,7 +101,8 @@ export function createPump(context: PumpContext, { gate, activities, receive, do
       return;
     }
     if (wakeIn === 0) hasRung = true;
-    else if (wakeIn !== undefined && wakeIn < LONGEST_SLEEP) alarm = setTimeout(ring, Math.ceil(wakeIn));
+    else if (wakeIn !== undefined && wakeIn < LONGEST_SLEEP)
+      alarm = setTimeout(ring, Math.ceil(Math.max(wakeIn, noAlarmUntil - performance.now())));
     const suspects = granted.filter(isSuspect);
     if (suspects.length > 0) activities.run(handOver(suspects, context));
     if (suspects.length < granted.length) activities.run(deliver(granted.filter((lease) => !isSuspect(lease))));
@@ -130,6 +132,8 @@ export function createPump(context: PumpContext, { gate, activities, receive, do
   return {
     leases,
     giveBack,
+    /** Call it after postponing messages for other consumers. Otherwise, the timer of this one would take them again before those poll. */
+    yieldToOthers: (): void => void (noAlarmUntil = performance.now() + 3 * POLL_INTERVAL),
     /** The number of leases in the pipeline. */
     size: (): number => open,
     /** Call it when the gate may have room, or leased messages that will not start. */

@@ -80,7 +80,9 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
   };
 
   async function processDelivery(raw: ConsumeMessage): Promise<boolean> {
-    const delivery = await suspects.takeOver(readDelivery(originalOf(raw, trust), kinds, trust.sources));
+    const original = originalOf(raw, trust);
+    await attempts.otherKinds.refreshFor([original]);
+    const delivery = await suspects.takeOver(readDelivery(original, kinds, trust.sources, attempts.otherKinds.has));
     const { description } = delivery;
     if (description) {
       await context.hold(() => context.tables.receive([description]));

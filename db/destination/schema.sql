@@ -404,6 +404,11 @@ CREATE TABLE ingestion.horizons (
   CONSTRAINT horizons_pkey PRIMARY KEY (lane, source)
 );
 
+CREATE TABLE ingestion.kinds (
+  name text NOT NULL, lane text NOT NULL, ordered boolean NOT NULL, served_at timestamp with time zone,
+  CONSTRAINT kinds_pkey PRIMARY KEY (name)
+);
+
 CREATE TABLE ingestion.lane_holds (
   lane text NOT NULL, consumer text NOT NULL, service text NOT NULL, since timestamp with time zone NOT NULL,
   seen_at timestamp with time zone NOT NULL DEFAULT now(),

@@ -4,6 +4,7 @@ import { causeKey } from '../../../messages/cause.ts';
 import { titleOf } from '../../../messages/content.ts';
 import { escapeUnicode } from '../../../messages/failure.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
+import { NO_LANE } from '../../../messages/line.ts';
 import type { Message, Placement } from '../../../messages/message.ts';
 import { type RecordContext, recordLastAttempts } from '../../../messages/record.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
@@ -99,6 +100,14 @@ export function replaceCanceled(
   issued: number,
   { lane, group, at }: Placement,
 ): Promise<boolean> {
-  const values = [messageId, issued, kind, body(), traceparent, lane, group, at];
+  const values = [
+    messageId,
+    issued,
+    kind,
+    body(),
+    traceparent,
+    ...(lane === NO_LANE ? [null, null] : [lane, group]),
+    at,
+  ];
   return outcomeOf(pool, 'ingestion.replace_canceled($1, $2, $3, $4, $5, $6, $7, $8)', values);
 }

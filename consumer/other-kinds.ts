@@ -1,0 +1,121 @@
+// During a rolling deploy, a consumer receives messages of kinds that only other consumers have. It can neither validate nor group them, so
+// they wait in the destination without using up attempts, and a ticket takes them to their lane.
+import type { ConsumeMessage } from 'amqplib';
+import { CONFIRM_INTERVAL, readKinds, type RegisteredKind, registerKinds } from '../db/destination/kinds.ts';
+import { insertAllWaiting, postponeMessages } from '../db/destination/messages.ts';
+import type { Pool } from '../db/pool.ts';
+import { fieldsOf, parsedOf } from '../messages/body.ts';
+import { timeIn } from '../messages/later.ts';
+import { NO_GROUP, NO_LANE } from '../messages/line.ts';
+import type { Message, Placement } from '../messages/message.ts';
+import { COMMAND_TYPE } from '../rabbitmq/commands.ts';
+import { HEADERS } from '../rabbitmq/headers.ts';
+import { TICKET_TYPE, ticketsFor } from '../rabbitmq/tickets.ts';
+import { keepRunning } from '../runtime/keep-running.ts';
+import type { Logger } from '../runtime/logger.ts';
+import type { PublishContext } from './after-settling.ts';
+import { createWarningLimit } from './line/warnings.ts';
+import type { OutageHold } from './outage/hold.ts';
+
+/** Milliseconds until a message comes back to a lane that this consumer shares, depending on whether a running consumer has its kind. */
+const DELAYS = { served: 500, unserved: 15_000 };
+
+interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'transport' | 'publish'> {
+  pool: Pool;
+  hold: OutageHold;
+  logger: Logger;
+}
+
+/** `ownLane` is the lane from whose queue the messages come, if any. */
+export function createOtherKinds(context: Context, ownLane?: string) {
+  const { kinds, pool, hold, transport, trust, logger } = context;
+  let registered = new Map<unknown, RegisteredKind>();
+  const mayWarn = createWarningLimit();
+  const isUnknown = (name: unknown) =>
+    typeof name === 'string' && name !== TICKET_TYPE && name !== COMMAND_TYPE && !kinds.get(name);
+  const get = (name: unknown) => (registered.size > 0 && isUnknown(name) ? registered.get(name) : undefined);
+  const delayOf = ({ kind }: Message) => (get(kind)?.isServed ? DELAYS.served : DELAYS.unserved);
+
+  async function refresh(): Promise<void> {
+    registered = new Map((await hold(() => readKinds(pool))).map((kind) => [kind.name, kind]));
+  }
+
+  /** Sends tickets for messages that have rows. With `redelivered`, they replace a redelivery. */
+  async function sendTickets(messages: readonly Message[], redelivered = false): Promise<void> {
+    const due = messages.map((message) => {
+      const { messageId: id, cycle, attempt, kind } = message;
+      const { lane = context.lanes.of(kind), isServed } = get(kind) ?? {};
+      if (!isServed && mayWarn(kind))
+        logger.warn(
+          { kind, lane },
+          'messages wait for a consumer that has their kind. Start one, or add the kind to this config',
+        );
+      return { id, cycle, attempt, lane, dueIn: lane === ownLane ? delayOf(message) : 0 };
+    });
+    // This consumer does not declare their lane. If it is missing, the sweeper of one that does finds the messages.
+    await context.publish(
+      ticketsFor(due, transport, trust.user).map((ticket) => ({
+        ...ticket,
+        mandatory: false,
+        headers: { ...ticket.headers, [HEADERS.redelivered]: Number(redelivered) },
+      })),
+    );
+  }
+
+  return {
+    /** Returns a kind that only other consumers have, as of the last refresh. */
+    get,
+    has: (name: string): boolean => get(name) !== undefined,
+    refresh,
+    /** Refreshes only if the config lacks the kind of one of them. */
+    async refreshFor(arrived: readonly (ConsumeMessage | Message)[]): Promise<void> {
+      if (arrived.some((one) => isUnknown('kind' in one ? one.kind : one.properties.type))) await refresh();
+    },
+    sendTickets,
+    /** Takes messages that would run now. Resolves with those that another process has inserted meanwhile, which have to be judged again. */
+    async passOn(messages: readonly Message[], isRedelivered: (message: Message) => boolean): Promise<Message[]> {
+      const fresh = messages.flatMap((one) => (one.state === 'new' ? { ...one, placement: placeUnread(one) } : []));
+      const inserted = new Set(fresh.length > 0 ? await hold(() => insertAllWaiting(pool, fresh)) : []);
+      const isMissed = ({ state, messageId }: Message) => state === 'new' && !inserted.has(messageId);
+      // The due time keeps the sweeper away from a message with a ticket. A leased one is due after its ticket has woken up another consumer.
+      const dueIn = (message: Message) => (message.placement ? 2 * delayOf(message) : 0);
+      const kept = messages.filter(({ state }) => state !== 'new');
+      for (const delay of new Set(kept.map(dueIn))) {
+        const some = kept.filter((message) => dueIn(message) === delay);
+        await hold(() => postponeMessages(pool, some, delay));
+      }
+      for (const redelivered of [false, true]) {
+        const some = messages.filter((message) => !isMissed(message) && isRedelivered(message) === redelivered);
+        await sendTickets(some, redelivered);
+      }
+      return messages.filter(isMissed);
+    },
+  };
+}
+export type OtherKinds = ReturnType<typeof createOtherKinds>;
+
+/** Keeps only the send time of a message. A consumer that has its kind gives it a place in the line, or refuses it. */
+export function placeUnread({ body }: Message): Placement {
+  const outside = { lane: NO_LANE, group: NO_GROUP };
+  try {
+    return { ...outside, at: timeIn('send_at', fieldsOf(parsedOf(body() ?? Buffer.alloc(0))).send_at) };
+  } catch {
+    return outside;
+  }
+}
+
+/** Registers the kinds of this consumer. Resolves with a function that confirms them until `stop` is aborted, and never rejects. */
+export async function announceKinds(
+  served: readonly string[],
+  { lanes, pool, logger }: Pick<Context, 'lanes' | 'pool' | 'logger'>,
+) {
+  const kindsIn = (lane: string) =>
+    lanes
+      .namesIn(lane)
+      .map((name) => ({ name, lane, ordered: lanes.isOrdered(name) === true, isServed: served.includes(lane) }));
+  const register = () => registerKinds(pool, [...lanes.all.keys()].flatMap(kindsIn));
+  await register();
+  const backoff = { shortest: CONFIRM_INTERVAL, longest: CONFIRM_INTERVAL };
+  const onFailure = (err: unknown) => logger.debug({ err }, 'the kinds could not be confirmed');
+  return (stop: AbortSignal) => keepRunning(register, { stop, backoff, onFailure });
+}
