@@ -1,5 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import pg from 'pg';
+// @ts-expect-error This file has no types.
+import textParsers from 'pg-types/lib/textParsers.js';
 import { ConfigurationError } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/logger.ts';
 import { faultOfLogin, STRAY_PERCENT } from '../runtime/url-login.ts';
@@ -9,13 +11,25 @@ export class TlsError extends Error {
   readonly code = 'TLS_FAILED';
 }
 
+type Parser = (text: string) => unknown;
+
+/** The driver's original parsers. `pg.types` is shared with the application, which may have changed it before it has loaded us. */
+const PARSERS = new Map<number, Parser>();
+(textParsers as { init(add: (oid: number, parse: Parser) => unknown): void }).init((oid, parse) =>
+  PARSERS.set(oid, parse),
+);
+
 type Connected = (error: Error | null, client?: pg.Client) => void;
 
 /**
- * The client for every connection to PostgreSQL. It differs from that of node-postgres in three ways: it accepts `sslrootcert=system`,
+ * The client for every connection to PostgreSQL. It differs from that of node-postgres in four ways: it ignores `pg.types`, it accepts `sslrootcert=system`,
  * `connect` rejects with a `TlsError` if the TLS parameters of the URL have to be changed, and a broken connection never ends the process.
  */
 export class Client extends pg.Client {
+  /** Overrides `pg.defaults.binary`, because our parsers read text. */
+  readonly binary = false;
+  /** See `withApplicationParsers`. */
+  usesApplicationParsers = false;
   readonly #parameters: URLSearchParams;
   readonly #unreadable: Error | undefined;
 
@@ -23,8 +37,14 @@ export class Client extends pg.Client {
     const parameters = new URLSearchParams(/\?([^#]*)/.exec(url)?.[1]);
     const fault = faultOfLogin(url);
     const unreadable = fault ? new ConfigurationError(`the URL of the database ${fault}`) : findUnreadable(parameters);
+    const getTypeParser: pg.CustomTypesConfig['getTypeParser'] = (oid, format): unknown =>
+      this.usesApplicationParsers ? pg.types.getTypeParser(oid, format) : (PARSERS.get(oid) ?? String);
     // node-postgres would throw here, where a pool does not expect it.
-    super({ ...config, connectionString: unreadable ? '' : forDriver(escaped(url), parameters) });
+    super({
+      ...config,
+      types: { getTypeParser },
+      connectionString: unreadable ? '' : forDriver(escaped(url), parameters),
+    });
     this.#parameters = parameters;
     this.#unreadable = unreadable;
     // A listener that a pool or a caller adds comes too late for an error that arrives with the previous response, such as the one that
@@ -47,6 +67,17 @@ export class Client extends pg.Client {
     const done = callback as Connected;
     connecting.then((client) => done(null, client), done);
     return undefined;
+  }
+}
+
+/** Runs statements that users have written. Their results are parsed as on the application's own connections. */
+export async function withApplicationParsers<T>(client: pg.ClientBase, work: () => Promise<T>): Promise<T> {
+  if (!(client instanceof Client)) return work();
+  client.usesApplicationParsers = true;
+  try {
+    return await work();
+  } finally {
+    client.usesApplicationParsers = false;
   }
 }
 

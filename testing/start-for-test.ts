@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import type { Config } from '../config/define.ts';
 import type { Settings } from '../config/settings.ts';
+import { Client } from '../db/client.ts';
 import type { Pool } from '../db/pool.ts';
 import { createPublisher, type Publisher, startConsumer, startWeb } from '../index.ts';
 import { type AnyKind, type Kinds, mapKinds } from '../messages/kind.ts';
@@ -93,12 +94,13 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
       WEB_HTTP_PORT: '0',
       HTTP_PORT: '0',
     };
-    const pool = new pg.Pool({ connectionString: env.DESTINATION_DATABASE_URL, max: 4 });
+    const pool = new pg.Pool({ Client, connectionString: env.DESTINATION_DATABASE_URL, max: 4 });
     // An idle connection breaks when the server stops, and the pool then drops it.
     pool.on('error', () => undefined);
     closers.push('pool', () => pool.end());
     const query: TestQuery = async (text, values) =>
-      ([await pool.query(text, values)].flat().at(-1)?.rows ?? []) as never[];
+      ([await pool.query({ text, types: pg.types }, values)].flat().at(-1)?.rows ?? []) as never[];
+    const ownQuery: TestQuery = async (text, values) => (await pool.query(text, values)).rows as never[];
     await options.prepare?.({ query, env });
     const adapted = new Map<AnyKind, AnyKind>();
     for (const kind of isolated.kinds.values()) adapted.set(kind, await forPrivateBroker(kind, env.RABBITMQ_URL));
@@ -126,7 +128,7 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
       followUps: async (parentId) =>
         (await readFollowUps(pool, parentId)).map(({ messageId, kind }) => ({ messageId, kind })),
       outcome: (messageId, { timeout = TIME_TO_WAIT } = {}) =>
-        waitForOutcome(query, messageId, timeout, () => consumer.notReady()),
+        waitForOutcome(ownQuery, messageId, timeout, () => consumer.notReady()),
     };
   } catch (error) {
     // The reason for the failed start matters more.

@@ -3,6 +3,7 @@ import type pg from 'pg';
 import { TransientError } from '../../messages/failure.ts';
 import type { Query } from '../../messages/kind.ts';
 import { reasonOf } from '../../runtime/logger.ts';
+import { withApplicationParsers } from '../client.ts';
 import { isDatabaseError } from '../errors.ts';
 import { CONNECTIONS, type PoolOptions, rowsOf, withClient } from '../pool.ts';
 import { leavesState } from './lasting-state.ts';
@@ -140,7 +141,7 @@ function openSession(borrow: ReturnType<typeof createLender>['borrow'], options:
     let results: pg.QueryResult<object>[];
     try {
       // A text with several statements has several results.
-      results = [await client.query<object>(text, [...values])].flat();
+      results = [await withApplicationParsers(client, () => client.query<object>(text, [...values]))].flat();
     } catch (error) {
       // The error arrives before the status of the transaction, so an empty statement waits for that.
       const isUsable = isDatabaseError(error) && (await client.query('').then(Boolean, () => false));

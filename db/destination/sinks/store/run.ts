@@ -14,6 +14,7 @@ import { nextAttempt } from '../../../../messages/steps.ts';
 import type { StoreContext } from '../../../../messages/store.ts';
 import { inTime, unlessAborted } from '../../../../runtime/abort.ts';
 import type { Logger } from '../../../../runtime/logger.ts';
+import { withApplicationParsers } from '../../../client.ts';
 import { lend, type Loan } from './client.ts';
 
 export interface RunOptions {
@@ -89,7 +90,7 @@ export async function runStore(
 
   let failure: Run['failure'];
   try {
-    await unlessAborted(call(), signal);
+    await withApplicationParsers(connection, () => unlessAborted(call(), signal));
   } catch (error) {
     failure = { error };
   }
