@@ -1,5 +1,6 @@
 import pg from 'pg';
 import { reasonOf } from '../runtime/logger.ts';
+import { isProgrammingError } from '../runtime/programming-errors.ts';
 
 /** SQLSTATEs by their names in PostgreSQL's documentation (https://www.postgresql.org/docs/current/errcodes-appendix.html). */
 const CODES = {
@@ -73,9 +74,10 @@ export const lacksCharacter = (error: unknown): boolean => isDatabaseError(error
 
 /**
  * row_refused: the database rejects a value, and will reject it again. conflict: the same statement may succeed when it is repeated
- * immediately. outage: any other error, such as a lost connection, a read-only server, a missing permission or table, or a full disk.
+ * immediately. bug: a programming error. outage: any other error, such as a lost connection, a read-only server, a missing permission or table, or a full disk.
  */
-export function classifyDestinationError(error: unknown): 'row_refused' | 'conflict' | 'outage' {
+export function classifyDestinationError(error: unknown): 'row_refused' | 'conflict' | 'bug' | 'outage' {
+  if (isProgrammingError(error)) return 'bug';
   if (error instanceof RowLeftOutError || error instanceof StillReferencedError) return 'row_refused';
   if (isDatabaseError(error, 'serialization_failure', 'deadlock_detected')) return 'conflict';
   return isDatabaseError(error) && isRefusal(error) ? 'row_refused' : 'outage';
@@ -107,6 +109,8 @@ const TEMPORARY = /^(08|53|57|58|28|3D|40|25006|55P03)/;
 /** Whether the same statement may succeed later, without a change of its tables or values. */
 export function isTemporary(error: unknown): boolean {
   if (isDatabaseError(error)) return TEMPORARY.test(error.code ?? '');
-  // node-postgres reports lost connections and timeouts as plain Errors. Our own errors have other names, and a TypeError is a bug.
-  return error instanceof Error && (error.name === 'Error' || error.name === 'AggregateError');
+  // node-postgres reports lost connections and timeouts as plain Errors. Our own errors have other names.
+  return (
+    !isProgrammingError(error) && error instanceof Error && (error.name === 'Error' || error.name === 'AggregateError')
+  );
 }

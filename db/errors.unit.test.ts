@@ -29,7 +29,12 @@ test.each([
   ['a standby', withCode('25006'), 'outage', true],
   ['a lost connection', lost, 'outage', true],
   ['a missing table', withCode('42P01'), 'outage', false],
-  ['a bug', new TypeError('undefined is not a function'), 'outage', false],
+  ['a bug', new TypeError('undefined is not a function'), 'bug', false],
+  ['a value that we cannot encode', new RangeError('NaN is not a 64-bit integer'), 'bug', false],
+  ['a missing file', Object.assign(new Error('ENOENT'), { code: 'ENOENT', syscall: 'scandir' }), 'bug', false],
+  ['a missing module', Object.assign(new Error('not found'), { code: 'ERR_MODULE_NOT_FOUND' }), 'bug', false],
+  ['a missing socket', Object.assign(new Error('ENOENT'), { code: 'ENOENT', syscall: 'connect' }), 'outage', true],
+  ['a failed fetch', new TypeError('fetch failed', { cause: lost }), 'outage', false],
 ])('%s is classified', (_, error, failure, temporary) => {
   expect(classifyDestinationError(error)).toBe(failure);
   expect(isTemporary(error)).toBe(temporary);

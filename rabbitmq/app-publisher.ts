@@ -18,6 +18,7 @@ import { HEADERS } from './headers.ts';
 import type { Sending } from './intake-keys.ts';
 import type { Publication } from './publisher.ts';
 import { laneKey, laneQueue, ORDER_ROUTING_KEY, ORDERS_EXCHANGE } from './topology.ts';
+import { isProgrammingError } from '../runtime/programming-errors.ts';
 
 export interface PublisherOptions {
   /**
@@ -113,8 +114,12 @@ export function createPublisher(
       // Connecting may take longer than the time that is left.
       return unlessAborted(sending, stop);
     };
-    const onFailure = (error: unknown) => (reason = (error as Error).message);
-    return retry(send, { stop, backoff: BACKOFF, onFailure }).catch(() => {
+    const onFailure = (error: unknown) => {
+      if (isProgrammingError(error)) throw error;
+      reason = (error as Error).message;
+    };
+    return retry(send, { stop, backoff: BACKOFF, onFailure }).catch((error: unknown) => {
+      if (isProgrammingError(error)) throw error;
       const hint = reason.includes('no exchange')
         ? '. Start a consumer, which declares it, and make sure that the option prefix equals its RABBITMQ_PREFIX'
         : '';

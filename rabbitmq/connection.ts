@@ -3,6 +3,7 @@ import { type Channel, type ChannelModel, connect, credentials } from 'amqplib';
 import { inTime, pause } from '../runtime/abort.ts';
 import { splitUrls } from '../runtime/configuration.ts';
 import { reasonOf, withoutPassword } from '../runtime/logger.ts';
+import { isProgrammingError } from '../runtime/programming-errors.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { loginIn } from '../runtime/url-login.ts';
 import { ORDER_ROUTING_KEY, ORDERS_EXCHANGE, PRIMARY_QUEUE, realName } from './topology.ts';
@@ -15,8 +16,8 @@ export class BrokerUnavailableError extends Error {
 
 /** Wraps an error of the AMQP library, such as a connection that closes during a request. */
 export const asUnavailable = (error: unknown): Error =>
-  error instanceof BrokerUnavailableError
-    ? error
+  error instanceof BrokerUnavailableError || isProgrammingError(error)
+    ? (error as Error)
     : new BrokerUnavailableError(`the broker did not respond: ${reasonOf(error)}`, { cause: error });
 
 /** The high-water mark, in bytes, lets a page of messages be written in a few system calls instead of one per 16 KiB. */

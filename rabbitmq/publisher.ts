@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { ConfirmChannel, Message, Options } from 'amqplib';
 import { inTime } from '../runtime/abort.ts';
 import { type Logger, reasonOf } from '../runtime/logger.ts';
+import { isProgrammingError } from '../runtime/programming-errors.ts';
 import { createReplies } from './replies.ts';
 import {
   asUnavailable,
@@ -170,7 +171,11 @@ export async function createPublisher(connection: BrokerConnection) {
             channel.publish(exchange, routingKey, body, properties, confirmed);
           } catch (error) {
             // amqplib throws if the channel is closing, or if it cannot encode a header.
-            finish(new BrokerUnavailableError(`publishing failed: ${reasonOf(error)}`));
+            finish(
+              isProgrammingError(error)
+                ? (error as Error)
+                : new BrokerUnavailableError(`publishing failed: ${reasonOf(error)}`),
+            );
             return;
           }
         }

@@ -2,6 +2,7 @@ import { refuseStandby } from '../../db/attached/server.ts';
 import type { Pool } from '../../db/pool.ts';
 import { retry } from '../../runtime/keep-running.ts';
 import { CodedError, type Logger, reasonOf } from '../../runtime/logger.ts';
+import { isProgrammingError } from '../../runtime/programming-errors.ts';
 import { ApiError } from '../http/errors.ts';
 
 const isRefused = (error: unknown): boolean => error instanceof CodedError && error.code === 'POOLER_SHARES_SESSIONS';
@@ -13,7 +14,7 @@ export function createSourceDatabase(
 ) {
   let waitingFor: string | undefined = 'the source database is being prepared';
   return {
-    /** Prepares the database, and retries until that succeeds or `signal` is aborted. Rejects only behind a pooler that shares sessions. */
+    /** Prepares the database, and retries until that succeeds or `signal` is aborted. Rejects only behind a pooler that shares sessions, or with a programming error. */
     async prepare(signal: AbortSignal): Promise<void> {
       const attempt = async () => {
         await refuseStandby(pool);
@@ -22,12 +23,12 @@ export function createSourceDatabase(
         logger.info({ system }, 'the source database is ready');
       };
       const onFailure = (error: unknown, failures: number) => {
-        if (isRefused(error)) throw error;
+        if (isRefused(error) || isProgrammingError(error)) throw error;
         waitingFor = `the source database is not ready: ${reasonOf(error)}`;
         logger.warn({ system, failures }, waitingFor);
       };
       await retry(attempt, { stop: signal, onFailure }).catch((error: unknown) => {
-        if (isRefused(error)) throw error;
+        if (isRefused(error) || isProgrammingError(error)) throw error;
       });
     },
     /** Throws an `ApiError` (503) with the reason until the database is prepared. */

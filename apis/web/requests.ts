@@ -5,14 +5,14 @@ import { writeBody } from '../../messages/content.ts';
 import { isPlain } from '../../messages/failure.ts';
 import type { AnyKind } from '../../messages/kind.ts';
 import { reasonOf } from '../../runtime/logger.ts';
+import { isProgrammingError } from '../../runtime/programming-errors.ts';
 
 /** Turns errors of the destination database into an `ApiError`: 400 if it rejects a value of the request, else 503. */
 export async function onDestination<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
-    // A `TypeError` is a bug, not an outage.
-    if (error instanceof ApiError || error instanceof TypeError) throw error;
+    if (error instanceof ApiError || isProgrammingError(error)) throw error;
     // The statement timeout.
     if (isDatabaseError(error, 'query_canceled')) {
       const message = 'The destination database took too long to respond. Try again later, or narrow the search.';

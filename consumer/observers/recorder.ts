@@ -10,6 +10,7 @@ import { ATTEMPT_LOG_QUEUE, consumerTopology } from '../../rabbitmq/topology.ts'
 import { inTime } from '../../runtime/abort.ts';
 import { keepRunning, retry } from '../../runtime/keep-running.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import { isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 
 /** Queued messages that are written to the log together, and the most that may be unacknowledged. */
@@ -58,8 +59,8 @@ export function createRecorder(options: {
       const writing = write(records, texts).then(() => true);
       return (await inTime(writing, LOG_TIMEOUT)) ?? false;
     } catch (error) {
-      if (!(error instanceof AttemptLogUnavailableError)) throw error;
-      logger.warn({ err: error }, 'the attempt log is unavailable, queueing records');
+      if (!(error instanceof AttemptLogUnavailableError || isProgrammingError(error))) throw error;
+      logFailure(logger, { err: error }, 'the attempt log is unavailable, queueing records');
       return false;
     }
   };
@@ -129,7 +130,8 @@ export function createRecorder(options: {
         },
         {
           stop,
-          onFailure: (error) => logger.warn({ err: error }, 'writing queued attempt records failed, trying again'),
+          onFailure: (error) =>
+            logFailure(logger, { err: error }, 'writing queued attempt records failed, trying again'),
         },
       ),
   };

@@ -3,7 +3,7 @@ import { prepareDestination } from '../../db/destination/prepare.ts';
 import { probeDestination } from '../../db/destination/probes.ts';
 import { RetryTransportUnavailableError } from '../../rabbitmq/tickets.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
-import { reasonOf } from '../../runtime/logger.ts';
+import { explainFailure, isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
 import { createClaims } from '../claims.ts';
 import { createStrays } from '../late-attempts.ts';
 import { createBells } from '../line/bells.ts';
@@ -21,7 +21,8 @@ type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 
 /**
  * The outage gate. It opens a session only while the destination database accepts writes and the broker responds. Nothing is
  * fetched between sessions. `stop` ends it once everything in flight is settled, `cutOff` ends it immediately. Rejects only
- * with a `RetryTransportUnavailableError`, if the broker does not support the configured transport, or with a `WrongPrefixError`.
+ * with a `RetryTransportUnavailableError`, if the broker does not support the configured transport, with a `WrongPrefixError`, or with a
+ * programming error before it has first consumed. A later one only ends its session, because a single message may have caused it.
  */
 export function consumeWhilePossible(
   context: Omit<SessionContext, Provided> & {
@@ -46,8 +47,10 @@ export function consumeWhilePossible(
   void rules.run(ended.signal);
   const claims = createClaims(context);
   const claiming = claims.run(ended.signal);
-  const report = (reason: string | undefined) => {
-    metrics.outage.set(reason === undefined ? 0 : 1);
+  let hasStarted = false;
+  const report = (reason: string | undefined, isOutage = reason !== undefined) => {
+    hasStarted ||= reason === undefined;
+    metrics.outage.set(Number(isOutage));
     keeper.onOutage(reason !== undefined);
     outage = reason;
     onChange();
@@ -85,8 +88,9 @@ export function consumeWhilePossible(
       onFailure: (error) => {
         firstBatch = undefined;
         if (error instanceof RetryTransportUnavailableError || error instanceof WrongPrefixError) throw error;
-        report(`${prefix}${reasonOf(error)}`);
-        logger.warn({ err: error }, 'consuming is paused until the destination database and the broker respond');
+        if (isProgrammingError(error) && !hasStarted) throw error;
+        report(explainFailure(error, prefix), !isProgrammingError(error));
+        logFailure(logger, { err: error }, 'consuming is paused until the destination database and the broker respond');
       },
     },
   ).finally(() => {

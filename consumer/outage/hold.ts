@@ -11,9 +11,12 @@ export class DestinationOutageError extends Error {
 /** The first pauses are short, because a conflict with another transaction is over at once. */
 const BACKOFF = { shortest: 20, longest: 2_000 };
 
+const isPermanent = (error: unknown): boolean =>
+  error instanceof TableError || ['row_refused', 'bug'].includes(classifyDestinationError(error));
+
 /**
  * Retries operations on the destination database with backoff, for up to `limit` ms. Operations must be idempotent, because the answer to a
- * commit can get lost. An error about a rejected row and a `TableError` are rethrown.
+ * commit can get lost. An error about a rejected row, a programming error and a `TableError` are rethrown.
  */
 export function createOutageHold(options: {
   limit: number;
@@ -25,10 +28,9 @@ export function createOutageHold(options: {
     const startedAt = Date.now();
     let hasFailed = false as boolean;
     const onFailure = (error: unknown) => {
-      const kind = classifyDestinationError(error);
-      if (kind === 'row_refused' || error instanceof TableError) throw error;
+      if (isPermanent(error)) throw error;
       hasFailed = true;
-      if (kind === 'outage') {
+      if (classifyDestinationError(error) === 'outage') {
         options.onOutage(`destination: ${reasonOf(error)}`);
         options.logger.warn({ err: error }, 'the destination database is unavailable, holding the batch');
       }
@@ -39,7 +41,7 @@ export function createOutageHold(options: {
       if (hasFailed) options.onOutage(undefined);
       return value;
     } catch (error) {
-      if (classifyDestinationError(error) === 'row_refused' || error instanceof TableError) throw error;
+      if (isPermanent(error)) throw error;
       const message = `the destination database was unavailable for ${Date.now() - startedAt} ms: ${reasonOf(error)}`;
       throw new DestinationOutageError(message, { cause: error });
     }

@@ -12,6 +12,7 @@ import { attemptKey, type AttemptRecord, instantOf } from '../../messages/attemp
 import { isDeeperThan } from '../../messages/body.ts';
 import { FORMAT, requireKnownFormat, type StoreFormat } from '../../runtime/format.ts';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
+import { isProgrammingError } from '../../runtime/programming-errors.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { isolateRefused } from '../pool.ts';
 import {
@@ -60,6 +61,7 @@ export function createMongodbAttemptLog(url: string, ttl: number, logger: Logger
       await client.connect();
       return await work();
     } catch (error) {
+      if (isProgrammingError(error)) throw error;
       const where = `${client.options.hosts.join(',')}/${db.databaseName}`;
       const message = `the attempt log in MongoDB ${where} is unavailable: ${reasonOf(error)}`;
       throw new AttemptLogUnavailableError(message, { cause: error });

@@ -5,6 +5,7 @@ import { UUID_TEXT } from '../../messages/body.ts';
 import { escapeUnicode } from '../../messages/failure.ts';
 import { pause } from '../../runtime/abort.ts';
 import { type Logger, reasonOf, withoutPassword } from '../../runtime/logger.ts';
+import { isProgrammingError } from '../../runtime/programming-errors.ts';
 import { inParts } from '../../runtime/parts.ts';
 import { rememberingLast } from '../../runtime/remembering.ts';
 import { listRun, runSteps, type Steps, type Store, withMigrationClient } from '../migrate.ts';
@@ -48,6 +49,7 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
     try {
       return await work();
     } catch (error) {
+      if (isProgrammingError(error)) throw error;
       const message = `the attempt log at ${withoutPassword(url)} is unavailable: ${reasonOf(error)}`;
       throw new AttemptLogUnavailableError(message, { cause: error });
     }

@@ -10,6 +10,7 @@ import { webTopology } from '../../../rabbitmq/topology.ts';
 import { pause, unlessAborted } from '../../../runtime/abort.ts';
 import { keepRunning } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { logFailure } from '../../../runtime/programming-errors.ts';
 import type { WebMetrics } from '../metrics.ts';
 import type { QueueDepths } from '../queue-depths.ts';
 import { orderFieldsOf, titled, titleOfRecord } from '../released/fields.ts';
@@ -57,7 +58,7 @@ export async function listenToAttempts(options: ListenerOptions): Promise<void> 
     onFailure(error) {
       feed.connection('broker', 'away', Date.now());
       metrics.brokerAway.set(1);
-      logger.warn({ err: error }, 'the broker is unavailable, attempts are not shown; trying again');
+      logFailure(logger, { err: error }, 'the broker is unavailable, attempts are not shown; trying again');
     },
   });
   await Promise.all([listening, watchDepth(options)]);

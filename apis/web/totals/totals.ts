@@ -4,7 +4,8 @@ import type { Pool } from '../../../db/pool.ts';
 import { type Kinds, namesOf } from '../../../messages/kind.ts';
 import { pause } from '../../../runtime/abort.ts';
 import { keepRunning } from '../../../runtime/keep-running.ts';
-import { type Logger, reasonOf } from '../../../runtime/logger.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import { explainFailure, logFailure } from '../../../runtime/programming-errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { KindQuery, namesAsked } from '../by-kind.ts';
 import type { Feed } from '../feed/feed.ts';
@@ -176,8 +177,12 @@ export async function refreshTotals(options: {
     onFailure(error, failures) {
       hasFailed = true;
       isAway();
-      options.onState(`the destination database is not ready: ${reasonOf(error)}`);
-      logger.warn({ err: error, failures }, 'the destination database is unavailable, totals are stale; trying again');
+      options.onState(explainFailure(error, 'the destination database is not ready: '));
+      logFailure(
+        logger,
+        { err: error, failures },
+        'the destination database is unavailable, totals are stale; trying again',
+      );
     },
   });
 }
