@@ -18,7 +18,7 @@ test('the type parsers of the application apply to its own statements only', asy
       ...options,
       handle: (_, { attempt, query }) => {
         if (attempt === 1) throw new Error('once');
-        return query('select 1 as n');
+        return query('select 1 as n', []);
       },
       store: async (rows, { client }) => void seen.push([rows, (await client.query('select 2 as n')).rows]),
     });
