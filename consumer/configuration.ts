@@ -19,7 +19,12 @@ import {
 } from '../runtime/settings.ts';
 import type { Trust } from './deliveries.ts';
 import { createDecide } from './outcome.ts';
-import { LONGEST_WAIT } from './pipeline.ts';
+
+/**
+ * Milliseconds. A message that waits longer for its handler to start returns to the queue, because the broker takes back deliveries that are
+ * unacknowledged for too long, and counts that as a crash of the consumer.
+ */
+export const LONGEST_WAIT = 10 * 60_000;
 
 /**
  * Reads the consumer's settings and converts durations to milliseconds. Throws a `ConfigurationError` that lists every fault.

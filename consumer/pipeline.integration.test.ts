@@ -12,7 +12,7 @@ import { eventually } from '../test/harness/eventually.ts';
 import { isForgotten } from '../test/harness/garbage.ts';
 import { createBatchSize } from './batch-size.ts';
 import { fullBatchSize, noteMessage, noteRow, openPipelines } from './pipeline.fixture.ts';
-import { LONGEST_WAIT } from './pipeline.ts';
+import { LONGEST_WAIT } from './configuration.ts';
 
 const { pool, startPipeline } = await openPipelines();
 

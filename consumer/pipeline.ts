@@ -10,6 +10,7 @@ import { createActivities } from './activities.ts';
 import { type AttemptsContext, createAttempts, type InTurn } from './attempt.ts';
 import { CLAIM_INTERVAL } from './claims.ts';
 import { createCommits } from './commits.ts';
+import { LONGEST_WAIT } from './configuration.ts';
 import { readDelivery } from './deliveries.ts';
 import { finishMessages, ticketsOf } from './after-settling.ts';
 import { createGate, type Gate, type Hold } from './gate.ts';
@@ -37,12 +38,6 @@ export interface PipelineContext extends AttemptsContext, PumpContext {
   onSettled: () => void;
   metrics: ConsumerMetrics;
 }
-
-/**
- * Milliseconds. A message that waits longer for its handler to start returns to the queue, because the broker takes back deliveries that are
- * unacknowledged for too long, and counts that as a crash of the consumer.
- */
-export const LONGEST_WAIT = 10 * 60_000;
 
 /**
  * Processes the deliveries of one lane, and the leases of its line, until its subscription is closed. Deliveries are read and judged together, and handlers start as soon
