@@ -437,8 +437,7 @@ CREATE INDEX line_waiting ON ingestion.line USING btree (lane, group_key, place)
 
 CREATE TABLE ingestion.message_bodies (
   message_id uuid NOT NULL, traceparent text, body bytea NOT NULL, progress json, is_received boolean,
-  kept_cycle integer, kept_until timestamp with time zone,
-  late_attempt_at timestamp with time zone,
+  kept_cycle integer, kept_until timestamp with time zone, late_attempt_at timestamp with time zone,
   CONSTRAINT message_bodies_pkey PRIMARY KEY (message_id)
 );
 
@@ -509,8 +508,7 @@ CREATE TABLE ingestion.rabbitmq_prefix (
 
 CREATE TABLE ingestion.received_totals (
   source text NOT NULL, slot integer NOT NULL, received bigint NOT NULL, duplicates bigint NOT NULL,
-  ignored bigint NOT NULL,
-  ignored_types jsonb,
+  ignored bigint NOT NULL, ignored_types jsonb,
   CONSTRAINT received_totals_pkey PRIMARY KEY (source, slot)
 );
 
