@@ -6,6 +6,13 @@ import { DEEPEST_NESTING, isDeeperThan } from '../../messages/body.ts';
 import { parseJson } from '../../messages/json.ts';
 import { ApiError, invalidRequest, refuseCompressed } from './errors.ts';
 
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** The route applies the limit on nesting itself, to a message inside its body. */
+    checksNesting?: true;
+  }
+}
+
 /** `application/json`, and names for it such as `text/json` and `application/vnd.example+json`. */
 const JSON_TYPE = /^(?:text\/json|application\/(?:[\w.-]+\+)?json)\s*(?:;|$)/i;
 const TOO_DEEP = `The body is nested deeper than ${DEEPEST_NESTING} levels. Send flatter data.`;
@@ -25,7 +32,8 @@ export function acceptJson(app: FastifyInstance): void {
     const fault = isValid ? repeatedField(text) : faultOf(text);
     if (fault !== undefined) throw new ApiError(400, 'FST_ERR_CTP_INVALID_JSON_BODY', fault);
     const body = parseJson(text);
-    if (isDeeperThan(body, DEEPEST_NESTING)) throw invalidRequest(TOO_DEEP);
+    if (!request.routeOptions.config.checksNesting && isDeeperThan(body, DEEPEST_NESTING))
+      throw invalidRequest(TOO_DEEP);
     return body;
   });
 }

@@ -11,7 +11,15 @@ import {
 import { readMessages, withLargeBody } from '../../../db/destination/messages.ts';
 import { TAKES } from '../../../db/destination/operations.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { claimedMessageId, fieldsOf, isBodyError, MAX_BODY_BYTES, parsedOfKept } from '../../../messages/body.ts';
+import {
+  claimedMessageId,
+  DEEPEST_NESTING,
+  fieldsOf,
+  isBodyError,
+  isDeeperThan,
+  MAX_BODY_BYTES,
+  parsedOfKept,
+} from '../../../messages/body.ts';
 import { type Hide, maskOf, restoreHidden } from '../../../messages/hide.ts';
 import type { AnyKind, Kinds } from '../../../messages/kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
@@ -163,7 +171,7 @@ export function registerCommands(
     return reply.code(202).send(await start({ ...all, actor: guard.actorOf(request).name }));
   });
 
-  const editOptions = { onRequest, bodyLimit, schema: editSchema };
+  const editOptions = { onRequest, bodyLimit, schema: editSchema, config: { checksNesting: true as const } };
   app.post('/v0/dead-letters/:message_id/edit', editOptions, async (request, reply) => {
     const messageId = request.params.message_id.toLowerCase();
     const { body, cycle, comment } = request.body;
@@ -269,10 +277,11 @@ export function editOf(
   const original = kept && parsedOfKept(messageId, kept);
   const kind = kinds.get(letter.kind);
   const written = { ...edited, ...(typeof id === 'string' && { message_id: id.toLowerCase() }) };
-  const given = kind?.hide ? withHiddenValues(kind.hide, written, original) : written;
   const mask = maskOf(kind?.hide ?? [], original);
   const refuse = (what: string) =>
     new ApiError(400, 'ORDER_INVALID', `A consumer would reject this message: ${mask(what)}.`);
+  if (isDeeperThan(written, DEEPEST_NESTING)) throw refuse(`it is nested deeper than ${DEEPEST_NESTING} levels`);
+  const given = kind?.hide ? withHiddenValues(kind.hide, written, original) : written;
   if (letter.progress) {
     const message =
       'Some steps of this message are already finished with its current body, so it cannot be edited. Redrive it to continue.';
