@@ -34,7 +34,10 @@ export interface Database {
 export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, database: Database): Promise<void> {
   const { setting, url, store, whenReady } = database;
   const fault = faultOfLogin(url);
-  if (fault) return report.problem('connection', `${setting} ${fault}`);
+  if (fault) {
+    report.problem('connection', `${setting} ${fault}`);
+    return;
+  }
   const target = targetOf(env, setting, url, 5432);
   const client = new Client({
     ...{ connectionString: url, application_name: 'doctor' },

@@ -27,7 +27,10 @@ export const isHere = (url: string): boolean => /^(127\.|localhost$|\[::1\]$)/.t
 /** Asks a process whether it is ready. If it does not run on this machine, checks that its port is free. */
 export async function checkProcess(report: Report, given: OurProcess): Promise<void> {
   const fault = faultOfLogin(given.url);
-  if (fault) return report.problem(given.name, `its URL ${fault}`);
+  if (fault) {
+    report.problem(given.name, `its URL ${fault}`);
+    return;
+  }
   const { name, url, setting, token, authorization } = { ...given, ...splitLogin(given.url) };
   const { port } = new URL(url);
   let answer: { status?: string; reason?: string; message?: string } | undefined;

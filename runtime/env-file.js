@@ -3,6 +3,8 @@
 import { appendFileSync, chmodSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 
+/** @typedef {(text: string) => unknown} Warn */
+
 /** Such as a byte order mark or a zero-width space. */
 const INVISIBLE = /\p{Cf}/gu;
 const AT_EDGES = /^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu;
@@ -22,16 +24,17 @@ export function readEnvFile(file, keepsHash = () => true) {
     ? [`${basename(file)} contains UTF-16, which Docker Compose cannot read. Save it as UTF-8`]
     : [];
   for (let index = 0; index < lines.length; index += 1) {
-    if (ONLY_COMMENT.test(lines[index])) continue;
+    if (ONLY_COMMENT.test(lines[index] ?? '')) continue;
     const line = index + 1;
+    /** @type {Warn} */
     const warn = (text) => warnings.push(`${basename(file)}, line ${line}: ${text}`);
-    const [, left = '', right] = /^([^=]*)=(.*)$/s.exec(lines[index]) ?? [];
+    const [, left = '', right = ''] = /^([^=]*)=(.*)$/s.exec(lines[index] ?? '') ?? [];
     const name = /^\s*(?:export\s+)?([\p{L}\w.:-]+)\s*$/u.exec(left.replaceAll(INVISIBLE, ''))?.[1];
     if (name === undefined) {
       warn('it is ignored. Write NAME=value, or begin a comment with #');
       continue;
     }
-    // An unusual name may be a piece of a secret that spans several lines.
+    /** An unusual name may be a piece of a secret that spans several lines. @type {Warn} */
     const doubt = (text) => warn(`${/^[A-Z][A-Z\d_]*$/.test(name) ? name : 'the variable'} ${text}`);
     const rest = [right.replace(/^[\s\p{Cf}]+/u, ''), ...lines.slice(line)].join('\n');
     const quoted = /^['"`]/.test(rest) ? readQuoted(rest, doubt) : undefined;
@@ -52,9 +55,12 @@ export function readEnvFile(file, keepsHash = () => true) {
   return { values: Object.fromEntries([...found].map(([name, { value }]) => [name, value])), warnings };
 }
 
-/** Reads the value at the beginning of `text`, which is the rest of the file. Returns undefined if its quote is not closed. */
+/**
+ * Reads the value at the beginning of `text`, which is the rest of the file. Returns undefined if its quote is not closed.
+ * @param {string} text @param {Warn} doubt
+ */
 function readQuoted(text, doubt) {
-  const [quote] = text;
+  const quote = text.charAt(0);
   const [, first, after = ''] = new RegExp(`^.([^${quote}]*)${quote}([^\n]*)`).exec(text) ?? [];
   const isClean = ONLY_COMMENT.test(after);
   // A quote in the middle of a later line belongs to that line.
@@ -64,7 +70,7 @@ function readQuoted(text, doubt) {
   }
   let value = first;
   if (!isClean) {
-    const whole = new RegExp(`^.(.*?)${quote}(?:\\s+#.*|\\s*)$`).exec(text.split('\n', 1)[0])?.[1];
+    const whole = new RegExp(`^.(.*?)${quote}(?:\\s+#.*|\\s*)$`).exec(text.split('\n', 1).join())?.[1];
     value = whole?.replaceAll(`\\${quote}`, quote) ?? first;
     doubt(
       whole === undefined
@@ -78,6 +84,7 @@ function readQuoted(text, doubt) {
   return { value: quote === '"' ? value.replaceAll('\\n', '\n') : value, extraLines };
 }
 
+/** @param {string} text @param {Warn} doubt @param {(value: string) => boolean} keepsHash */
 function readUnquoted(text, doubt, keepsHash) {
   let value = text.replace(/\s#.*/s, '').replaceAll(AT_EDGES, '');
   if (value.includes('#')) {
@@ -92,10 +99,10 @@ function readUnquoted(text, doubt, keepsHash) {
   return value;
 }
 
-/** Python projects often have a folder named .env. */
+/** Python projects often have a folder named .env. @param {string} file */
 const bytesOf = (file) => (existsSync(file) && !statSync(file).isDirectory() ? readFileSync(file) : Buffer.alloc(0));
 
-/** Windows PowerShell writes UTF-16, even when it appends to a file in UTF-8. Without its zero bytes, ASCII is the same in both. */
+/** Windows PowerShell writes UTF-16, even when it appends to a file in UTF-8. Without its zero bytes, ASCII is the same in both. @param {Buffer} bytes */
 function decode(bytes) {
   const raw = bytes.toString('latin1');
   if (raw.includes('\0') && !/\w{3}=/.test(raw))

@@ -45,7 +45,9 @@ describe.each<BuildOptions>([{ format: 'cjs' }, { format: 'esm', banner: { js: B
         createDatabase(),
         createDatabase(),
       ]);
-      onTestFinished(async () => void (await Promise.all([vhost.delete(), destination.drop(), log.drop()])));
+      onTestFinished(async () => {
+        await Promise.all([vhost.delete(), destination.drop(), log.drop()]);
+      });
       const code = `
       let handle;
       const handled = new Promise((resolve) => (handle = () => resolve()));

@@ -65,7 +65,10 @@ export async function ensureFirstOperator(
       ? `created the first operator; the password is in ${join(folder, SECRET_FILES.operatorPassword)}`
       : 'created the first operator with the password from the settings';
   });
-  if (done !== undefined) return logger.info({ user: name }, done);
+  if (done !== undefined) {
+    logger.info({ user: name }, done);
+    return;
+  }
 
   // Another process was faster. Unless it shares the folder, the password that was generated here is not valid.
   if (given !== undefined) return ensureFirstOperator(services, { name, password: given }, folder);
