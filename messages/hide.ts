@@ -51,17 +51,20 @@ function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => u
   const endings = hide.map((name) => `.${name.toLowerCase()}`);
   const isHidden = (path: string) => endings.some((ending) => path.endsWith(ending)) && !ENVELOPE.test(path);
   const { data, received } = fieldsOf(root);
+  const isForeign = hide.length > 0 && fieldsOf(received).death !== undefined;
   // A value without a name, such as a positional argument of a task, could be any of the hidden ones.
-  const unnamedAt = hide.length > 0 && received && Array.isArray(data) ? '.data' : undefined;
+  const isUnnamed = (path: string) => isForeign && /^\.data(.*\.args)?$/.test(path) && isObject(data);
+  // Some frameworks write their errors into the data.
+  const mayRepeat = (path: string) => REPEATING.test(path) || (isForeign && path.startsWith('.data'));
   const ancestors = new Set<unknown>();
   const visit = (value: unknown, path: string): unknown => {
     if (value === null || value === undefined) return value;
-    if (isHidden(path) || (path === unnamedAt && !isObject(value))) return replace(value);
+    if (isHidden(path) || (isUnnamed(path) && !isObject(value))) return replace(value);
     if (typeof value === 'string') {
       const inner = jsonIn(value);
       const shown = visit(inner, path);
       const text = isDeepStrictEqual(shown, inner) ? value : writeJson(shown);
-      return mask && REPEATING.test(path) ? mask(text) : text;
+      return mask && mayRepeat(path) ? mask(text) : text;
     }
     if (!isObject(value) || value instanceof Date || value instanceof Error || ArrayBuffer.isView(value)) return value;
     if (ancestors.has(value) || ancestors.size > DEEPEST_NESTING) return HIDDEN;

@@ -20,6 +20,10 @@ test.each([
 test.each([
   ['a field', { email: 'secret@example.com' }],
   ['a positional argument', [['secret@example.com'], {}, {}]],
+  [
+    'an argument that the data repeats',
+    { args: ['secret@example.com'], options: { traceback: 'no secret@example.com' } },
+  ],
   ['a body that is not JSON', undefined],
 ])('hide keeps %s out of errors and headers, and the original stays', (_, data) => {
   const kind = deadLettersOf('dead', { hide: ['email', 'authorization'] });

@@ -37,7 +37,7 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
   const count = (delivery: ConsumeMessage) => {
     const { metadata, payload } = incomingOf(delivery, kind, { source: foreign.source, queueName: queue });
     const death = deathOf(metadata.headers ?? {}, { deadLetterQueue: queue, errorHeader, body: delivery.content });
-    const mask = kind.hide && maskOfBody(kind.hide, { data: fieldsOf(payload).data, received: metadata });
+    const mask = kind.hide && maskOfBody(kind.hide, { data: fieldsOf(payload).data, received: { ...metadata, death } });
     const cause = causeOf(storableError(mask?.(death.message) ?? death.message));
     const key = JSON.stringify([cause, death.queue]);
     groups.set(key, { cause, queue: death.queue, count: (groups.get(key)?.count ?? 0) + 1 });

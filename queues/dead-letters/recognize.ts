@@ -12,14 +12,17 @@ export interface Seen {
   isStored: boolean;
 }
 
-export type Candidate = SentLetter & { row: Pick<KeptMessage, 'state' | 'cycle' | 'progress'> };
+export type Candidate = SentLetter & { row: Pick<KeptMessage, 'state' | 'cycle' | 'progress' | 'isErased'> };
 
 /** Undefined for a delivery that is stored under its own ID, where a conflict reveals a duplicate. */
 export type Verdict<Letter> = { is: 'dead again' | 'duplicate'; letter: Letter } | undefined;
 
 /** Whether a letter was sent, and has not come back. It has progress from the end of its first step until its next death. */
 const isOut = ({ cycle, row }: Candidate): boolean =>
-  row.state === 'stored' || row.progress !== undefined || (row.state === 'waiting' && cycle === row.cycle);
+  row.state === 'stored' ||
+  row.isErased === true ||
+  row.progress !== undefined ||
+  (row.state === 'waiting' && cycle === row.cycle);
 
 /** In doubt, a delivery is a letter of its own, because an operator can discard a copy but cannot find a letter that was merged. */
 export function recognize<Letter extends Candidate>(seen: Seen, letters: readonly Letter[]): Verdict<Letter> {

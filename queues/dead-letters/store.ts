@@ -103,8 +103,8 @@ async function sortOut(
     }
     const { messageId, row } = verdict.letter;
     // The next death overwrites the last attempt. A duplicate may come from a process that crashed before it recorded the death.
-    unrecorded.push(row);
-    if (verdict.is === 'duplicate') arrivals.push({ ...letter.arrival, messageId, formerIds: [] });
+    if (!row.isErased) unrecorded.push(row);
+    if (verdict.is === 'duplicate' || row.isErased) arrivals.push({ ...letter.arrival, messageId, formerIds: [] });
     else if (deaths.has(messageId)) open.push(letter);
     else deaths.set(messageId, { ...nextDeathOf(letter, verdict.letter), letter });
   }

@@ -174,7 +174,9 @@ async function eraseRows(
   const ifUnfinished = (value: string) => `case when state not in ('stored', 'deleted') then ${value} end`;
   await client.query(
     `with bodies as (delete from ingestion.message_bodies where message_id = any ($1::uuid[])),
-          routes as (delete from ingestion.sent_letters where message_id = any ($1::uuid[]))
+          -- A letter that was sent back must still be recognized if it dies again. Its route is JSON that begins with its queue.
+          routes as (update ingestion.sent_letters set route = coalesce(substr(route, 1, nullif(position('","' in route), 0)) || '}', route)
+                      where message_id = any ($1::uuid[]))
      update ingestion.messages
         set erased_cycle = cycle, revision = revision + 1, title = ${ifUnfinished(`'(erased)'`)},
             error_stack = null, failures = null, owner = null,
