@@ -3,7 +3,7 @@ import { NO_GROUP } from '../../messages/line.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
 import { askedFilter, type DeadLetterFilter } from './dead-letters.ts';
 import { type Act, conditionOfAct, type Operation, readOperation, TAKES } from './operations.ts';
-import { reopenSentLetters, SENT_BACK } from './sent-letters.ts';
+import { lettersOf } from './sent-letters.ts';
 import { tableOf } from './sinks/table.ts';
 import { writeAudit } from './users.ts';
 
@@ -35,15 +35,18 @@ const conditionFor = (act: Act, { filter, messageIds }: Selection) =>
 export const startOperation = (pool: Pool, command: Command): Promise<Operation | undefined> =>
   inTransaction(pool, async (client) => {
     if (!command.again) return insertOperation(client, command);
-    const messageIds = await reopenSentLetters(client, conditionFor(command.act, command.selection));
+    // Release 1.3.0 would apply a filter to the dead letters.
+    const { sql, values } = conditionFor(command.act, command.selection);
+    const text = `select message_id as id from ${lettersOf(command)} m where ${sql}`;
+    const messageIds = (await rowsOf<{ id: string }>(client, text, values)).map(({ id }) => id);
     return insertOperation(client, { ...command, selection: { messageIds } });
   });
 
 async function insertOperation(client: PoolClient, command: Command): Promise<Operation | undefined> {
-  const { act, selection, actor, comment, rate, maxDeadShare, body = null } = command;
+  const { act, selection, actor, comment, rate, maxDeadShare, body = null, again = false } = command;
   const { filter = null, messageIds = null } = selection;
   const { sql, values } = conditionFor(act, selection);
-  const count = `select m.kind, count(*)::int as letters from ingestion.messages m where ${sql} group by 1`;
+  const count = `select m.kind, count(*)::int as letters from ${lettersOf(command)} m where ${sql} group by 1`;
   const counts = await rowsOf<{ kind: string; letters: number }>(client, count, values);
   const total = counts.reduce((sum, { letters }) => sum + letters, 0);
   if (total === 0 && act !== 'rebuild') return undefined;
@@ -55,16 +58,29 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
   // Releases before 1.3.0 would ignore `kinds` and act on the letters of all kinds. An empty list of IDs makes them skip every letter.
   const storedIds = filter?.kinds ? [] : messageIds;
   await client.query(
-    `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds)
-     values ($1, $2, $3, $4, $5, $6, $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11)`,
-    [id, act, actor, comment, filter && JSON.stringify(filter), storedIds, body, rate, maxDeadShare, total, kinds],
+    `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again)
+     values ($1, $2, $3, $4, $5, $6, $7, $8, $9, case when $9::float8 is not null then 1 end, $10, $11, $12)`,
+    [
+      id,
+      act,
+      actor,
+      comment,
+      filter && JSON.stringify(filter),
+      storedIds,
+      body,
+      rate,
+      maxDeadShare,
+      total,
+      kinds,
+      again,
+    ],
   );
   const given = Object.entries({
     comment,
     filter: filter && askedFilter(filter),
     rate,
     max_dead_share: maxDeadShare,
-    again: command.again ? true : null,
+    again: again || null,
   }).filter(([, value]) => value !== null);
   await writeAudit(client, { actor, action: act, detail: { operation: id, total, ...Object.fromEntries(given) } });
   return readOperation(client, id);
@@ -143,8 +159,6 @@ export interface Preview {
 }
 
 type Selecting = Pick<Command, 'act' | 'selection' | 'again'>;
-
-const lettersOf = ({ again }: Selecting): string => (again ? SENT_BACK : 'ingestion.messages');
 
 /** The IDs of the first letters of a kind that a command would select. */
 export async function readSelected(pool: Pool, command: Selecting, kind: string, limit: number): Promise<string[]> {

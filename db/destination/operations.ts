@@ -10,6 +10,7 @@ import {
   type MessageColumns,
   messageReader,
 } from './messages.ts';
+import { lettersOf, resetSending } from './sent-letters.ts';
 import { TOTALS_NOW } from './totals.ts';
 import { writeAudit } from './users.ts';
 import { countBlockedOf } from './waiting/blocked.ts';
@@ -51,6 +52,8 @@ export interface Operation {
   filter: DeadLetterFilter | null;
   messageIds: string[] | null;
   body: Buffer | null;
+  /** It takes stored letters of other programs, and sends them back once more. */
+  again?: boolean;
   /** Messages per second. */
   rate: number | null;
   /** Null unless the operation has a canary. */
@@ -73,7 +76,7 @@ export interface Operation {
 /** The totals count the messages that are stored or in progress since the operation. All others died again. */
 const SELECT = `
   select o.id, o.act, o.state, o.waits_for as "waitsFor", o.actor, o.comment, o.kinds, o.filter, o.message_ids as "messageIds", o.body,
-         o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
+         o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
          o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
          coalesce(p.stored, 0) as stored, coalesce(p.under_way, 0) as "underWay",
          case when o.act in ('redrive', 'edit')
@@ -219,22 +222,24 @@ const REMAINING = `m.died_at <= ${ofOperation('until')} and (m.died_at, m.messag
 /** Returns the next letters in the order of death: at least one, and no more than fit into `bytes` bytes. Empty at the end. */
 export async function readNextLetters(
   client: PoolClient,
-  { id, act, filter, messageIds }: Operation,
+  operation: Operation,
   limit: number,
   bytes: number,
 ): Promise<TakenLetter[]> {
+  const { id, act, filter, messageIds, again } = operation;
   const condition = conditionOfAct(act, filter ?? { message_ids: messageIds }, 4);
+  const next = again
+    ? `select * from ${lettersOf(operation)} m where ${condition.sql} and ${REMAINING} order by died_at, message_id limit $2`
+    : firstLetters(condition, { sort: 'asc', limit: '$2', range: REMAINING });
   const { rows } = await client.query<[revision: number, diedAt: string, ...MessageColumns]>({
     rowMode: 'array',
-    text: `with next as materialized (
-       ${firstLetters(condition, { sort: 'asc', limit: '$2', range: REMAINING })}
-     ), sized as materialized (
+    text: `with next as materialized (${next}), sized as materialized (
        -- Reads only the bodies of the selected letters.
-       select n.message_id, row_number() over oldest as place, sum(octet_length(b.body)) over oldest as size
+       select n.message_id, n.died_at, row_number() over oldest as place, sum(octet_length(b.body)) over oldest as size
          from next n left join ingestion.message_bodies b using (message_id)
        window oldest as (order by n.died_at, n.message_id rows unbounded preceding)
      )
-     select m.revision, m.died_at::text, ${MESSAGE_COLUMNS}
+     select m.revision, s.died_at::text, ${MESSAGE_COLUMNS}
        from sized s join ingestion.messages m using (message_id) ${joinBodies()}
       where coalesce(s.size, 0) <= $3 or s.place = 1 order by s.place`,
     values: [id, limit, bytes, ...condition.values],
@@ -256,7 +261,7 @@ const WHAT: Record<Exclude<Act, 'rebuild'>, string> = {
  */
 export function actOn(
   client: PoolClient,
-  { id, act, body }: Operation,
+  { id, act, body, again = false }: Operation,
   letters: readonly TakenLetter[],
   source: string | null,
   ownIds: ReadonlyMap<string, string> = new Map(),
@@ -283,7 +288,7 @@ export function actOn(
          ), noted as (
            insert into ingestion.acts (operation, message_id, cycle, attempt, reason, error_kind, error_message, died_at, body_before)
            select $1, m.message_id, m.cycle, m.attempt, m.reason, m.error_kind, m.error_message, m.died_at, b.body
-             from changed c join ingestion.messages m using (message_id)
+             from changed c join ${lettersOf({ again })} m using (message_id)
                   left join ingestion.message_bodies b on b.message_id = m.message_id and ${act === 'edit' ? 'true' : 'false'}
            -- If the clock was set back, a message may be selected twice.
            on conflict do nothing
@@ -293,12 +298,13 @@ export function actOn(
           id,
           sorted.map(({ messageId }) => messageId),
           sorted.map(({ revision }) => revision),
-          TAKES[act],
+          again ? 'stored' : TAKES[act],
           ...(act === 'edit' ? [source] : []),
         ],
       );
+      const ids = changed.map((one) => one.id);
+      if (again) await resetSending(client, ids);
       if (act === 'edit' && body !== null) {
-        const ids = changed.map((one) => one.id);
         await client.query('update ingestion.message_bodies set body = $2 where message_id = any ($1::uuid[])', [
           ids,
           body,

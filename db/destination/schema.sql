@@ -484,7 +484,7 @@ CREATE TABLE ingestion.operations (
   ordered_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(), finished_at timestamp with time zone,
   until timestamp with time zone NOT NULL DEFAULT clock_timestamp(), total integer NOT NULL,
   taken integer NOT NULL DEFAULT 0, after_died_at timestamp with time zone, after_message_id uuid,
-  kinds text[] NOT NULL DEFAULT '{}'::text[],
+  kinds text[] NOT NULL DEFAULT '{}'::text[], again boolean NOT NULL DEFAULT false,
   CONSTRAINT operations_pkey PRIMARY KEY (id),
   CONSTRAINT operations_act_check CHECK ((act = ANY (ARRAY['redrive'::text, 'edit'::text, 'discard'::text, 'restore'::text, 'rebuild'::text]))),
   CONSTRAINT operations_max_dead_share_check CHECK (((max_dead_share >= (0)::double precision) AND (max_dead_share <= (1)::double precision))),

@@ -5,7 +5,6 @@ import type { Query } from '../../messages/steps.ts';
 import { bulkOf } from '../bulk.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
 import { replaceBodies } from './bodies.ts';
-import type { LetterCondition } from './dead-letters.ts';
 import { escapeDead, writeOrEscape } from './encoding.ts';
 import { failureLineOf, withFailure } from './failures.ts';
 
@@ -37,7 +36,8 @@ export interface SentLetter {
   route: Route;
 }
 
-const bytesOf = (route: Route): Buffer => Buffer.from(JSON.stringify(route));
+/** An erasure relies on the queue being first. */
+const bytesOf = ({ queue, ...rest }: Route): Buffer => Buffer.from(JSON.stringify({ queue, ...rest }));
 
 /** Also keeps the body for `keepFor` ms. Resolves with the cycle of the message, or with undefined unless it waits after a redrive. */
 export async function noteSending(
@@ -92,28 +92,19 @@ const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it agai
  * The stored letters that can be sent again, in the form of rows of `messages` that have died when they were stored. Filters for dead
  * letters therefore apply to them.
  */
-export const SENT_BACK = `(
-  select message_id, m.source, m.kind, m.title, 'dead' as state, m.changed_at as died_at, 'attempts_exhausted' as reason,
+const SENT_BACK = `(
+  select message_id, m.source, m.kind, m.title, m.cycle, m.attempt, 'dead' as state, m.changed_at as died_at, 'attempts_exhausted' as reason,
          'transient' as error_kind, '${ASKED_AGAIN}' as error_message,
          '${causeKey('attempts_exhausted', 'transient', ASKED_AGAIN)}'::uuid as cause_key
     from ingestion.messages m join ingestion.message_bodies b using (message_id) where m.state = 'stored' and b.kept_until > now())`;
 
-/** Makes the selected letters of `SENT_BACK` dead again, and resolves with their IDs. */
-export async function reopenSentLetters(client: PoolClient, { sql, values }: LetterCondition): Promise<string[]> {
-  const rows = await rowsOf<{ message_id: string }>(
-    client,
-    `with died as (
-       update ingestion.messages m
-          set state = 'dead', attempt = m.attempt + 1, revision = m.revision + 1, changed_at = now(), died_at = now(),
-              reason = s.reason, error_kind = s.error_kind, error_message = s.error_message, cause_key = s.cause_key
-         from (select * from ${SENT_BACK} m where ${sql} order by message_id for update) s where m.message_id = s.message_id
-       returning m.message_id
-     )
-     update ingestion.message_bodies b set progress = null, kept_until = 'infinity'
-       from died where b.message_id = died.message_id returning b.message_id`,
-    values,
-  );
-  return rows.map(({ message_id: id }) => id);
+/** The table from which a command or an operation takes its letters. */
+export const lettersOf = ({ again }: { again?: boolean }): string => (again ? SENT_BACK : 'ingestion.messages');
+
+/** Lets the next cycle of these letters begin with sending. */
+export async function resetSending(client: PoolClient, messageIds: readonly string[]): Promise<void> {
+  const text = `update ingestion.message_bodies set progress = null, kept_until = 'infinity' where message_id = any ($1::uuid[])`;
+  await client.query(text, [messageIds]);
 }
 
 export interface NextDeath extends Omit<SentLetter, 'cycle' | 'messageId'> {

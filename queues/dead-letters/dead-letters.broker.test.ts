@@ -183,6 +183,50 @@ for (const { title, broker } of eachBroker()) {
       expect(JSON.stringify(await system.requestRedrive('twice', { again: true }))).toContain('still has its body');
     });
 
+    test('stay stored until it is their turn to be sent again', async () => {
+      await system.declare('turns', 'brief.dlq');
+      for (const messageId of ['a', 'b']) {
+        system.channel.publish('events', 'to.turns', EMPTY, { messageId });
+        await system.reject('turns');
+      }
+      await system.untilLetters('turns', [{ state: 'dead' }, { state: 'dead' }]);
+      await system.redrive('turns');
+      await system.untilLetters('turns', [{ state: 'stored' }, { state: 'stored' }]);
+      await system.channel.deleteQueue('turns');
+      const { id } = await system.requestRedrive('turns', { again: true, canary: {} });
+      await eventually(async () =>
+        expect(await readOperation(system.pool, String(id))).toMatchObject({ state: 'stopped', total: 2, taken: 1 }),
+      );
+      expect((await system.letters('turns')).map(({ state }) => state).sort()).toEqual(['dead', 'stored']);
+    });
+
+    test('do not come back if they die again after their erasure', async () => {
+      await system.declare('person', 'brief.dlq');
+      system.channel.publish('events', 'to.person', EMPTY);
+      const returned = await roundTrip('person');
+      const messageIds = (await system.letters('person')).map((letter) => letter.message_id);
+      await system.post('/v0/erasures', { selection: { message_ids: messageIds }, reason: 'asked' });
+      system.channel.reject(returned, false);
+      system.channel.publish('events', 'to.person', EMPTY, { messageId: 'next' });
+      await system.reject('person');
+      await system.untilLetters('person next', [{ state: 'dead' }]);
+      expect(await system.letters('person')).toHaveLength(1);
+      const text = `select encode(route, 'escape') as route from ingestion.sent_letters where message_id = any ($1)`;
+      expect((await system.pool.query(text, [messageIds])).rows).toEqual([{ route: '{"queue":"person"}' }]);
+    });
+
+    test('get their retries back and are recognized after them, if they are tasks of Dramatiq', async () => {
+      const task = (retries: number, error: string) =>
+        `{"queue_name":"actors","actor_name":"mail","args":[1.0],"kwargs":{"retries":7},"options":{"retries":${retries},` +
+        `"traceback":"Traceback:\\n${error}\\n","later":{"retries":7}},"message_id":"1"}`;
+      await system.declare('actors', 'long.dlq');
+      system.channel.publish('events', 'to.actors', Buffer.from(task(12, 'OSError')));
+      expect(String((await roundTrip('actors')).content)).toBe(task(0, 'OSError'));
+      system.channel.publish('events', 'to.actors', Buffer.from(task(3, 'KeyError')));
+      await system.reject('actors');
+      await system.untilLetters('actors mail', [{ state: 'dead', cycle: 1, error_message: 'KeyError' }]);
+    });
+
     test('stop a canary if they die again, and that attempt is recorded', async () => {
       await system.declare('broken', 'long.dlq');
       for (let n = 0; n < 3; n += 1) {

@@ -1,6 +1,7 @@
 // Reads from the headers of a dead letter why it died, and in which queue.
 import type { Route } from '../../db/destination/sent-letters.ts';
 import { fieldsOf } from '../../messages/body.ts';
+import { taskOf } from './dramatiq.ts';
 import { exceptionOf } from './symfony.ts';
 
 type Headers = Readonly<Record<string, unknown>>;
@@ -99,7 +100,7 @@ function reportOf(headers: Headers, { deadLetterQueue, errorHeader, body }: Deat
   const report = reports.find(({ message }) => message !== undefined) ?? {
     message: joined(...exceptionOf(headers, body)),
   };
-  const value = errorHeader === undefined ? undefined : headers[errorHeader];
+  const value = (errorHeader && headers[errorHeader]) ?? taskOf(body)?.options.traceback;
   const named = textOf(typeof value === 'object' && value !== null ? JSON.stringify(value) : value)?.trim();
   if (named === undefined) return report;
   const lines = named.split(/\r?\n/);

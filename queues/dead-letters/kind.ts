@@ -71,14 +71,14 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
 
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
 
-/** Looks where Celery, Spring AMQP, Symfony Messenger, NServiceBus, MassTransit and NestJS name the task or the class of a message. */
+/** Looks where Celery, Spring AMQP, Symfony Messenger, Dramatiq, NServiceBus, MassTransit and NestJS name the task or the class of a message. */
 function typeOf(body: unknown): string | undefined {
   const { type, headers } = receivedOf(body) ?? {};
   const { task, __TypeId__: javaClass, type: phpClass, 'NServiceBus.EnclosedMessageTypes': types } = fieldsOf(headers);
   const data = fieldsOf(fieldsOf(body).data);
   const pattern = 'data' in data ? data.pattern : undefined;
   return [
-    ...[type, task, javaClass, phpClass],
+    ...[type, task, javaClass, phpClass, 'queue_name' in data && data.actor_name],
     isText(types) && types.split(/[,;]/)[0],
     fieldsOf(data.messageType)[0],
     pattern && (isText(pattern) ? pattern : JSON.stringify(pattern)),

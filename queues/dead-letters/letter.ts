@@ -6,6 +6,7 @@ import type { Incoming } from '../../messages/arrival.ts';
 import { hashOf, idOfBytes, UUID_TEXT } from '../../messages/body.ts';
 import { joinProperties, rawPropertiesOf, splitProperties } from '../../rabbitmq/raw-properties.ts';
 import type { Death } from './death.ts';
+import { taskOf } from './dramatiq.ts';
 import { withoutStamps } from './symfony.ts';
 
 /** Its value is our ID of the letter and the cycle in which it was sent. */
@@ -32,9 +33,11 @@ export function hashesOf(delivery: ConsumeMessage): LetterHashes {
   const body = idOfBytes(delivery.content);
   const { exchange, routingKey } = delivery.fields;
   const rest = hash('sha256', joinProperties({ ...properties, headers: sorted }), 'hex');
+  const task = taskOf(delivery.content)?.identity;
+  const id = task ?? properties.messageId;
   return {
-    body: idOfBytes(withoutStamps(delivery.content)),
-    id: properties.messageId?.length ? idOfBytes(properties.messageId) : undefined,
+    body: idOfBytes(task ?? withoutStamps(delivery.content)),
+    id: id?.length ? idOfBytes(id) : undefined,
     death: hashOf(JSON.stringify([body, exchange, routingKey, rest])),
   };
 }

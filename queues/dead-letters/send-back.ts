@@ -5,6 +5,7 @@ import { InvalidMessageError, TransientError } from '../../messages/failure.ts';
 import type { AnyKind } from '../../messages/kind.ts';
 import { retentionOf } from '../../messages/retention.ts';
 import { type HandlerContext, StepDone } from '../../messages/steps.ts';
+import { resetRetries } from './dramatiq.ts';
 import { keptLetterOf } from './kept.ts';
 import { writeMark } from './letter.ts';
 import { planReturn } from './route.ts';
@@ -43,7 +44,7 @@ export function createSendBack(kind: AnyKind, { rabbitmq, handlerTimeout }: Cons
     const { refusal, warning } = await broker.send({
       ...plan,
       rawProperties: Buffer.from(letter.rawProperties, 'base64'),
-      body: resetStamps(Buffer.from(letter.bytes, 'base64'), mark),
+      body: resetStamps(resetRetries(Buffer.from(letter.bytes, 'base64')), mark),
       changes: { mark, cc: route.cc, expiration, errorHeader: sendsBack.errorHeader },
     });
     if (refusal !== undefined) throw refuse(refusal);

@@ -46,7 +46,7 @@ export async function startSystem(broker: RunningBroker) {
   limited.username = `desk-${randomUUID()}`;
   const manage = callManagement.bind(undefined, broker.managementUrl);
   await manage(`/users/${limited.username}`, 'PUT', { password: PASSWORD, tags: '' });
-  closers.push('user', async () => void (await manage(`/users/${limited.username}`, 'DELETE')));
+  closers.push('user', () => manage(`/users/${limited.username}`, 'DELETE'));
   await manage(`/permissions${limited.pathname}/${limited.username}`, 'PUT', documentedPermissions());
 
   const handled: unknown[] = [];
@@ -72,12 +72,14 @@ export async function startSystem(broker: RunningBroker) {
   closers.push('consumer', () => consumer.stop());
   const web = await startWeb(config, { env, logger: silent });
   closers.push('web', () => web.stop());
-  let token: unknown;
-  const post = async (path: string, body: object) => {
+  const call = async (path: string, body: object, token?: unknown) => {
     const headers = { 'content-type': 'application/json', authorization: `Bearer ${String(token)}` };
     const response = await fetch(web.url + path, { method: 'POST', headers, body: JSON.stringify(body) });
     return (await response.json()) as Record<string, unknown>;
   };
+  let token: unknown;
+  const post = async (path: string, body: object) =>
+    call(path, body, (token ??= (await call('/v0/login', OPERATOR)).token));
   const letters = async (title: string) => {
     const text = 'select * from ingestion.messages where starts_with(title, $1) order by title, error_message';
     return (await pool.query<Letter>(text, [title])).rows;
@@ -85,7 +87,7 @@ export async function startSystem(broker: RunningBroker) {
   const take = (queue: string) =>
     eventually(async (): Promise<GetMessage> => (await channel.get(queue)) || Promise.reject(new Error('no message')));
   return {
-    ...{ env, pool, channel, handled, take, letters, config, stop: () => closers.closeAll() },
+    ...{ env, pool, channel, handled, take, letters, post, config, stop: () => closers.closeAll() },
     /** Its dead letters only reach their queue if they still have the routing key of the producer. */
     async declare(queue: string, deadLetterQueue: string, more: Options.AssertQueue = {}) {
       await channel.assertQueue(queue, { deadLetterExchange: 'dlx', ...more });
@@ -105,8 +107,7 @@ export async function startSystem(broker: RunningBroker) {
       return (await pool.query<{ days: number }>(text, [title])).rows[0]?.days;
     },
     /** Resolves with the body of the response. */
-    async requestRedrive(title: string, more: object) {
-      token ??= (await post('/v0/login', OPERATOR)).token;
+    requestRedrive(title: string, more: object) {
       return post('/v0/dead-letters/redrive', { selection: { filter: { title } }, ...more });
     },
     async redrive(title: string, maxDeadShare: number | null = null) {
