@@ -34,20 +34,28 @@ export const NO_COUNTS =
 export class StreamError extends ConfigurationError {}
 
 /**
- * Rejects with a `StreamError` if the queue is a stream. AMQP does not report the type of a queue, but only a stream accepts a consumer with
- * an offset. This takes no message, and needs only the permission to read.
+ * AMQP does not report the type of a queue. But only a stream accepts a consumer with an offset, and the refusal names any other type.
+ * This takes no message, and needs only the permission to read.
  */
-export async function refuseStream(connection: BrokerConnection, { name }: ForeignQueue): Promise<void> {
-  if (typeof name !== 'string') return;
+export async function probeQueueType(
+  connection: BrokerConnection,
+  name: string,
+): Promise<'stream' | 'classic' | 'other'> {
   try {
     await onChannel(connection, async (channel) => {
       await channel.prefetch(1);
       await channel.consume(name, () => undefined, { arguments: { 'x-stream-offset': 'next' } });
     });
+    return 'stream';
   } catch (error) {
-    if (replyCodeOf(error) === 406) return;
-    throw error;
+    if (replyCodeOf(error) !== 406) throw error;
+    return String(error).includes('queue type rabbit_classic_queue') ? 'classic' : 'other';
   }
+}
+
+/** Rejects with a `StreamError` if the queue is a stream. */
+export async function refuseStream(connection: BrokerConnection, { name }: ForeignQueue): Promise<void> {
+  if (typeof name !== 'string' || (await probeQueueType(connection, name)) !== 'stream') return;
   throw new StreamError(
     `queue ${name} is a stream, so messages that arrive while no consumer runs would be skipped. Use a classic or quorum queue, or get a copy of each message with from: { exchange, routingKey }`,
   );

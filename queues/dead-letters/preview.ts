@@ -5,9 +5,10 @@ import { causeOf } from '../../messages/cause.ts';
 import { storableError } from '../../messages/failure.ts';
 import { maskOfBody } from '../../messages/hide.ts';
 import type { Kinds } from '../../messages/kind.ts';
-import { type BrokerConnection, onChannel, replyCodeOf } from '../../rabbitmq/connection.ts';
+import { type BrokerConnection, onChannel } from '../../rabbitmq/connection.ts';
 import type { Management } from '../../rabbitmq/management.ts';
 import { pause } from '../../runtime/abort.ts';
+import { probeQueueType } from '../reader.ts';
 import { incomingOf } from '../store.ts';
 import { deathOf } from './death.ts';
 import { managementOfQueue } from './lookups.ts';
@@ -70,7 +71,7 @@ async function mayLimitDeliveries(
   queue: string,
   management: Management,
 ): Promise<boolean> {
-  if (await isClassic(connection, queue)) return false;
+  if ((await probeQueueType(connection, queue)) === 'classic') return false;
   const path = `/queues/${management.vhost}/${encodeURIComponent(queue)}`;
   const described = fieldsOf(await management.get(path).catch(() => undefined));
   const { type, arguments: declared, effective_policy_definition: policy } = described;
@@ -82,14 +83,3 @@ async function mayLimitDeliveries(
   // RabbitMQ 4 has a limit by default, which -1 turns off.
   return connection.major < 4 ? given.length > 0 : given.length === 0 || given.some((limit) => limit !== -1);
 }
-
-/** AMQP does not report the type of a queue, but the broker names it when it refuses an argument that only streams have. */
-const isClassic = (connection: BrokerConnection, queue: string): Promise<boolean> =>
-  onChannel(connection, async (channel) => {
-    await channel.prefetch(1);
-    await channel.consume(queue, () => undefined, { arguments: { 'x-stream-offset': 'next' } });
-    return false;
-  }).catch((error: unknown) => {
-    if (replyCodeOf(error) !== 406) throw error;
-    return String(error).includes('queue type rabbit_classic_queue');
-  });
