@@ -25,7 +25,7 @@ export function faultOfLogin(url: string, isStrict = /^(mongodb|redis)/.test(url
 }
 
 /**
- * A /, ? or # in a password ends the address early, so a part of the password is taken for the host or the port, and an @ follows it. But
+ * A /, ? or # in a password ends the address early, so a part of the password is read as the host or the port, and an @ follows it. But
  * paths and parameters may contain an @, too.
  */
 function isCutShort(login: string, host: string, tail: string): boolean {
