@@ -13,6 +13,7 @@ import {
   requireSameKey,
 } from './attachments.ts';
 import { detachStep } from './detach.ts';
+import { convertListSql, listSql } from './list.ts';
 import { hasHeirs } from './listing.ts';
 import type { Step } from './steps.ts';
 import { changesOf, describeTable, digestOf, stemOf, type TableShape } from './table.ts';
@@ -23,9 +24,10 @@ import {
   hasMoveTrigger,
   keyLiteral,
   keyNumbersOf,
-  listSql,
   partitionsSql,
+  replaceTriggersSql,
   triggersSql,
+  unsuffixedTriggers,
   unwatchedPartitions,
 } from './triggers.ts';
 
@@ -37,6 +39,8 @@ export const planAttach = async (client: pg.ClientBase, names: readonly string[]
 export async function planTables(client: pg.ClientBase, tables: readonly TableShape[]): Promise<Step[]> {
   const steps = await planShared(client);
   let all = await readAttachments(client);
+  // Without names, this also reaches the lists of tables that have lost their key.
+  if (tables.length === 0) for (const attachment of all) steps.push(...(await planList(client, attachment)));
   // A table that was renamed has to release its old name before a new table takes it.
   for (const table of tables.toSorted((a, b) => b.triggers.length - a.triggers.length)) {
     const attachment = attachmentOf(all, table);
@@ -46,8 +50,11 @@ export async function planTables(client: pg.ClientBase, tables: readonly TableSh
     } else steps.push(...(await planNew(client, table, all)));
   }
   if (steps.length === 0 && (await hasRow(client, MISSING_GRANTS))) steps.push({ subject: SHARED, sql: '' });
-  return steps.map((step) => ({ ...step, sql: step.sql + GRANT_TO_OWNERS }));
+  return withGrants(steps);
 }
+
+export const withGrants = (steps: readonly Step[]): Step[] =>
+  steps.map((step) => ({ ...step, sql: step.sql + GRANT_TO_OWNERS }));
 
 /** Describes each table once, even if it is named twice. */
 export async function describeTables(client: pg.ClientBase, names: readonly string[]): Promise<TableShape[]> {
@@ -66,7 +73,7 @@ const digestComment = (what: string, sql: string): string => `${what} (${digestO
 const hasComment = (client: pg.ClientBase, table: string, comment: string): Promise<boolean> =>
   hasRow(client, `select where obj_description(to_regclass($1), 'pg_class') = $2`, [table, comment]);
 
-async function planShared(client: pg.ClientBase): Promise<Step[]> {
+export async function planShared(client: pg.ClientBase): Promise<Step[]> {
   const shared = await readSqlFile(new URL('schema.sql', import.meta.url));
   const comment = digestComment('Messages that wait to be published', shared);
   if (await hasComment(client, 'ingestion.outbox', comment)) return [];
@@ -111,7 +118,7 @@ on conflict (name) do update
 async function refuseInheritance(client: pg.ClientBase, { name, isPartitioned }: TableShape): Promise<void> {
   if (!isPartitioned && (await hasRow(client, 'select from pg_inherits where inhparent = $1::regclass', [name])))
     throw new ConfigurationError(hasHeirs(name));
-  const inherited = `select from pg_trigger where tgrelid = $1::regclass and tgname = 'ingestion_insert' and tgparentid <> 0`;
+  const inherited = `select from pg_trigger where tgrelid = $1::regclass and tgname ~ '^ingestion_insert' and tgparentid <> 0`;
   if (await hasRow(client, inherited, [name]))
     throw new ConfigurationError(`${name} is a partition of an attached table, which already publishes its rows`);
 }
@@ -124,19 +131,36 @@ async function planUpdate(
   all: readonly Attachment[],
 ): Promise<Step[]> {
   await requireSameKey(client, table, attachment);
-  const texts: string[] = [];
-  if (attachment.name !== table.name) texts.push(renameSql(all, attachment, table.name));
-  if (!(await hasComment(client, changesOf(table), listComment(table)))) {
-    const dropMove = (await hasRow(client, hasMoveTrigger(table))) ? dropMoveTriggerSql(table) : '';
-    texts.push(dropMove + functionsSql(table) + finishSql(table));
-  }
+  const stepOf = (sql: string): Step[] => (sql === '' ? [] : [{ subject: table.name, sql }]);
   const triggers = triggersSql(table);
-  if (triggers !== '')
-    texts.push(
-      `update ingestion.attached_tables set walk_requested = true where namespace = '${attachment.namespace}';${triggers}`,
-    );
-  if (await hasRow(client, unwatchedPartitions(table))) texts.push(partitionsSql(table));
-  return texts.map((sql) => ({ subject: table.name, sql }));
+  const snapshot = `update ingestion.attached_tables set walk_requested = true where namespace = '${attachment.namespace}';`;
+  return [
+    ...stepOf(attachment.name === table.name ? '' : renameSql(all, attachment, table.name)),
+    ...(await planList(client, attachment)),
+    ...(await planFunctions(client, table)),
+    ...stepOf(triggers && snapshot + triggers),
+    ...(await planPartitions(client, table)),
+  ];
+}
+
+export async function planList(client: pg.ClientBase, attachment: Attachment): Promise<Step[]> {
+  const sql = await convertListSql(client, attachment);
+  return sql === undefined ? [] : [{ subject: attachment.name, sql }];
+}
+
+export async function planFunctions(client: pg.ClientBase, table: TableShape): Promise<Step[]> {
+  if (await hasComment(client, changesOf(table), listComment(table))) return [];
+  const dropMove = (await hasRow(client, hasMoveTrigger(table))) ? dropMoveTriggerSql(table) : '';
+  return [{ subject: table.name, sql: dropMove + functionsSql(table) + finishSql(table), isOptional: dropMove === '' }];
+}
+
+export async function planPartitions(client: pg.ClientBase, table: TableShape): Promise<Step[]> {
+  const steps: Step[] = [];
+  if (await hasRow(client, unsuffixedTriggers(table)))
+    steps.push({ subject: table.name, sql: replaceTriggersSql(table) });
+  if (await hasRow(client, unwatchedPartitions(table)))
+    steps.push({ subject: table.name, sql: partitionsSql(table), isOptional: true });
+  return steps;
 }
 
 /**
@@ -151,7 +175,7 @@ const MISSING_GRANTS = `
        where relkind in ('r', 'p') and n.oid <> schema and nspname !~ '^(pg_|information_schema$)'
     ), owners as (
       select datdba as role from pg_database where datname = current_database()
-       union select relowner from tables join pg_trigger on tgrelid = tables.oid and tgname = 'ingestion_insert'
+       union select relowner from tables join pg_trigger on tgrelid = tables.oid and tgname ~ '^ingestion_insert'
        union select relowner from (select distinct relowner from tables) o
               where not exists (select from tables where not has_table_privilege(o.relowner, tables.oid, 'select'))
     ), readers as (

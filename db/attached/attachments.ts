@@ -72,13 +72,16 @@ export class KeyChangedError extends ConfigurationError {}
 
 /** Rejects with a `KeyChangedError` if the list contains the values of other columns than the key. */
 export async function requireSameKey(client: Database, table: TableShape, attachment: Attachment): Promise<void> {
+  // The key comes before the column `n`. Counting this way includes columns that were dropped with their type.
   const listed = await askSource(client, {
-    text: `select from pg_attribute where attrelid = to_regclass($1) and attname ~ '^k[0-9]+$'`,
+    text: `select from pg_attribute, generate_series(2, attnum) where attrelid = to_regclass($1) and attname = 'n'`,
     values: [changesOf(table)],
   });
   // Release 1.2.0 did not record the key, and only accepted primary keys.
-  const isSame = attachment.key ? isRecordedKey(table.columns, table.key, attachment) : table.hasPrimaryKey;
-  if (!isSame || listed.length !== table.key.length)
+  const isSame = attachment.key
+    ? isRecordedKey(table.columns, table.key, attachment)
+    : table.hasPrimaryKey && listed.length === table.key.length;
+  if (!isSame)
     throw new KeyChangedError(`${lostKey(table, attachment)}. Restore it, or detach the table and attach it again`);
 }
 

@@ -2,13 +2,14 @@ import pg from 'pg';
 import type { Pool } from '../pool.ts';
 import { askSource, askTogether } from './server.ts';
 import { unmarked } from './bad-bytes.ts';
+import { asListed, lastEntryOf } from './list.ts';
 import {
   askBriefly,
   type Entries,
   isLocked,
   probeOfRows,
   type Publishable,
-  SERVER,
+  serverOf,
   setLocally,
   WITHOUT_SYNC,
 } from './pages.ts';
@@ -22,7 +23,7 @@ export async function probeTable(client: Pool | pg.ClientBase, table: Publishabl
   const changes = changesOf(table.shape);
   await askBriefly(
     client,
-    `${probeOfRows(table)}; select from ${changes}_n_seq; delete from ${changes} where n < 0 and false;
+    `${probeOfRows(table)}; delete from ${changes} where n < 0 and false;
      update ingestion.attached_tables set published = published where false`,
   );
 }
@@ -35,7 +36,7 @@ export async function publishAgain(
 ): Promise<void> {
   const names = keyNames(shape).join(', ');
   const arrays = shape.key.map((_, n) => `$${n + 1}::text[]`);
-  const values = shape.key.map(({ type }, n) => `(${unmarked(`k${n + 1}`)})::${type}`);
+  const values = asListed(shape, keyNames(shape).map(unmarked));
   await askSource(pool, {
     text: `insert into ${changesOf(shape)} (${names}, rows) select ${values.join(', ')}, 0 from unnest(${arrays.join(', ')}) k (${names})`,
     values: shape.key.map((_, n) => keys.map((key) => key[n])),
@@ -44,7 +45,7 @@ export async function publishAgain(
 
 /**
  * Removes what was published from the list of changes. Rows that have changed since stay in it. Resolves with false, and changes nothing, if
- * the server was restarted or replaced after the entries were read.
+ * the server was restarted or replaced, or the list was rewritten, after the entries were read.
  */
 export async function confirmChanges(
   pool: Pool,
@@ -59,12 +60,12 @@ export async function confirmChanges(
     // A place may have been used again, so the number has to match, too.
     const text = `
       with gone as (
-        delete from ${list} where ${found} and n = any ($3::bigint[]) and ${SERVER} = $4 returning rows
+        delete from ${list} where ${found} and n = any ($3::bigint[]) and ${serverOf(shape)} = $4 returning rows
       ), counted as (
         update ingestion.attached_tables set published = published + sum.rows
           from (select sum(rows) as rows from gone) sum where name = $1 and sum.rows <> 0
       )
-      select where ${SERVER} = $4`;
+      select where ${serverOf(shape)} = $4`;
     const statements = [
       { text: `select ${setLocally({ ...WITHOUT_SYNC, lock_timeout: lockTimeout })}` },
       { text, values: [shape.name, places, numbers, server] },
@@ -81,9 +82,8 @@ export async function confirmChanges(
 
 /** Resolves with the last entry in the list of changes, or undefined if it is empty. */
 export async function lastChange(pool: Pool, { shape }: Publishable): Promise<string | undefined> {
-  const changes = changesOf(shape);
-  const text = `select last_value::text as last from ${changes}_n_seq where exists (select from ${changes})`;
-  return (await askBriefly<{ last: string }>(pool, text))[0]?.last;
+  const text = `select ${lastEntryOf(shape)}::text as last`;
+  return (await askBriefly<{ last: string | null }>(pool, text))[0]?.last ?? undefined;
 }
 
 export async function hasPublished(pool: Pool, { shape }: Publishable): Promise<boolean> {

@@ -3,7 +3,7 @@ import { isDatabaseError } from '../errors.ts';
 import type { Pool } from '../pool.ts';
 import { askSource } from './server.ts';
 import { askBriefly, isLocked } from './pages.ts';
-import { TRIGGERS } from './table.ts';
+import { FIRST_CUSTOM_ID, TRIGGERS } from './table.ts';
 
 type ByName<Value> = Readonly<Record<string, Value>>;
 
@@ -25,9 +25,6 @@ export interface Definition {
   triggers: ByName<{ name: string; table: string; isOnRoot: boolean; isEnabled: boolean; altered: string }>;
 }
 
-/** Types with lower IDs are built in, and never change. */
-const FIRST_OWN_ID = 16_384;
-
 const DEFINITIONS = `
   with recursive roots as materialized (
     select place, to_regclass(name)::oid as root from unnest($1::text[]) with ordinality given (name, place)
@@ -36,14 +33,14 @@ const DEFINITIONS = `
     select root, root as id from roots
      union select root, inhrelid from tree join pg_inherits on inhparent = id join pg_class c on c.oid = inhrelid where relispartition
   ), types as (
-    select root, attnum as number, atttypid as id from roots join pg_attribute on attrelid = root where atttypid >= ${FIRST_OWN_ID}
+    select root, attnum as number, atttypid as id from roots join pg_attribute on attrelid = root where atttypid >= ${FIRST_CUSTOM_ID}
      union select root, number, part from types join pg_type t on t.oid = id, lateral (
              select typbasetype union all select typelem
               union all select atttypid from pg_attribute where attrelid = typrelid
               -- Only PostgreSQL 14 and later have multiranges.
               union all select rngsubtype from pg_range r
                          where typtype in ('r', 'm') and t.oid in (rngtypid, (to_jsonb(r) ->> 'rngmultitypid')::oid)
-           ) parts (part) where part >= ${FIRST_OWN_ID}
+           ) parts (part) where part >= ${FIRST_CUSTOM_ID}
   )
   select (select coalesce(jsonb_object_agg(id, relfilenode::int8), '{}') from tree join pg_class c on c.oid = id
            where tree.root = roots.root) as files,
@@ -71,7 +68,7 @@ export const readDefinitions = (client: Pool | pg.ClientBase, names: readonly st
   askSource<Definition>(client, { name: 'read_definitions', text: DEFINITIONS, values: [names] });
 
 export const missingTriggers = ({ triggers }: Definition): string[] =>
-  TRIGGERS.filter((name) => !Object.values(triggers).some((one) => one.isOnRoot && one.name === name));
+  TRIGGERS.filter((name) => !Object.values(triggers).some((one) => one.isOnRoot && one.name.startsWith(name)));
 
 /** The names whose values differ. Those that only one side has are ignored. */
 const differing = <Value>(

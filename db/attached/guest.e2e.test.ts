@@ -227,7 +227,7 @@ test('the warning of triggers that miss changes has the statement that corrects 
     expect(await warnings()).toEqual([]);
   };
   await follow('session_replication_role = replica');
-  await app.query('alter table t_1 disable trigger ingestion_delete');
+  await app.query('alter table t_1 disable trigger user');
   await follow('are disabled');
   await admin.query('set session_replication_role = replica; insert into t values (1)');
   expect(await take('t')).toEqual(['1: 1']);

@@ -2,6 +2,7 @@ import { type Compared, digestsOf, forKeys, type Key, lookupOf } from '../compar
 import { type Pool, rowsOf } from '../pool.ts';
 import { askSource } from './server.ts';
 import { isInSnapshot } from './changes.ts';
+import { isEntryOf } from './list.ts';
 import { type OfTarget, type Publishable, type PublishableRow, readKeys } from './pages.ts';
 import { changesOf, keyNames } from './table.ts';
 
@@ -48,14 +49,14 @@ export function inspectRows(
   keys: readonly Key[],
 ): Promise<(InspectedRow | null)[]> {
   const { shape } = table;
-  const names = keyNames(shape);
+  const columns = keyNames(shape).map((name) => `k.${name}`);
   return forKeys(keys, async (some) => {
     const rows = await readKeys(pool, table, some);
     const { given, isSame, values } = lookupOf(side, some);
     const text = `
       select d.digest, d.columns, case when d.digest is not null then (select xmin::text from ${shape.name} t where ${isSame}) end as stamp,
              ${isInSnapshot(`$${values.length + 1}`)}
-             or exists (select from ${changesOf(shape)} c where ${names.map((name) => `c.${name} = k.${name}`).join(' and ')}) as "isPending"
+             or exists (select from ${changesOf(shape)} c where ${isEntryOf(shape, columns)}) as "isPending"
         from ${given}, ${digestsOf(side, isSame, true)} order by k.n`;
     const states = await side.transact((client) =>
       rowsOf<Omit<InspectedRow, 'row'>>(client, text, [...values, shape.name]),

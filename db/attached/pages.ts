@@ -5,6 +5,7 @@ import { isDatabaseError, isTableError } from '../errors.ts';
 import { inTransaction, type Pool, type PoolClient } from '../pool.ts';
 import { onSource } from './server.ts';
 import { BadBytes, isMarked, keyText, readTexts, unmarked } from './bad-bytes.ts';
+import { asListed, isEntryOf, keyOfEntry } from './list.ts';
 import { changesOf, keyNames, type TableShape } from './table.ts';
 
 /** The rows and columns of a table that one kind gets. */
@@ -98,15 +99,12 @@ const keyOf = ({ key }: TableShape, select: Select) => key.map(({ name }) => sel
 /** See `readTexts`. */
 type Select = (text: string) => string;
 
-/** The values of a key, as constants. */
+/** The values of a key, as constants of type text. */
+const keyTexts = (values: readonly string[]) =>
+  values.map((value) => (isMarked(value) ? unmarked : String)(`${pg.escapeLiteral(value)}::text`));
+
 const keyValues = ({ key }: TableShape, values: readonly string[]) =>
-  key
-    .map(({ type }, n) => {
-      const value = values[n] ?? '';
-      const text = `${pg.escapeLiteral(value)}::text`;
-      return `(${isMarked(value) ? unmarked(text) : text})::${type}`;
-    })
-    .join(', ');
+  key.map(({ type }, n) => `(${keyTexts(values)[n] ?? "''"})::${type}`).join(', ');
 
 /** Selects the `text` of a row, which is empty if it is filtered. Without `offset 0`, PostgreSQL may scan the whole table for each page. */
 function rowText({ values, where }: Selection, from: string): string {
@@ -154,19 +152,20 @@ export function readChanges(
 ): Promise<Page> {
   const { shape, targets } = table;
   const keys = keyNames(shape);
-  const isSame = shape.key.map(({ name }, n) => `t.${name} = c.${keys[n] ?? ''}`).join(' and ');
+  const isSame = shape.key.map(({ name }) => `t.${name} = typed.${name}`).join(' and ');
   const order = keys.join(', ');
-  const isLater = after ? `and (${order}) > (${keyValues(shape, after)})` : '';
+  const isLater = after ? `and (${order}) > (${asListed(shape, keyTexts(after)).join(', ')})` : '';
   const ofKey = keySelectionOf(targets);
-  const asRow = shape.key.map(({ name }, n) => `c.${keys[n] ?? ''} as ${name}`).join(', ');
+  const names = shape.key.map(({ name }) => name).join(', ');
   const textOf = (select: Select) => `
     select c.numbers, c.places, ${textColumns([...targets, ...ofKey], select)}, ${keys.map((key) => select(`c.${key}::text`)).join(', ')}
       from (select ${order}, string_agg(n::text, ',') as numbers, string_agg(place, '","') as places
               from (select ${order}, n, ctid::text as place from ${changesOf(shape)} where n <= ${BigInt(last)} ${isLater}
                      order by ${order}, n limit ${MAX_ENTRIES}) e
              group by ${order} order by ${order} limit ${limit}) c
+           cross join lateral (select ${keyOfEntry(shape).join(', ')}) typed (${names})
            ${joinTexts(targets, `from ${shape.name} t where ${isSame}`)}
-           ${joinTexts(ofKey, `from (select ${asRow}) t`, targets.length)}
+           ${joinTexts(ofKey, `from (select typed.*) t where num_nulls(${names}) = 0`, targets.length)}
      order by ${keys.map((key) => `c.${key}`).join(', ')}`;
   return readPage(pool, table, limit, textOf);
 }
@@ -273,11 +272,12 @@ export const withSettings = <T>(pool: Pool, work: (client: PoolClient) => Promis
     }),
   );
 
-/** Identifies a server. After a failover, another entry may have the number and the place of one that was lost. */
-export const SERVER = 'extract(epoch from pg_postmaster_start_time())::text';
+/** Identifies a server and the file of a list. After a failover or a rewrite, another entry may have the same number and place. */
+export const serverOf = (shape: TableShape): string =>
+  `concat_ws(' ', extract(epoch from pg_postmaster_start_time()), pg_relation_filenode('${changesOf(shape)}'))`;
 
-/** Limits how long the rest of a transaction waits for a locked table, which would hold up all others. */
-export const WAITS_BRIEFLY = setLocally({ lock_timeout: '1s' });
+/** Limits how long the rest of a transaction waits for a locked table, which would hold up all others. In a deadlock, we give up first. */
+export const WAITS_BRIEFLY = setLocally({ lock_timeout: '200ms' });
 
 /** Whether a statement has given up on a locked table. */
 export const isLocked = (error: unknown): boolean =>
@@ -307,7 +307,7 @@ async function readPage(
     const statements = [
       `select ${PAGE_SETTINGS}`,
       // The limit comes last, because it must not apply to the lock on versions. No function in a filter may write.
-      `select ingestion.next_version()::float8, ${SERVER}, ${WAITS_BRIEFLY}, ${setLocally({ transaction_read_only: 'on' })}`,
+      `select ingestion.next_version()::float8, ${serverOf(shape)}, ${WAITS_BRIEFLY}, ${setLocally({ transaction_read_only: 'on' })}`,
       // A statement of its own, so that it sees all rows that were committed before the version was assigned.
       textOf(select),
       // The table is locked against migrations by now.
@@ -376,12 +376,15 @@ export interface ListedRow {
 /** Lists the rows of a table in the order of their keys. An empty `after` means the first one. */
 export async function listRows(pool: Pool, { shape }: Publishable, { after = [], limit }: Read): Promise<ListedRow[]> {
   const order = orderOf(shape);
-  const isSame = keyNames(shape).map((key, n) => `c.${key} = t.${shape.key[n]?.name ?? ''}`);
+  const isSame = isEntryOf(
+    shape,
+    shape.key.map(({ name }) => `t.${name}`),
+  );
   const { rows } = await readTexts(pool, (select) =>
     withSettings(pool, (client) =>
       client.query<[boolean, ...(string | BadBytes)[]]>({
         text: `
-          select not exists (select from ${changesOf(shape)} c where ${isSame.join(' and ')} and c.rows = 1), ${keyOf(shape, select)}
+          select not exists (select from ${changesOf(shape)} c where ${isSame} and c.rows = 1), ${keyOf(shape, select)}
             from ${shape.name} t ${after.length > 0 ? `where (${order}) > (${keyValues(shape, after)})` : ''}
            order by ${order} limit $1`,
         values: [limit],

@@ -1,4 +1,7 @@
 -- Objects that all attached tables share. Every statement can be repeated.
+--
+-- Two rules keep them out of the application's way. Nothing that runs in its sessions calls `nextval`, which would change the result of
+-- `lastval()`. And nothing depends on its types, which it could then no longer drop.
 create sequence if not exists ingestion.versions;
 
 create table if not exists ingestion.attached_tables (
@@ -48,12 +51,14 @@ $$;
 -- Changes whose keys do not fit into their list, because the application has changed the type of the key. `adapt_list` moves them there.
 create table if not exists ingestion.unlisted_changes (
   stem text not null,
-  n    bigint generated always as identity,
-  -- Null if the table had no key that resembles that of its list.
+  n    bigint not null,
+  -- Null if the changed rows are not known, so that all rows have to be published again.
   key  text[],
-  rows smallint not null,
-  primary key (stem, n)
+  rows smallint not null
 );
+alter table ingestion.unlisted_changes alter n drop identity if exists, drop constraint if exists unlisted_changes_pkey, replica identity full;
+alter table ingestion.unlisted_changes alter n set default date_part('epoch', clock_timestamp()) * 1000000;
+create index if not exists unlisted_changes_stem on ingestion.unlisted_changes (stem);
 
 -- The tables of which the config of a source hides something. If one is renamed, no pattern may publish it.
 create table if not exists ingestion.hidden_tables (
@@ -73,8 +78,8 @@ begin
 end
 $$;
 
--- Finds the columns of a key by their names, and one that has been renamed by its number. The types of domains are their base types. Both
--- results are null if a column is missing.
+-- Finds the columns of a key by their names, and one that has been renamed by its number. `types` are those that its list needs: the
+-- base type for a domain, and text for a type that is not built in. Both results are null if a column is missing.
 create or replace function ingestion.find_key(of_table oid, names text[], numbers smallint[] default null, out columns text[], out types oid[])
   language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -92,6 +97,7 @@ begin
       exit when not found;
       types[i] := base;
     end loop;
+    if types[i] >= 16384 then types[i] := 'text'::regtype; end if;
   end loop;
 end
 $$;
@@ -99,12 +105,30 @@ $$;
 -- The text of a value, whatever the settings of the writer are.
 create or replace function ingestion.key_text(value anyelement) returns text language sql stable
   set search_path = pg_catalog, pg_temp set datestyle = 'ISO' set intervalstyle = 'postgres' set timezone = 'UTC'
-  set extra_float_digits = 1 set lc_monetary = 'C' as $$ select format('%s', value) $$;
+  set extra_float_digits = 1 set lc_monetary = 'C' set bytea_output = 'hex' as $$ select format('%s', value) $$;
+
+-- Whether a type accepts a text. A key can wait in a list while its enum loses the label.
+create or replace function ingestion.is_valid(value text, type regtype) returns boolean language plpgsql stable as $$
+begin
+  execute pg_catalog.format('select $1::%s', type) using value;
+  return true;
+exception when data_exception or integrity_constraint_violation or syntax_error or name_too_long or program_limit_exceeded then
+  return false;
+end
+$$;
+
+-- The types of the columns of a list.
+create or replace function ingestion.list_types(list regclass, names text[]) returns oid[] language sql stable
+  set search_path = pg_catalog, pg_temp as $$
+  select array_agg(atttypid order by array_position(names, attname::text)) from pg_attribute
+   where attrelid = list and attname = any (names::name[]) and atttypmod = -1
+$$;
 
 -- Notes the key of row `given` as the key is defined now. With `rows_from`, it notes the rows `t` of that FROM clause, whose $1 is `given`.
 -- A key with a null is skipped: the table is stopped as long as it allows nulls, and by then the row has another key or is gone.
+-- A policy that would hide rows has to cause an error.
 create or replace function ingestion.note_slowly(of_stem text, of_table oid, names text[], given anyelement, change int, rows_from text default null)
-  returns void language plpgsql set search_path = pg_catalog, pg_temp as $$
+  returns void language plpgsql set search_path = pg_catalog, pg_temp set row_security = off as $$
 declare
   list regclass := format('ingestion.%I', 'changes_' || of_stem);
   list_names text[] := array(select 'k' || generate_series(1, cardinality(names)));
@@ -116,29 +140,32 @@ begin
   if found_key.columns is null then
     -- The numbers are those of the attached table. Its partitions may have others.
     found_key := ingestion.find_key(
-      (select tgrelid from pg_trigger where tgname = 'ingestion_insert' and tgparentid = 0
+      (select tgrelid from pg_trigger where tgfoid = to_regproc(format('ingestion.%I', 'note_new_' || of_stem)) and tgparentid = 0
           and tgrelid = any (of_table || array(select relid::oid from pg_partition_ancestors(of_table))) limit 1),
       names, (select key_numbers from ingestion.attached_tables where stem = of_stem));
   end if;
   keys := format('(select %s from %s) k (%s) where num_nulls(%3$s) = 0',
                  (select string_agg(format('t.%I', name), ', ') from unnest(found_key.columns) name),
                  coalesce(rows_from, '(select ($1).*) t'), list_key);
-  if found_key.types = (ingestion.find_key(list, list_names)).types then
-    noting := format('insert into %s (%s, rows) select %2$s, $2 from %s', list, list_key, keys);
+  if found_key.types = ingestion.list_types(list, list_names) then
+    noting := format('insert into %s (%s, rows) select %s, $2 from %s', list, list_key,
+                     (select string_agg(case type when 'text'::regtype then format('ingestion.key_text(%s)', name) else name end, ', ')
+                        from unnest(list_names, found_key.types) k (name, type)), keys);
   elsif found_key.columns is not null then
     noting := format('insert into ingestion.unlisted_changes (stem, key, rows) select %L, array[%s], $2 from %s', of_stem,
                      (select string_agg(format('ingestion.key_text(%s)', name), ', ') from unnest(list_names) name), keys);
   end if;
   -- A block that catches errors uses up a transaction ID, so it is only entered if the statement can fail: a key may be too long for the
   -- index of the list, and an old snapshot may show outdated columns.
-  if noting is not null and rows_from is null and pg_column_size(given) < 2000
+  if noting is not null and rows_from is null and pg_column_size(given) < 2000 and octet_length(format('%s', given)) < 2000
      and current_setting('transaction_isolation') = 'read committed' then
     execute noting using given, change;
     return;
   elsif noting is not null then
     begin
       execute noting using given, change;
-      return;
+      -- TRUNCATE also removes the rows that an old snapshot does not show.
+      if rows_from is null or current_setting('transaction_isolation') = 'read committed' then return; end if;
     exception when program_limit_exceeded or syntax_error_or_access_rule_violation then null;
     end;
   end if;
@@ -146,84 +173,57 @@ begin
 end
 $$;
 
--- Keeps a list short while no source reads it. Writers call it for some of their entries, and it replaces the entries with the key of the one
--- at `place` with a new one that has their sum. A source confirms entries by their numbers, so it cannot remove the new one unread. The
--- oldest entry stays, because it shows how long the row has been waiting, and whether it is new.
-create or replace function ingestion.merge_entries(list regclass, place tid) returns void language plpgsql
-  set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
-declare
-  names text;
-  is_same text;
-  places tid[];
-begin
-  -- The type of a key may belong to an extension, whose operators are not on the search path.
-  select string_agg('k' || n, ', '), string_agg(format('c.k%s operator(%s.=) own.k%1$s', n, opcnamespace::regnamespace), ' and ')
-    into names, is_same
-    from pg_index, unnest(indclass::oid[]) with ordinality k (class, n) join pg_opclass o on o.oid = class
-   where indrelid = list and indisprimary and n < indnkeyatts;
-  execute format('select array(select c.ctid from %s c where %s order by c.n offset 1 limit 10000) from %1$s own where ctid = $1', list, is_same)
-     into places using place;
-  if cardinality(places) >= 16 then
-    execute format('with gone as (
-                      delete from %s where ctid = any (array(select ctid from %1$s where ctid = any ($1) for update skip locked)) returning *)
-                    insert into %1$s (%2$s, rows) select %2$s, sum(rows) from gone group by %2$s', list, names) using places;
-  end if;
-exception when others then
-  -- At repeatable read, another transaction may have removed an entry since the snapshot. The write must not fail because of that.
-  null;
-end
-$$;
-
--- Gives a list the types that the key of its table has now, without limits such as a length, and moves unlisted changes into it.
+-- Gives a list the types that the key of its table needs now, and moves unlisted changes into it. It gives up on a lock long before
+-- PostgreSQL would abort a writer because of a deadlock.
 create or replace function ingestion.adapt_list(of_stem text) returns void language plpgsql
   set search_path = pg_catalog, pg_temp set datestyle = 'ISO' set intervalstyle = 'postgres' set timezone = 'UTC'
-  set extra_float_digits = 1 set lc_monetary = 'C' as $$
+  set lc_monetary = 'C' set lock_timeout = '200ms' set row_security = on as $$
 declare
   list regclass := format('ingestion.%I', 'changes_' || of_stem);
-  types oid[] := (select (ingestion.find_key(to_regclass(name), key, key_numbers)).types from ingestion.attached_tables where stem = of_stem);
-  names text[] := array(select 'k' || generate_series(1, cardinality(types)));
-  is_adapted boolean := types = array(
-    select atttypid from pg_attribute where attrelid = list and attname = any (names::name[]) and atttypmod = -1 order by attnum);
-  has_same_bases boolean;
-  is_incomplete boolean;
+  attached record;
+  types oid[];
+  names text[];
+  is_incomplete boolean := exists (select from ingestion.unlisted_changes where stem = of_stem);
   moving text;
-  entry bigint;
+  place tid;
 begin
-  if types is null or (is_adapted and not exists (select from ingestion.unlisted_changes where stem = of_stem)) then return; end if;
+  select to_regclass(name) as id, key, key_numbers into attached from ingestion.attached_tables where stem = of_stem;
+  types := (ingestion.find_key(attached.id, attached.key, attached.key_numbers)).types;
+  names := array(select 'k' || generate_series(1, cardinality(types)));
+  if types is null or (types = ingestion.list_types(list, names) and not is_incomplete) then return; end if;
   perform from ingestion.attached_tables where stem = of_stem for update;
-  -- A walk that ended in the meantime has miscounted these rows.
-  is_incomplete := exists (select from ingestion.unlisted_changes where stem = of_stem);
-  if not is_adapted then
+  if types is distinct from ingestion.list_types(list, names) then
+    -- The first lock keeps the key from getting its previous type back, with which a writer would not expect the list to change.
+    execute format('select from only %s limit 0', attached.id);
+    if types is distinct from (ingestion.find_key(attached.id, attached.key, attached.key_numbers)).types then return; end if;
     execute format('lock table %s', list);
-    has_same_bases := types = (ingestion.find_key(list, names)).types;
-    if not has_same_bases then
-      execute format('with gone as (delete from %s returning *)
-                      insert into ingestion.unlisted_changes (stem, key, rows) select $1, array[%s], rows from gone order by n',
-                     list, (select string_agg(format('format(''%%s'', %s)', name), ', ') from unnest(names) name)) using of_stem;
-    end if;
+    is_incomplete := exists (select from ingestion.unlisted_changes where stem = of_stem);
+    execute format('with gone as (delete from %s returning *)
+                    insert into ingestion.unlisted_changes (stem, n, key, rows) select $1, n, array[%s], rows from gone',
+                   list, (select string_agg(format('ingestion.key_text(%s)', name), ', ') from unnest(names) name)) using of_stem;
     execute format('alter table %s %s', list, (
-      select string_agg(format('alter %s type %s using %s', name, format_type(type, -1),
-                               case when has_same_bases then name else 'null' end), ', ') from unnest(names, types) k (name, type)));
+      select string_agg(format('alter %s type %s using null', name, format_type(type, -1)), ', ') from unnest(names, types) k (name, type)));
     -- Makes sessions compile the functions again, with the new types.
     execute format('alter function ingestion.%I() volatile; alter function ingestion.%I() volatile',
                    'note_new_' || of_stem, 'note_gone_' || of_stem);
   end if;
-  moving := format('with gone as (delete from ingestion.unlisted_changes where stem = $1 and n between $2 and $3 returning *)
-                    insert into %s (%s, rows) select %s, rows from gone where key is not null order by n', list, array_to_string(names, ', '),
-                 (select string_agg(format('key[%s]::%s', place, format_type(type, -1)), ', ') from unnest(types) with ordinality k (type, place)));
+  moving := format('with gone as (delete from ingestion.unlisted_changes where stem = $1 and ($2 is null or ctid = $2) returning *)
+                    insert into %s (%s, n, rows) select %s, n, rows from gone where key is not null', list, array_to_string(names, ', '),
+                   (select string_agg(format('key[%s]::%s', n, format_type(type, -1)), ', ') from unnest(types) with ordinality k (type, n)));
   begin
-    execute moving using of_stem, 0, 9223372036854775807;
+    execute moving using of_stem, null::tid;
   exception when data_exception or program_limit_exceeded then
-    -- No row can have a key that the new type rejects. The walk and the books show what the destination still has.
+    -- No row can have a key that the new type rejects. The snapshot and the balance show what the destination still has.
     is_incomplete := true;
-    for entry in select n from ingestion.unlisted_changes where stem = of_stem order by n loop
+    for place in select ctid from ingestion.unlisted_changes where stem = of_stem loop
       begin
-        execute moving using of_stem, entry, entry;
+        execute moving using of_stem, place;
       exception when data_exception or program_limit_exceeded then
-        delete from ingestion.unlisted_changes where stem = of_stem and n = entry;
+        delete from ingestion.unlisted_changes where ctid = place;
       end;
     end loop;
   end;
+  -- A snapshot that ended in the meantime has miscounted the unlisted rows.
   update ingestion.attached_tables set walk_requested = true where stem = of_stem and is_incomplete;
 end
 $$;
@@ -252,9 +252,10 @@ insert into ingestion.outbox_sent default values on conflict do nothing;
 
 -- Sends a message once the transaction commits, and returns its ID. Anyone who may use the schema can call it.
 create or replace function ingestion.send(kind text, data json) returns uuid language plpgsql security definer
-  set search_path = pg_catalog, pg_temp as $$
+  set search_path = pg_catalog, pg_temp set lock_timeout = 0 as $$
 declare
   id uuid;
+  entry bigint;
 begin
   -- The kind travels in an AMQP property, which is limited to 255 bytes.
   if coalesce(octet_length(convert_to(send.kind, 'UTF8')), 0) not between 1 and 255 then
@@ -264,7 +265,16 @@ begin
   if octet_length(send.data::text) > 250000 then
     raise exception 'a message may have at most 250000 bytes, and this one has %', octet_length(send.data::text);
   end if;
-  insert into ingestion.outbox (kind, data) values (send.kind, send.data) returning message_id into id;
+  -- Takes the next number without `nextval`. Rolling the block back releases the lock at once, and the sequence keeps its value. The clock
+  -- leaves gaps for sessions that still run the function of an earlier release.
+  begin
+    perform pg_advisory_xact_lock(hashtextextended('ingestion.send', 0));
+    entry := setval('ingestion.outbox_n_seq', greatest(
+      pg_sequence_last_value('ingestion.outbox_n_seq') + 1, (date_part('epoch', clock_timestamp()) * 1000000)::bigint));
+    raise raise_exception;
+  exception when raise_exception then null;
+  end;
+  insert into ingestion.outbox (n, kind, data) overriding system value values (entry, send.kind, send.data) returning message_id into id;
   return id;
 end
 $$;

@@ -10,6 +10,8 @@ export interface Step {
   sql: string;
   /** Whether it creates tables or columns, which a subscriber of logical replication would lack. */
   addsTables?: boolean;
+  /** Without it, everything is correct, but slower. */
+  isOptional?: boolean;
 }
 
 /** Milliseconds for which a step is repeated while transactions use its table. */

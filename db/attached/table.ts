@@ -11,6 +11,8 @@ interface Column extends NumberedColumn {
   type: string;
   /** The type without its domains and modifiers. */
   baseType?: string;
+  /** The type below its domains, unless that is built in. A list of changes has such keys as text. */
+  customType?: string | null;
 }
 
 /** A table of the user, as the database describes it. */
@@ -23,20 +25,28 @@ export interface TableShape {
   key: readonly Column[];
   hasPrimaryKey: boolean;
   isPartitioned: boolean;
-  /** The names of our triggers on it. Empty unless it is attached. */
+  /** Our triggers on it, as `TRIGGERS` names them. Empty unless it is attached. */
   triggers: readonly string[];
   /** The end of the names of its objects in schema `ingestion`, such as `public_invoices`. It stays the same if the table is renamed. */
   stem: string;
+  /** False if the database still has the functions of release 1.3.0 or older, whose lists have the types of their keys. */
+  listsTexts?: boolean;
 }
+
+/** Types with lower IDs are built in, and never change. */
+export const FIRST_CUSTOM_ID = 16_384;
 
 /** The triggers of an attached table. Each calls a function whose name ends with the stem. */
 export const TRIGGERS = ['ingestion_truncate', 'ingestion_insert', 'ingestion_update', 'ingestion_delete'] as const;
 
+/** SQL for the name of a trigger without the suffix that it has on a partitioned table. */
+const TRIGGER_NAME = `regexp_replace(tgname, '(insert|update|delete)_[0-9a-f]{8}$', '\\1')`;
+
 /** Selects those triggers as `g`, with their `stem`. It leaves out the copies that partitions inherit. */
 export const OWN_TRIGGERS = `
-  (select tgrelid, tgname::text, substring(proname from '^note_[a-z]+_(.*)') as stem
+  (select tgrelid, ${TRIGGER_NAME} as tgname, substring(proname from '^note_[a-z]+_(.*)') as stem
      from pg_trigger join pg_proc p on p.oid = tgfoid join pg_namespace on nspname = 'ingestion' and pg_namespace.oid = pronamespace
-    where tgname = any ('{${TRIGGERS.join()}}') and tgparentid = 0) g`;
+    where tgname ~ '^ingestion_(insert|update|delete|truncate$)' and tgparentid = 0) g`;
 
 /** Finds a table by its name in SQL. Throws a `ConfigurationError` that says why it cannot be a source. */
 export async function describeTable(client: pg.Pool | pg.ClientBase, given: string): Promise<TableShape> {
@@ -47,9 +57,11 @@ export async function describeTable(client: pg.Pool | pg.ClientBase, given: stri
     keys: UniqueKey[];
     triggers: string[];
     stem: string | null;
+    listsTexts: boolean;
   }>(client, {
     text: `select c.oid::int8::float8 as id, format('%I.%I', nspname, relname) as name, relkind as kind, triggers, stem,
-            ${uniqueKeysOf('c.oid')} as keys
+            ${uniqueKeysOf('c.oid')} as keys,
+            exists (select from pg_proc where proname = 'is_valid' and pronamespace = to_regnamespace('ingestion')) as "listsTexts"
        from pg_class c join pg_namespace n on n.oid = relnamespace,
             lateral (select coalesce(array_agg(tgname), '{}') as triggers, min(stem) as stem from ${OWN_TRIGGERS} where tgrelid = c.oid) own
       where c.oid = to_regclass($1)`,
@@ -66,11 +78,13 @@ export async function describeTable(client: pg.Pool | pg.ClientBase, given: stri
     throw new ConfigurationError(`${table.name} is not a table. Attach the tables that it reads`);
   const columns = await askSource<Column>(client, {
     text: `select quote_ident(attname) as name, attname::text as "plainName", format_type(atttypid, atttypmod) as type,
-            ${baseTypeOf('atttypid')} as "baseType", attnum as number
+            ${baseTypeOf('atttypid')} as "baseType", attnum as number,
+            (with recursive layers (id) as (select atttypid union all select typbasetype from layers join pg_type on oid = id)
+             select format_type(id, -1) from layers join pg_type on oid = id where typtype <> 'd' and id >= ${FIRST_CUSTOM_ID}) as "customType"
        from pg_attribute where attrelid = $1::oid and attnum > 0 and not attisdropped order by attnum`,
     values: [table.id],
   });
-  const { name, keys, triggers, stem } = table;
+  const { name, keys, triggers, stem, listsTexts } = table;
   const key = chooseKey(columns, keys, (await readRecordedKeys(client))(table));
   if (key.length === 0) throw new ConfigurationError(lacksKey(name));
   return {
@@ -81,6 +95,7 @@ export async function describeTable(client: pg.Pool | pg.ClientBase, given: stri
     isPartitioned: table.kind === 'p',
     triggers,
     stem: stem ?? stemOf(name),
+    listsTexts,
   };
 }
 

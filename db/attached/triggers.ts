@@ -1,6 +1,6 @@
 import pg from 'pg';
 import { dollarQuoted, giveWay } from './steps.ts';
-import { changesOf, digestOf, keyNames, type TableShape, TRIGGERS } from './table.ts';
+import { changesOf, digestOf, FIRST_CUSTOM_ID, keyNames, type TableShape, TRIGGERS } from './table.ts';
 
 type Stem = Pick<TableShape, 'stem'>;
 
@@ -15,20 +15,6 @@ export const keyLiteral = ({ key }: TableShape): string =>
   `array[${key.map(({ plainName }) => pg.escapeLiteral(plainName)).join(', ')}]`;
 
 export const keyNumbersOf = ({ key }: TableShape): string => `'{${key.map(({ number }) => number).join()}}'`;
-
-export function listSql(table: TableShape): string {
-  const keys = keyNames(table);
-  return `
--- The keys of changed rows that have not been published yet. Writers add entries, and the publisher deletes them.
-create table ${changesOf(table)} (
-  ${table.key.map(({ type }, n) => `${keys[n] ?? ''} ${type} not null`).join(', ')},
-  n bigint generated always as identity,
-  -- 1: a new row, -1: a deleted one, 0: a changed one.
-  rows smallint not null,
-  primary key (${keys.join(', ')}, n)
-) with (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000);
-`;
-}
 
 /**
  * SQL that creates or replaces the functions of a table. They run with the rights of their owner for everyone who writes to the table.
@@ -50,35 +36,48 @@ export function functionsSql(table: TableShape): string {
   const insertSlowly = (given: string, rows: number, from = 'null') =>
     `perform ingestion.note_slowly('${stem}', tg_relid, ${keyLiteral(table)}, ${given}, ${rows}, ${from});`;
   const declare = (row: string) => keys.map((name) => `\n  ${row}_${name} ${list}.${name}%type;`).join('');
-  const copy = (row: string) => key.map(({ name }, n) => `${row}_k${n + 1} := ${row}.${name};`).join(' ');
-  // The size of a null is null, so both conditions fail for those.
+  const valuesOf = (row: string) =>
+    key.map(({ name, customType }) => (customType ? `ingestion.key_text(${row}.${name})` : `${row}.${name}`));
+  const copy = (row: string) =>
+    valuesOf(row)
+      .map((value, n) => `${row}_k${n + 1} := ${value};`)
+      .join(' ');
   const isListable = (row: string) =>
     key
-      .map(({ name, baseType = '' }) =>
-        /^(smallint|integer|bigint|uuid|date|timestamp.*zone)$/.test(baseType)
-          ? `${row}.${name} is not null`
-          : `pg_catalog.int4lt(pg_catalog.pg_column_size(${row}.${name}), ${Math.floor(SHORT_KEY / key.length)})`,
-      )
+      .map(({ name, baseType = '', customType }, n) => {
+        const isThere = customType ? `${row}.${name} is distinct from null` : `${row}_k${n + 1} is not null`;
+        if (/^(smallint|integer|bigint|uuid|date|timestamp.*zone)$/.test(baseType)) return isThere;
+        return `${isThere} and pg_catalog.int4lt(pg_catalog.pg_column_size(${row}_k${n + 1}), ${Math.floor(SHORT_KEY / key.length)})`;
+      })
       .join(' and ');
   // COALESCE turns a domain into its base type. The inserts stay outside this block, in which each would use up a transaction ID.
   const read = (row: string, { condition = '', statement = '' } = {}) => `
   -- Writes must not fail if a column of the key has been renamed, has another type than the list, or has lost its constraints.
   begin
-    fits := ${key
-      .map(
-        ({ name }, n) => `pg_catalog.oideq(${typeOf(`coalesce(${row}.${name}, null)`)}, ${typeOf(`${row}_k${n + 1}`)})`,
-      )
-      .join('\n      and ')}
-      and ${isListable(row)}${condition};
-    if fits then ${copy(row)}${statement} end if;
+    if ${key
+      .map(({ name, customType }, n) => {
+        const [given, listed] = [typeOf(`coalesce(${row}.${name}, null)`), typeOf(`${row}_k${n + 1}`)];
+        return customType
+          ? `pg_catalog.oidge(${given}, ${FIRST_CUSTOM_ID}) and pg_catalog.oideq(${listed}, 'pg_catalog.text'::pg_catalog.regtype)`
+          : `pg_catalog.oideq(${given}, ${listed})`;
+      })
+      .join('\n      and ')} then
+      ${copy(row)}${statement}
+      fits := ${isListable(row)}${condition};
+    end if;
   exception when others then
     fits := false;
   end;`;
+  // A partition inherits the triggers for rows, so whoever creates or attaches one needs the permission for their functions.
+  const permit = (what: string) =>
+    table.isPartitioned && what !== 'truncated'
+      ? `grant execute on function ${noteOf(table, what)}() to public`
+      : `revoke execute on function ${noteOf(table, what)}() from public`;
   const define = (what: string, body: string, settings = '') => `
 create or replace function ${noteOf(table, what)}() returns trigger language plpgsql security definer${settings} as ${dollarQuoted(`${body}
   return null;
 end`)};
-revoke execute on function ${noteOf(table, what)}() from public;
+${permit(what)};
 `;
   const ofUpdate = {
     condition: ` and (not is_update or ${isListable('old')})`,
@@ -123,30 +122,37 @@ begin
     )}
   end if;`;
   return `${shortenerSql(table)}${define('new', written)}${define('gone', gone)}${define('truncated', truncated, FIXED_PATH)}
-create or replace function ${adapterOf(table)} returns void language sql security definer${FIXED_PATH} set lock_timeout = '2s'
+create or replace function ${adapterOf(table)} returns void language sql security definer${FIXED_PATH}
   as $$ select ingestion.adapt_list('${stem}') $$;
 `;
 }
 
 /**
- * Calls `merge_entries` if the row of the entry at `place` has many entries. That function has to plan its statements each time, while this one
- * keeps its plans. They only work for the types whose operators are built in.
+ * Keeps a list short while no source reads it. Writers call this function for some of their entries, and it replaces the entries with the key of
+ * the one at `place` with a new one that has their sum. A source confirms entries by their places and numbers, so it cannot remove the new one
+ * unread. The oldest entry stays, because it shows how long the row has been waiting, and whether it is new.
  */
 function shortenerSql(table: TableShape): string {
   const list = changesOf(table);
   const keys = keyNames(table);
+  const isSame = keys.map((name) => `c.${name} = (select ${name} from ${list} where ctid = place)`).join(' and ');
   return `
 create or replace function ${shortenerOf(table)}(place tid) returns void language plpgsql${FIXED_PATH}
-  set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+  set enable_seqscan = off set enable_bitmapscan = off set jit = off set extra_float_digits = 1 as $$
+declare
+  places tid[];
 begin
   -- Reading the list would make serializable transactions conflict with each other.
   if current_setting('transaction_isolation') = 'serializable' then return; end if;
-  if not exists (select from pg_type where typtype <> 'e' and typnamespace <> 'pg_catalog'::regnamespace and oid = any (
-                   (select array[${keys.map((name) => `pg_typeof(${name})::oid`).join(', ')}] from ${list} where ctid = place)::oid[])) then
-    if not exists (select from ${list} c where ${keys.map((name) => `c.${name} = (select ${name} from ${list} where ctid = place)`).join(' and ')}
-                   offset 16) then return; end if;
-  end if;
-  perform ingestion.merge_entries('${list}', place);
+  places := array(select c.ctid from ${list} c where ${isSame} order by c.n offset 1 limit 10000);
+  if cardinality(places) < 16 then return; end if;
+  with gone as (
+    delete from ${list} where ctid = any (array(select ctid from ${list} where ctid = any (places) for update skip locked)) returning *)
+  -- Equal keys with different spellings have different messages.
+  insert into ${list} (${keys.join(', ')}, rows) select ${keys.join(', ')}, sum(rows) from gone group by ${keys.join(', ')}, row(${keys.join(', ')})::text;
+exception when others then
+  -- At repeatable read, another transaction may have removed an entry since the snapshot. The write must not fail because of that.
+  null;
 end
 $$;
 `;
@@ -181,9 +187,9 @@ export function triggersSql(table: TableShape): string {
   };
   const missing = TRIGGERS.filter((one) => !table.triggers.includes(one));
   // The trigger for TRUNCATE comes first, because it does not lock the partitions.
-  const [first, ...others] = missing.map((one) => `create trigger ${one} ${definitions[one]};`);
+  const [first, ...others] = missing.map((one) => `create trigger ${triggerName(table, one)} ${definitions[one]};`);
   if (first === undefined) return '';
-  const always = `alter table ${name} ${missing.map((one) => `enable always trigger ${one}`).join(', ')};`;
+  const always = `alter table ${name} ${missing.map((one) => `enable always trigger ${triggerName(table, one)}`).join(', ')};`;
   const guarded = missing[0] === 'ingestion_truncate' || !table.isPartitioned;
   return `
 ${guarded ? first + giveWay(name, false) : giveWay(name, false) + first}
@@ -191,6 +197,28 @@ ${others.join('\n')}
 -- Only the owner can make them note changes that come by logical replication, too.
 ${ifPermitted(always)}`;
 }
+
+/** Inherited triggers have a suffix, because a table cannot become a partition while it has a trigger with the same name. */
+const triggerName = ({ isPartitioned, stem }: TableShape, trigger: string): string =>
+  isPartitioned && trigger !== 'ingestion_truncate' ? `${trigger}_${digestOf(stem)}` : trigger;
+
+/** Selects the triggers that release 1.3.0 or an older one has given a partitioned table. They lack the suffix. */
+export const unsuffixedTriggers = (table: TableShape): string => `
+    select from pg_trigger where tgname ~ '^ingestion_(insert|update|delete)$' and ${table.isPartitioned}
+       and tgfoid in (to_regproc('${noteOf(table, 'new')}'), to_regproc('${noteOf(table, 'gone')}'))`;
+
+/** Replaces those triggers. Only the owner of the table could rename them, and before PostgreSQL 15, their copies would keep the old names. */
+export const replaceTriggersSql = (table: TableShape): string => `
+do ${dollarQuoted(`
+begin
+  if exists (${unsuffixedTriggers(table)}
+       and tgenabled = 'A' and not pg_has_role((select relowner from pg_class where oid = tgrelid), 'usage')) then
+    raise insufficient_privilege using message = 'only the owner of the table can replace triggers that are set to "enable always"';
+  end if;
+end`)};
+update ingestion.attached_tables set walk_requested = true
+ where stem = '${table.stem}' and exists (${unsuffixedTriggers(table)} and tgenabled not in ('O', 'A'));
+${dropSql(table, ['new', 'gone'], table)}${functionsSql(table)}${triggersSql({ ...table, triggers: ['ingestion_truncate'] })}`;
 
 const ifPermitted = (statement: string): string => `do ${dollarQuoted(`
 begin

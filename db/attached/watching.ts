@@ -3,9 +3,10 @@ import pg from 'pg';
 import type { Pool } from '../pool.ts';
 import { readAttachments } from './attachments.ts';
 import { uniqueKeysOf } from './keys.ts';
+import { lastEntryOf } from './list.ts';
 import { OUTBOX } from './outbox.ts';
 import { askSource, askTogether } from './server.ts';
-import { changesOf, digestOf, OWN_TRIGGERS, type TableShape } from './table.ts';
+import { digestOf, OWN_TRIGGERS, type TableShape } from './table.ts';
 
 /** The pending work of a source. */
 export interface Work {
@@ -30,7 +31,7 @@ export async function findWork(
   const snapshots = new Set<string>();
   const parts = tables.map(
     (table) =>
-      `select ${pg.escapeLiteral(table.name)}, (select last_value from ${changesOf(table)}_n_seq) where exists (select from ${changesOf(table)})`,
+      `select ${pg.escapeLiteral(table.name)}, last from ${lastEntryOf(table)} l (last) where last is not null`,
   );
   if (hasOutbox) parts.push(`select '${OUTBOX}', max(n) from ${OUTBOX} having max(n) is not null`);
   if (tables.length > 0)
