@@ -20,7 +20,7 @@ export const attach = new Command('attach')
   .option('--allow-publications', 'continues although a publication of logical replication will include our tables')
   .addHelpText(
     'after',
-    `${permissions}\nTables that are already attached keep their waiting changes. Their triggers are completed and brought up to date.`,
+    `${permissions}\nTables that are already attached keep their waiting changes. Their triggers are completed and brought up to date.\nWithout tables, the command updates all attached ones.`,
   )
   .action(async (url: string, given: string[], options: AttachOptions) => {
     const [plans, { asScript, runPlan }, warnings, { SOURCE_NAME }, { ConfigurationError }, { tablesToAttach }] =
@@ -55,6 +55,7 @@ export const attach = new Command('attach')
           `${publications.join('\n')}\nNothing was changed. To keep the publication, repeat the command with --allow-publications`,
         );
       warn([...publications, ...(await warnings.warnOfKeys(client, tables))]);
+      if (tables.length > 0 && steps.some(({ addsTables }) => addsTables)) warn([warnings.PARTIAL_DUMPS]);
       if (steps.length === 0) print(dryRun ? '-- Nothing is missing.' : 'Nothing was missing.');
       else if (dryRun) print(asScript([...steps, await plans.planGrants(client, tables)]));
       else {

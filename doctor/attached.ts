@@ -1,11 +1,19 @@
 import type pg from 'pg';
 import { matchTables } from '../apis/source/matching.ts';
 import type { Config } from '../config/define.ts';
-import { describeTables, planTables } from '../db/attached/attach.ts';
+import { describeTables, lacksAccess, planTables } from '../db/attached/attach.ts';
 import { asArgument, attachmentOf, readAttachments } from '../db/attached/attachments.ts';
 import { readOutboxSource } from '../db/attached/claims.ts';
+import { isOutdated, OUTDATED } from '../db/attached/updates.ts';
 import { warnOfPublications, warnOfSetup } from '../db/attached/warnings.ts';
 import type { Report } from './finding.ts';
+
+/** Warns of the triggers of an earlier release, even if tables are stopped, and resolves with whether there are any. */
+export async function checkOutdated(report: Report, client: pg.Client, source: string): Promise<boolean> {
+  const isOld = !(await lacksAccess(client)) && (await isOutdated(client, source));
+  if (isOld) report.warning('attachment', OUTDATED);
+  return isOld;
+}
 
 /** Checks how the database of a source is attached, once all its tables can be published. */
 export async function checkAttached(
@@ -18,9 +26,10 @@ export async function checkAttached(
   const tables = await describeTables(client, [...new Set(targets.map(({ table }) => table))]);
   const names = tables.map(({ name }) => name);
   const warnings = [...(await warnOfSetup(client, names)), ...(await warnOfPublications(client))];
-  if ((await planTables(client, tables)).length > 0)
+  const isOld = await checkOutdated(report, client, source);
+  if (!isOld && (await planTables(client, tables)).length > 0)
     warnings.push(
-      'Some triggers, functions or permissions are missing or outdated, for example after an upgrade or a new partition. To update ' +
+      'Some triggers, functions or permissions are missing or outdated, for example after a new partition. To update ' +
         `them and keep all changes, run: ${['order-ingestion attach DATABASE_URL', ...names.map(asArgument)].join(' ')}`,
     );
   const all = await readAttachments(client);
@@ -42,5 +51,5 @@ export async function checkAttached(
       `the copies of these dropped tables stay as they are: ${dropped.map(({ table }) => table).join(', ')}`,
     );
   for (const warning of warnings) report.warning('attachment', warning);
-  if (warnings.length === 0) report.ok('attachment', 'the triggers are up to date and note every change');
+  if (warnings.length === 0 && !isOld) report.ok('attachment', 'the triggers are up to date and note every change');
 }

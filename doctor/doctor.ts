@@ -20,7 +20,7 @@ import { withBothNames } from '../runtime/released-names.ts';
 import { kafkaRelaySettings, launcherSettings } from '../runtime/settings.ts';
 import { collectorOf } from '../runtime/tracing.ts';
 import { faultOfLogin } from '../runtime/url-login.ts';
-import { checkAttached } from './attached.ts';
+import { checkAttached, checkOutdated } from './attached.ts';
 import { checkCopies } from './copies.ts';
 import { checkDesk } from './desk.ts';
 import { createReport, type Finding, type Report } from './finding.ts';
@@ -169,6 +169,7 @@ async function checksOf(
                 whenReady: async (client) => {
                   const open = () => openTables(client, { ...attached, system: name, kinds });
                   if (await checkPublished(report, open)) await checkAttached(report, client, name, sources);
+                  else await checkOutdated(report, client, name);
                 },
               }),
           },

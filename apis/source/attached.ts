@@ -1,3 +1,4 @@
+import { createUpdater, OUTDATED } from '../../db/attached/updates.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import type { ConfiguredTables } from '../../messages/source-table.ts';
 import { outboxInlet } from './outbox-inlet.ts';
@@ -17,7 +18,14 @@ export const ATTACHED_API: OwnApi = {
 export function attachedSource(context: SourceContext, configured: ConfiguredTables, kinds?: Kinds): Source {
   const { system, pool, lanes, migrates, logger } = context;
   const given = { ...configured, system, kinds, claims: true, attaching: migrates ? { pool, logger } : undefined };
-  const watch = watchTables({ ...context, open: (unchanged) => openTables(pool, { ...given, unchanged }) });
+  const update = createUpdater(context);
+  const watch = watchTables({
+    ...context,
+    async open(unchanged) {
+      const outdated = (await update(unchanged.map(({ shape }) => shape.name))) ? OUTDATED : undefined;
+      return { ...(await openTables(pool, { ...given, unchanged })), outdated };
+    },
+  });
   return {
     inlet: tablesInlet(context, watch, outboxInlet(context)),
     openTables: watch.open,

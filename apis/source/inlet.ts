@@ -57,6 +57,7 @@ export interface Books {
   tables?: TableState[];
   stopped?: StoppedTable[];
   dropped?: DroppedTable[];
+  outdated?: string | undefined;
 }
 
 /** A server that a plugin's source needs is unavailable. Publishing waits for it, and the API answers 503 with the `code`. */

@@ -141,7 +141,11 @@ async function detachOutdated(survey: Survey): Promise<boolean> {
     }
     if (isUnused) await releaseTable(client, attachment);
     isChanged = true;
-    const why = !holder ? 'been dropped' : holder.name === name ? 'another key' : `been renamed to ${holder.name}`;
+    const why = !holder
+      ? 'been dropped or become a partition'
+      : holder.name === name
+        ? 'another key'
+        : `been renamed to ${holder.name}`;
     attaching.logger.warn({ table: name }, `detached ${name}, which has ${why}. Its copy is not dropped`);
   }
   return isChanged;

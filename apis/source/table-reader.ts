@@ -1,7 +1,8 @@
 import { confirmChanges, countRows, lastChange } from '../../db/attached/changes.ts';
 import { type Page, type PublishableRow, readChanges, readRows } from '../../db/attached/pages.ts';
+import { hasVanishedRow } from '../../db/attached/partitions.ts';
 import { findReruns } from '../../db/attached/republish.ts';
-import { advanceSnapshot, continueSnapshot, endSnapshot } from '../../db/attached/snapshots.ts';
+import { advanceSnapshot, continueSnapshot, endSnapshot, requestSnapshot } from '../../db/attached/snapshots.ts';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import type { Outgoing } from '../../messages/outgoing.ts';
 import { descriptionsOf } from './descriptions.ts';
@@ -49,6 +50,9 @@ export function createTableReader(
       // The next page is read while this one is published. Its error is handled when it is awaited.
       const next = isFull ? read(rows.at(-1)?.key) : undefined;
       next?.catch(() => undefined);
+      const mayLackPartition = table.shape.isPartitioned && rows.some(({ text }) => text === undefined);
+      if (mayLackPartition && (await retry(() => hasVanishedRow(pool, table.shape, entries))))
+        await retry(() => requestSnapshot(pool, table));
       let isSameServer = entries.server === server;
       yield batchOf(table.targets, page, false, async () => {
         isSameServer &&= await confirmChanges(pool, table, entries);

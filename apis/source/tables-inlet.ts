@@ -54,7 +54,14 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
     ]);
     const tables = counted.flatMap((table) => table ?? []);
     const sumOf = (what: 'rows' | 'unpublished') => tables.reduce((sum, table) => sum + table[what], sent?.[what] ?? 0);
-    return { rows: sumOf('rows'), unpublished: sumOf('unpublished'), tables, stopped, dropped: opened.dropped ?? [] };
+    return {
+      rows: sumOf('rows'),
+      unpublished: sumOf('unpublished'),
+      tables,
+      stopped,
+      dropped: opened.dropped ?? [],
+      outdated: opened.outdated,
+    };
   }
 
   return {

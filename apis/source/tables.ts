@@ -5,6 +5,7 @@ import { checkAttachment, claimTable, NotAttachedError, ownsOutbox } from '../..
 import { type Definition, hasColumnsOf, readDefinitions } from '../../db/attached/definitions.ts';
 import { hasOutbox, OUTBOX, probeOutbox } from '../../db/attached/outbox.ts';
 import type { Publishable } from '../../db/attached/pages.ts';
+import { hasPartitionsOf } from '../../db/attached/partitions.ts';
 import { referencedFirst } from '../../db/attached/references.ts';
 import type { TableShape } from '../../db/attached/table.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -34,6 +35,8 @@ export interface OpenedTables {
   /** Whether the source has an outbox that can be published. */
   isOutboxOpen: boolean;
   dropped?: DroppedTable[];
+  /** Says what to run if the database still has the triggers of an earlier release. */
+  outdated?: string | undefined;
 }
 
 type Client = Pool | pg.ClientBase;
@@ -127,7 +130,7 @@ export async function openTable(
     const table: PublishedTable = {
       ...{ shape, spelling: given, definition, targets: targets as PublishedTable['targets'] },
       published: [...new Set(targets.flatMap(({ published }) => published))],
-      isCurrent: `${hasColumnsOf(name, definition)} and ${isCurrent}`,
+      isCurrent: `${hasColumnsOf(name, definition)} and ${hasPartitionsOf(shape, definition)} and ${isCurrent}`,
     };
     await probeTable(client, table);
     return table;

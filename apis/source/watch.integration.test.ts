@@ -38,7 +38,7 @@ test('rows are published again after migrations that change their values, even i
   );
   await shop.attach(...names, 'parted');
   // As release 1.2.0 has attached it.
-  await shop.sql('alter table ingestion.attached_tables drop column if exists definition');
+  await shop.sql('alter table ingestion.attached_tables drop definition; comment on table ingestion.outbox is null');
   const first = await shop.start({ isContinuous: false });
   await first.run();
   await first.stop();

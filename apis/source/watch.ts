@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
-  addDefinitionColumn,
   type Definition,
   keepDefinition,
   readDefinitions,
@@ -9,6 +8,7 @@ import {
 } from '../../db/attached/definitions.ts';
 import { OUTBOX } from '../../db/attached/outbox.ts';
 import { isLocked } from '../../db/attached/pages.ts';
+import { partitionChange } from '../../db/attached/partitions.ts';
 import { requestSnapshot } from '../../db/attached/snapshots.ts';
 import { readCatalogStamp, readConditions } from '../../db/attached/watching.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -46,8 +46,6 @@ interface Options {
   pool: Pool;
   /** Opens the tables. It need not open the `unchanged` ones again. */
   open: (unchanged: readonly PublishedTable[]) => Promise<OpenedTables>;
-  /** Whether the source may add a column to its own table. */
-  migrates: boolean;
   logger: Logger;
 }
 
@@ -202,13 +200,15 @@ export type TableWatch = ReturnType<typeof watchTables>;
  * Returns a function that compares tables with their previous definitions, and requests the snapshots that are needed. The database keeps these
  * definitions, so that it also notices what happened while no source was running. Without the column for them, only this process does.
  */
-function createComparison({ pool, migrates, logger }: Options) {
+function createComparison({ pool, logger }: Options) {
   const remembered = new Map<string, Definition>();
 
   async function compareTable(table: PublishedTable, kept: Map<string, Definition> | undefined): Promise<void> {
     const { shape, definition, published } = table;
     const before = kept?.get(shape.name) ?? remembered.get(shape.name);
-    const change = before && unlistedChange(before, definition, published);
+    const change =
+      before &&
+      (unlistedChange(before, definition, published) ?? (await partitionChange(pool, shape, before, definition)));
     if (kept && !isDeepStrictEqual(kept.get(shape.name), definition))
       await keepDefinition(pool, shape.name, definition, change !== undefined);
     else if (change !== undefined) await requestSnapshot(pool, table);
@@ -226,8 +226,7 @@ function createComparison({ pool, migrates, logger }: Options) {
         unrecorded.add(table);
       }
     if (tables.length === 0) return;
-    let kept = await readKeptDefinitions(pool);
-    if (!kept && migrates && (await addDefinitionColumn(pool))) kept = new Map();
+    const kept = await readKeptDefinitions(pool);
     for (const table of tables) await compareTable(table, kept);
   };
 }

@@ -6,7 +6,7 @@ import { lacksAccess, planAttach, planHandover } from '../../db/attached/attach.
 import { type ListedTable, listTables } from '../../db/attached/listing.ts';
 import { runPlan } from '../../db/attached/steps.ts';
 import { findExisting, findPublished, readTextColumns, restartStep, surveyDatabase } from '../../db/attached/survey.ts';
-import { warnOfKeys, warnOfPublications, warnOfSetup } from '../../db/attached/warnings.ts';
+import { PARTIAL_DUMPS, warnOfKeys, warnOfPublications, warnOfSetup } from '../../db/attached/warnings.ts';
 import { requireSession } from '../../db/pooler.ts';
 import { isSameDatabase } from '../../db/same-database.ts';
 import { identityOf } from '../../messages/table-names.ts';
@@ -129,6 +129,7 @@ async function makePlan(
     ],
     obstacles.length > 0 ? [`${counted(obstacles.length, 'table')} cannot be copied:`, ...obstacles] : [],
     await adviseOnSecrets(client, taken),
+    [PARTIAL_DUMPS],
     [
       'This command will',
       '  add triggers to these tables, which slow down writes, and create the schema ingestion for their changes',

@@ -16,7 +16,7 @@ import { detachStep } from './detach.ts';
 import { convertListSql, listSql } from './list.ts';
 import { hasHeirs } from './listing.ts';
 import type { Step } from './steps.ts';
-import { changesOf, describeTable, digestOf, stemOf, type TableShape } from './table.ts';
+import { changesOf, describeTable, digestOf, stemOf, type TableShape, TRIGGERS } from './table.ts';
 import {
   adapterOf,
   dropMoveTriggerSql,
@@ -31,7 +31,7 @@ import {
   unwatchedPartitions,
 } from './triggers.ts';
 
-/** Returns the steps that prepare a database, attach tables, and bring attached ones up to date. Empty if nothing is missing. */
+/** Returns the steps that prepare a database, and attach tables or bring them up to date. Without names, it updates all attached ones. */
 export const planAttach = async (client: pg.ClientBase, names: readonly string[]): Promise<Step[]> =>
   planTables(client, await describeTables(client, names));
 
@@ -39,8 +39,7 @@ export const planAttach = async (client: pg.ClientBase, names: readonly string[]
 export async function planTables(client: pg.ClientBase, tables: readonly TableShape[]): Promise<Step[]> {
   const steps = await planShared(client);
   let all = await readAttachments(client);
-  // Without names, this also reaches the lists of tables that have lost their key.
-  if (tables.length === 0) for (const attachment of all) steps.push(...(await planList(client, attachment)));
+  if (tables.length === 0) for (const attachment of all) steps.push(...(await planRefresh(client, attachment)));
   // A table that was renamed has to release its old name before a new table takes it.
   for (const table of tables.toSorted((a, b) => b.triggers.length - a.triggers.length)) {
     const attachment = attachmentOf(all, table);
@@ -143,18 +142,35 @@ async function planUpdate(
   ];
 }
 
-export async function planList(client: pg.ClientBase, attachment: Attachment): Promise<Step[]> {
-  const sql = await convertListSql(client, attachment);
-  return sql === undefined ? [] : [{ subject: attachment.name, sql }];
+/** Updates what an attachment has, even if its table is gone or has lost its key. It adds no trigger that an operator has dropped. */
+export async function planRefresh(client: pg.ClientBase, attachment: Attachment): Promise<Step[]> {
+  const steps = await planList(client, attachment);
+  if ((await findHolder(client, attachment))?.name !== attachment.name) return steps;
+  try {
+    const table = await describeTable(client, attachment.name);
+    await requireSameKey(client, table, attachment);
+    if (table.triggers.length < TRIGGERS.length) return steps;
+    return [...steps, ...(await planFunctions(client, table)), ...(await planPartitions(client, table))];
+  } catch (error) {
+    if (error instanceof ConfigurationError) return steps;
+    throw error;
+  }
 }
 
-export async function planFunctions(client: pg.ClientBase, table: TableShape): Promise<Step[]> {
+async function planList(client: pg.ClientBase, attachment: Attachment): Promise<Step[]> {
+  const sql = await convertListSql(client, attachment);
+  return sql === undefined
+    ? []
+    : [{ subject: attachment.name, sql, rebuilds: changesOf({ stem: attachment.stem ?? '' }) }];
+}
+
+async function planFunctions(client: pg.ClientBase, table: TableShape): Promise<Step[]> {
   if (await hasComment(client, changesOf(table), listComment(table))) return [];
   const dropMove = (await hasRow(client, hasMoveTrigger(table))) ? dropMoveTriggerSql(table) : '';
   return [{ subject: table.name, sql: dropMove + functionsSql(table) + finishSql(table), isOptional: dropMove === '' }];
 }
 
-export async function planPartitions(client: pg.ClientBase, table: TableShape): Promise<Step[]> {
+async function planPartitions(client: pg.ClientBase, table: TableShape): Promise<Step[]> {
   const steps: Step[] = [];
   if (await hasRow(client, unsuffixedTriggers(table)))
     steps.push({ subject: table.name, sql: replaceTriggersSql(table) });

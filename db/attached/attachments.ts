@@ -49,7 +49,7 @@ export const attachmentOf = (all: readonly Attachment[], table: TableShape): Att
 /** Finds the table that has the triggers of an attachment, under its current name. */
 export async function findHolder(client: Database, { stem }: Pick<Attachment, 'stem'>): Promise<Holder | undefined> {
   const [holder] = await askSource<Holder>(client, {
-    text: `select format('%I.%I', nspname, relname) as name, relkind = 'p' as "isPartitioned"
+    text: `select format('%I.%I', nspname, relname) as name, relkind = 'p' as "isPartitioned", relispartition as "isPartition"
              from ${OWN_TRIGGERS} join pg_class c on c.oid = tgrelid join pg_namespace n on n.oid = relnamespace where stem = $1 limit 1`,
     values: [stem],
   });

@@ -18,7 +18,7 @@ const TURN = `hashtextextended('ingestion.attach', 0)`;
  * Plans and runs steps while no other process of a source does, and resolves with whether there were any. An error closes the connection,
  * which ends its transaction and its turn.
  */
-const runBriefly = (pool: Pool, plan: (client: PoolClient) => Promise<Step[]>): Promise<boolean> =>
+export const runBriefly = (pool: Pool, plan: (client: PoolClient) => Promise<Step[]>): Promise<boolean> =>
   onSource(() =>
     withClient(pool, async (client) => {
       await client.query(`set local lock_timeout = '1s'; select pg_advisory_lock(${TURN})`);
@@ -39,12 +39,13 @@ export const attachBriefly = (pool: Pool, name: string): Promise<boolean> =>
     return planTables(client, [table]);
   });
 
-/** Removes an attachment, unless it has changed since it was read, or its triggers are no longer on the table `expected`. */
+/** Removes an attachment, unless it has changed since it was read, or its triggers are no longer on the table `expected`. A table that has become a partition counts as gone. */
 export const detachBriefly = (pool: Pool, attachment: Attachment, expected: string | undefined): Promise<boolean> =>
   runBriefly(pool, async (client) => {
     const isSame = (await readAttachments(client)).some((one) => isDeepStrictEqual(one, attachment));
     const holder = await findHolder(client, attachment);
-    return isSame && holder?.name === expected ? [detachStep(attachment, holder)] : [];
+    const name = holder?.isPartition ? undefined : holder?.name;
+    return isSame && name === expected ? [detachStep(attachment, holder)] : [];
   });
 
 /** Whether the destination has no row of a table. Otherwise, it may have some. */

@@ -2,7 +2,6 @@ import pg from 'pg';
 import { isDatabaseError } from '../errors.ts';
 import type { Pool } from '../pool.ts';
 import { askSource } from './server.ts';
-import { askBriefly, isLocked } from './pages.ts';
 import { FIRST_CUSTOM_ID, TRIGGERS } from './table.ts';
 
 type ByName<Value> = Readonly<Record<string, Value>>;
@@ -57,7 +56,7 @@ const DEFINITIONS = `
          array(select distinct attname::text from tree join pg_attribute on attrelid = id
                 where tree.root = roots.root and (atthasmissing or attgenerated <> '') order by 1) as filled,
          (select coalesce(jsonb_object_agg(concat_ws(' ', id, tgname), jsonb_build_object(
-                   'name', tgname, 'table', id::regclass::text, 'isOnRoot', id = tree.root, 'isEnabled', tgenabled in ('O', 'A'),
+                   'name', tgname, 'table', id::regclass::text, 'isOnRoot', id = tree.root and tgparentid = 0, 'isEnabled', tgenabled in ('O', 'A'),
                    'altered', g.xmin::text)), '{}')
             from tree join pg_trigger g on tgrelid = id
            where tree.root = roots.root and tgname ~ '^ingestion_(insert|update|delete|move|truncate)') as triggers
@@ -68,7 +67,12 @@ export const readDefinitions = (client: Pool | pg.ClientBase, names: readonly st
   askSource<Definition>(client, { name: 'read_definitions', text: DEFINITIONS, values: [names] });
 
 export const missingTriggers = ({ triggers }: Definition): string[] =>
-  TRIGGERS.filter((name) => !Object.values(triggers).some((one) => one.isOnRoot && one.name.startsWith(name)));
+  TRIGGERS.filter(
+    (name) =>
+      !Object.values(triggers).some(
+        (one) => one.isOnRoot && one.name.replace(/(?<!truncate)_[\da-f]{8}$/, '') === name,
+      ),
+  );
 
 /** The names whose values differ. Those that only one side has are ignored. */
 const differing = <Value>(
@@ -109,26 +113,6 @@ export async function readKeptDefinitions(client: Pool | pg.ClientBase): Promise
   const text = `select name, definition - 'outdatedAt' as definition from ingestion.attached_tables where definition is not null`;
   const rows = await askSource<{ name: string; definition: Definition }>(client, text);
   return new Map(rows.map(({ name, definition }) => [name, definition]));
-}
-
-/**
- * Adds the column for definitions. Resolves with false if the user may not, the table is busy, or a subscriber of logical replication would
- * lack the column.
- */
-export async function addDefinitionColumn(pool: Pool): Promise<boolean> {
-  const [table] = await askSource(
-    pool,
-    `select from pg_class where oid = 'ingestion.attached_tables'::regclass and pg_has_role(relowner, 'usage')
-        and not exists (select from pg_publication_tables where schemaname = 'ingestion' and tablename = 'attached_tables')`,
-  );
-  if (!table) return false;
-  try {
-    await askBriefly(pool, 'alter table ingestion.attached_tables add column if not exists definition jsonb');
-    return true;
-  } catch (error) {
-    if (isDatabaseError(error) || isLocked(error)) return false;
-    throw error;
-  }
 }
 
 /** Keeps a definition. If the published rows are outdated, it also requests a snapshot, and they count as changed until that has ended. */

@@ -2,7 +2,7 @@
 import type pg from 'pg';
 import { rowsOf } from '../pool.ts';
 import type { Attachment } from './attachments.ts';
-import { changesOf, keyNames, type TableShape } from './table.ts';
+import { changesOf, FIRST_CUSTOM_ID, keyNames, type TableShape } from './table.ts';
 
 type Stem = Pick<TableShape, 'stem'>;
 
@@ -26,25 +26,32 @@ create table ${changesOf(table)} (
 ) with (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000);${indexSql(changesOf(table), keyNames(table))}`;
 
 /**
- * Returns SQL that converts a list of release 1.3.0 or older, or undefined if it is up to date. Such a list has a sequence, and may have lost a
- * column to `drop type ... cascade`.
+ * Returns SQL that converts a list of release 1.3.0 or older, or undefined if it is up to date. Such a list has a sequence and the
+ * application's types, and may have lost a column to `drop type ... cascade`.
  */
 export async function convertListSql(
   client: pg.ClientBase,
   { stem = '', key, namespace }: Attachment,
 ): Promise<string | undefined> {
   const list = changesOf({ stem });
-  const [old] = await rowsOf<{ primaryKey: string | null; columns: string[]; width: number }>(
+  const [old] = await rowsOf<{ primaryKey: string | null; columns: string[]; custom: string[]; width: number }>(
     client,
     `select (select quote_ident(conname) from pg_constraint where conrelid = n.attrelid and contype = 'p') as "primaryKey",
-            array(select attname::text from pg_attribute where attrelid = n.attrelid) as columns, attnum - 1 as width
+            array(select attname::text from pg_attribute where attrelid = n.attrelid) as columns, attnum - 1 as width,
+            array(select attname::text from pg_attribute join pg_type t on t.oid = atttypid
+                   where attrelid = n.attrelid and t.oid >= ${FIRST_CUSTOM_ID} and typtype <> 'd') as custom
        from pg_attribute n where attrelid = to_regclass($1) and attname = 'n' and attidentity <> ''`,
     [list],
   );
   if (!old) return undefined;
   const keys = Array.from({ length: key?.length ?? old.width }, (_, n) => `k${n + 1}`);
   const added = keys.flatMap((name) => (old.columns.includes(name) ? [] : `add ${name} text not null`));
-  const changes = ['alter n drop identity', ...added, ...(old.primaryKey ? [`drop constraint ${old.primaryKey}`] : [])];
+  const changes = [
+    'alter n drop identity',
+    ...added,
+    ...old.custom.map((name) => `alter ${name} type text using ingestion.key_text(${name})`),
+    ...(old.primaryKey ? [`drop constraint ${old.primaryKey}`] : []),
+  ];
   const startOver = `
 update ingestion.attached_tables set walk_requested = true where namespace = '${namespace}';
 truncate ${list};`;

@@ -12,6 +12,8 @@ export interface Step {
   addsTables?: boolean;
   /** Without it, everything is correct, but slower. */
   isOptional?: boolean;
+  /** The list that it rebuilds. Writers wait for that, and the longer the list is, the longer they wait. */
+  rebuilds?: string;
 }
 
 /** Milliseconds for which a step is repeated while transactions use its table. */

@@ -257,7 +257,7 @@ end`)};
 }
 
 /** The table that has the triggers of a list. */
-export type Holder = Pick<TableShape, 'name' | 'isPartitioned'>;
+export type Holder = Pick<TableShape, 'name' | 'isPartitioned'> & { isPartition?: boolean };
 
 /** Drops functions with their triggers. Only the owner of a table could drop those directly. */
 function dropSql(stem: Stem, functions: readonly string[], table: Holder | undefined): string {

@@ -46,6 +46,9 @@ const STATE = {
         'Tables that a pattern has matched, and that no longer exist. Their copies stay, and are not part of `rows`. Missing if there are none.',
     }),
   ),
+  outdated: Type.Optional(
+    Type.String({ description: 'Says what to run if the source cannot update the triggers of an earlier release.' }),
+  ),
   rabbitmq_prefix: Type.Optional(Type.String({ description: 'The setting RABBITMQ_PREFIX, unless it is empty.' })),
   imports: Empty,
   finished_imports: Empty,
@@ -89,7 +92,7 @@ export function registerProcess(
   app.get('/v0/process', { schema: stateSchema }, async () => {
     database.requirePrepared();
     const state = publishing.isRunning() ? ('running' as const) : ('idle' as const);
-    const [own, { rows, unpublished, tables = [], stopped = [], dropped = [] }] = await Promise.all([
+    const [own, { rows, unpublished, tables = [], stopped = [], dropped = [], outdated }] = await Promise.all([
       api.status?.read(),
       inlet.books(),
     ]);
@@ -110,6 +113,7 @@ export function registerProcess(
       }),
       stopped,
       ...(dropped.length > 0 && { dropped }),
+      ...(outdated && { outdated }),
       ...(prefix && { rabbitmq_prefix: prefix }),
       imports: [],
       finished_imports: [],

@@ -20,6 +20,7 @@ const SourceAnswer = Type.Object({
   rows: Type.Integer(),
   unpublished: Type.Integer(),
   rabbitmq_prefix: Type.Optional(Type.String()),
+  outdated: Type.Optional(Type.String()),
   /** Missing in releases before 1.3.0. */
   stopped: Type.Optional(Type.Array(StoppedTable)),
   dropped: Type.Optional(Type.Array(Type.Object({ table: Type.String(), kinds: Type.Array(Type.String()) }))),

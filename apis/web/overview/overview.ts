@@ -85,6 +85,9 @@ export function registerOverview(
       const facts = {
         isBrokerUp: ![...reads.queues.values()].includes(undefined),
         unavailableSources: [...answers].flatMap(([source, answer]) => (answer ? [] : source)),
+        outdatedSources: [...answers].flatMap(([name, answer]) =>
+          answer?.outdated ? { name, detail: answer.outdated } : [],
+        ),
         unavailableQueues: received.flatMap(({ queues }) => queues.filter(({ state }) => state !== 'readable')),
         kinds: reads.kinds,
         tables: factsOfTables({ ...reads, answers }, kinds),

@@ -13,6 +13,7 @@ export const Problem = named('Problem', {
   code: Type.Enum([
     'broker_unavailable',
     'source_unavailable',
+    'source_outdated',
     'queue_unavailable',
     'no_consumer',
     'lane_held',

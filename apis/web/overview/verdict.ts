@@ -16,6 +16,8 @@ export type TableFacts = Omit<TableOverview, Judged> & {
 export interface Facts {
   isBrokerUp: boolean;
   unavailableSources: readonly string[];
+  /** Sources whose databases have the triggers of an earlier release, each with the remedy. */
+  outdatedSources?: readonly { name: string; detail: string }[];
   /** Queues of other programs that are missing or unreachable. */
   unavailableQueues: readonly { name: string; state: string }[];
   kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
@@ -55,6 +57,7 @@ export function judge(facts: Facts, now: Date): Overview {
   const { verdict, problems } = judged([
     ...(facts.isBrokerUp ? [] : [BROKER_UNAVAILABLE]),
     ...facts.unavailableSources.map(sourceUnavailable),
+    ...(facts.outdatedSources ?? []).map(sourceOutdated),
     ...facts.unavailableQueues.map(queueUnavailable),
   ]);
   // A source without an API is a choice, and must not keep the system from ever being ok.
@@ -74,6 +77,14 @@ const sourceUnavailable = (name: string): Problem => ({
   severity: 'problem',
   text: `The API of source ${name} does not respond, or cannot read its database.`,
   name,
+});
+
+const sourceOutdated = ({ name, detail }: { name: string; detail: string }): Problem => ({
+  code: 'source_outdated',
+  severity: 'warning',
+  text: `Source ${name} needs an update. ${detail}`,
+  name,
+  detail,
 });
 
 const queueUnavailable = ({ name, state }: Facts['unavailableQueues'][number]): Problem => ({

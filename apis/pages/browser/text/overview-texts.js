@@ -46,6 +46,7 @@ export const overviewTexts = {
 
   'problem.broker_unavailable': ['The message broker is unavailable.', 'O broker de mensagens está indisponível.'],
   'problem.source_unavailable': ['Source {name} does not respond.', 'A origem {name} não responde.'],
+  'problem.source_outdated': ['Source {name} needs an update.', 'A origem {name} precisa de uma atualização.'],
   'problem.queue_unavailable': [
     'Queue {name} is missing or unreachable.',
     'A fila {name} não existe ou está inacessível.',
