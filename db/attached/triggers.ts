@@ -27,11 +27,11 @@ export function functionsSql(table: TableShape): string {
   const variablesOf = (row: string) => keys.map((name) => `${row}_${name}`).join(', ');
   const insert = (row: string, rows: number) =>
     `insert into ${list} (${keys.join(', ')}, rows) values (${variablesOf(row)}, ${rows})`;
-  const insertOld = (rows: number) => `if ${IS_TURN_TO_MERGE} then
-      ${insert('old', rows)} returning ctid into place;
+  const insertOrMerge = (row: string, rows: number) => `if ${IS_TURN_TO_MERGE} then
+      ${insert(row, rows)} returning ctid into place;
       perform ${shortenerOf(table)}(place);
     else
-      ${insert('old', rows)};
+      ${insert(row, rows)};
     end if;`;
   const insertSlowly = (given: string, rows: number, from = 'null') =>
     `perform ingestion.note_slowly('${stem}', tg_relid, ${keyLiteral(table)}, ${given}, ${rows}, ${from});`;
@@ -46,12 +46,12 @@ export function functionsSql(table: TableShape): string {
     key
       .map(({ name, baseType = '', customType }, n) => {
         const isThere = customType ? `${row}.${name} is distinct from null` : `${row}_k${n + 1} is not null`;
-        if (/^(smallint|integer|bigint|uuid|date|timestamp.*zone)$/.test(baseType)) return isThere;
+        if (Object.hasOwn(FIXED_SIZE, baseType)) return isThere;
         return `${isThere} and pg_catalog.int4lt(pg_catalog.pg_column_size(${row}_k${n + 1}), ${Math.floor(SHORT_KEY / key.length)})`;
       })
       .join(' and ');
   // COALESCE turns a domain into its base type. The inserts stay outside this block, in which each would use up a transaction ID.
-  const read = (row: string, { condition = '', statement = '' } = {}) => `
+  const read = (row: string, statement: string) => `
   -- Writes must not fail if a column of the key has been renamed, has another type than the list, or has lost its constraints.
   begin
     if ${key
@@ -62,11 +62,10 @@ export function functionsSql(table: TableShape): string {
           : `pg_catalog.oideq(${given}, ${listed})`;
       })
       .join('\n      and ')} then
-      ${copy(row)}${statement}
-      fits := ${isListable(row)}${condition};
+      ${copy(row)}
+      ${statement}
     end if;
-  exception when others then
-    fits := false;
+  exception when others then null;
   end;`;
   // A partition inherits the triggers for rows, so whoever creates or attaches one needs the permission for their functions.
   const permit = (what: string) =>
@@ -79,34 +78,47 @@ create or replace function ${noteOf(table, what)}() returns trigger language plp
 end`)};
 ${permit(what)};
 `;
-  const ofUpdate = {
-    condition: ` and (not is_update or ${isListable('old')})`,
-    statement: ` if is_update then ${copy('old')} end if;`,
-  };
+  const isSameKey = key
+    .map(({ name, baseType = '', customType }, n) => {
+      const [now, before] = [`new_k${n + 1}`, valuesOf('old')[n] ?? ''];
+      // The text of a null is empty.
+      if (customType)
+        return `old.${name} is distinct from null and pg_catalog.texteq(${now}, ${before} collate pg_catalog."C")`;
+      if (baseType === 'text') return `pg_catalog.texteq(${now}, ${before} collate pg_catalog."C")`;
+      const isEqual = FIXED_SIZE[baseType];
+      return isEqual
+        ? `pg_catalog.${isEqual}(${now}, ${before})`
+        : `pg_catalog.record_image_eq(row(${now}), row(coalesce(${before}, null)))`;
+    })
+    .join(' and ');
+  // PL/pgSQL prepares each expression again in every transaction, so the usual changes evaluate as few as possible.
+  const classify = `if ${isSameKey} and ${isListable('new')} then is_same := true;
+      elsif pg_catalog.texteq(tg_op, 'INSERT') then is_new := ${isListable('new')};
+      else ${copy('old')} is_moved := ${isListable('new')} and ${isListable('old')};
+      end if;`;
   const written = `
 declare${declare('new')}${declare('old')}
-  is_update boolean := pg_catalog.texteq(tg_op, 'UPDATE');
-  fits boolean;
+  is_same boolean; is_new boolean; is_moved boolean;
   place pg_catalog.tid;
-begin${read('new', ofUpdate)}
-  if fits is not true then
-    if is_update then ${insertSlowly('old', -1)} end if;
-    ${insertSlowly('new', 1)}
-  elsif not is_update then
+begin${read('new', classify)}
+  if is_same then
+    ${insertOrMerge('new', 0)}
+  elsif is_new then
     ${insert('new', 1)};
-  elsif pg_catalog.record_image_eq(row(${variablesOf('new')}), row(${variablesOf('old')})) then
-    ${insertOld(0)}
+  elsif is_moved then
+    ${insert('new', 1)};
+    ${insertOrMerge('old', -1)}
   else
-    ${insert('new', 1)};
-    ${insertOld(-1)}
+    if pg_catalog.texteq(tg_op, 'UPDATE') then ${insertSlowly('old', -1)} end if;
+    ${insertSlowly('new', 1)}
   end if;`;
   const gone = `
 declare${declare('old')}
   fits boolean;
   place pg_catalog.tid;
-begin${read('old')}
+begin${read('old', `fits := ${isListable('old')};`)}
   if fits then
-    ${insertOld(-1)}
+    ${insertOrMerge('old', -1)}
   else
     ${insertSlowly('old', -1)}
   end if;`;
@@ -158,6 +170,11 @@ $$;
 `;
 }
 
+/** Types whose values are short and have only one spelling, with the functions that compare them. */
+const FIXED_SIZE: Readonly<Record<string, string>> = {
+  ...{ smallint: 'int8eq', integer: 'int8eq', bigint: 'int8eq', uuid: 'uuid_eq', date: 'date_eq' },
+  ...{ 'timestamp without time zone': 'timestamp_eq', 'timestamp with time zone': 'timestamptz_eq' },
+};
 /** A key of fewer bytes always fits into the index of its list. */
 const SHORT_KEY = 2_000;
 /**
