@@ -47,7 +47,6 @@ test.each(cases)(
     await queryOnce(source, 'update public.invoices set id = 6 where id = 1; delete from public.invoices where id = 2');
     await untilCopied(6);
     expect(await readWalks()).toEqual(walks);
-    if (how === 'without attach') return;
 
     await queryOnce(destination, 'alter table public.invoices alter id type bigint');
     await queryOnce(

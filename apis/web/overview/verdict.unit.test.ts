@@ -47,6 +47,13 @@ test.each([
   expect(overview).toMatchObject({ verdict, kinds: [{ verdict, problems: codes.map((code) => ({ code })) }] });
 });
 
+test('the triggers of an earlier release are a warning that includes the remedy', () => {
+  expect(overviewOf({ outdatedSources: [{ name: 'crm', detail: 'Run attach' }] })).toMatchObject({
+    verdict: 'warning',
+    problems: [{ code: 'source_outdated', text: 'Source crm needs an update. Run attach' }],
+  });
+});
+
 test('nothing is ok while the broker does not respond', () => {
   expect(overviewOf({ isBrokerUp: false })).toMatchObject({
     verdict: 'problem',
