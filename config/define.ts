@@ -8,7 +8,7 @@ import { EVENTS, type Listener } from '../messages/listener.ts';
 import { pluginsOf } from '../messages/plugin.ts';
 import { faultsOfKeep } from '../messages/retention.ts';
 import { policiesOf, retryPolicyOf } from '../messages/retries.ts';
-import type { ConfiguredSource, SourceTables } from '../messages/source-table.ts';
+import type { ConfiguredSource, Decisions, SourceTables } from '../messages/source-table.ts';
 import { configuredTablesOf, kindsOfPatterns } from '../messages/table-patterns.ts';
 import { ConfigurationError, readConfiguration } from '../runtime/configuration.ts';
 import { ignoredOptions, optionsOf, unknownOptions } from '../runtime/options.ts';
@@ -19,7 +19,7 @@ import { faultsOfTables, warningsOfTables } from './tables.ts';
 import { warningsOfDeletions, warningsOfKind } from './warnings.ts';
 
 /** A source API. It publishes the tables of a database that belongs to another application. */
-export interface Source<OfKind extends AnyKind = AnyKind> {
+export interface Source<OfKind extends AnyKind = AnyKind> extends Decisions {
   /** The port of the API. By default, `HTTP_PORT` or a free one. */
   port?: number;
   /** The database of the other application, such as `process.env.BILLING_DATABASE_URL`. */
@@ -177,7 +177,12 @@ function faultsOfSink(kind: AnyKind): string[] {
 const configured = ({ port, ...source }: Source): ConfiguredSource => ({
   ...(port !== undefined && { port }),
   ...(('url' in source || source.tables) && {
-    attached: { url: source.url, ...configuredTablesOf(source.tables ?? {}) },
+    attached: {
+      url: source.url,
+      newSecrets: source.newSecrets,
+      allow: source.allow,
+      ...configuredTablesOf(source.tables ?? {}),
+    },
   }),
 });
 
@@ -193,7 +198,7 @@ const withKindsOfTables = (
   ]),
 ];
 
-const SOURCE = optionsOf<Source>({ port: 1, url: 1, tables: 1 });
+const SOURCE = optionsOf<Source>({ port: 1, url: 1, tables: 1, newSecrets: 1, allow: 1 });
 const PROGRAM = optionsOf<Program>({ main: 1, portVariable: 1, port: 1, urlVariable: 1, path: 1, files: 1, note: 1 });
 
 /** The misspelled options of sources and programs. */

@@ -1,12 +1,12 @@
 // Finds mistakes in the tables of sources.
 import { fieldsOf } from '../messages/body.ts';
 import { sinkNameOf } from '../messages/kind.ts';
-import type { AttachedTable, SourceTable, SourceTables } from '../messages/source-table.ts';
+import type { AttachedTable, Decisions, SourceTable, SourceTables } from '../messages/source-table.ts';
 import { commonMatchOf, filledIn, identityOf, isPattern } from '../messages/table-names.ts';
 import { configuredTablesOf, entriesOf, patternOf, targetOf } from '../messages/table-patterns.ts';
 import { ignoredOptions, optionsOf } from '../runtime/options.ts';
 
-type Sources = Readonly<Record<string, { url?: string | undefined; tables?: SourceTables }>>;
+type Sources = Readonly<Record<string, Decisions & { url?: string | undefined; tables?: SourceTables }>>;
 
 /** An entry of `tables`. If `name` is a pattern, `target` is that of an imaginary table. */
 interface Entry {
@@ -53,6 +53,12 @@ export function faultsOfTables(sources: Sources): string[] {
     }),
     ...pairsOf(entries.filter(hasKind)).flatMap(([other, one]) => faultOfPair(other, one, sources) ?? []),
     ...faultsOfSharing(sources),
+    ...Object.entries(sources).flatMap(([name, { newSecrets = 'publish', allow = [] }]) => [
+      ...(['wait', 'publish'].includes(newSecrets) ? [] : [`sources.${name}: newSecrets must be "wait" or "publish"`]),
+      ...(isListOfNames(allow)
+        ? []
+        : [`sources.${name}: allow must be a list of texts, such as ['public.users.shareToken']`]),
+    ]),
   ];
 }
 

@@ -7,3 +7,9 @@ export function isSameDatabase(one: pg.ClientBase, other: pg.ClientBase): Promis
   const lock = randomUUID();
   return transactionOn(one, async () => (await takesLock(one, lock)) && !(await takesLock(other, lock)));
 }
+
+/** SQL that identifies a database. Only a copy of the server's files has the same result. */
+export const DATABASE_ID = `(select system_identifier || ' ' || oid from pg_control_system(), pg_database where datname = current_database())`;
+
+/** SQL that also tells such copies apart, but changes when the server restarts. */
+export const RUNNING_DATABASE_ID = `(${DATABASE_ID} || ' ' || extract(epoch from pg_postmaster_start_time()))`;

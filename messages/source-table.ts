@@ -35,8 +35,16 @@ export interface TablePattern {
   entries: readonly SourceTable[];
 }
 
+/** The options of a source for the data that migrations add or move. */
+export interface Decisions {
+  /** With `wait`, a new column or table whose name suggests a secret is only published once the config has decided about it. By default `publish`. */
+  newSecrets?: 'wait' | 'publish' | undefined;
+  /** What may be published although the source has doubts, such as `public.users.shareToken`. Each doubt names the text to add. */
+  allow?: readonly string[] | undefined;
+}
+
 /** The tables of a source in the config. `tablesOf` applies the patterns. */
-export interface ConfiguredTables {
+export interface ConfiguredTables extends Decisions {
   /** The targets of the exact names. */
   tables: readonly AttachedTable[];
   /** The first one that matches a table applies. */

@@ -67,6 +67,7 @@ export async function createAttached(sql: string, tables: Record<string, string[
     pageSize = 500,
     migrates = true,
     tables = undefined as SourceTables | undefined,
+    decisions = {},
   } = {}) {
     const configured = tables ? configuredTablesOf(tables) : { tables: given };
     const kinds = kindsOf(...configured.tables.map(({ kind }) => kind), ...kindsOfPatterns(system, configured));
@@ -75,7 +76,7 @@ export async function createAttached(sql: string, tables: Record<string, string[
     const pool = createSourcePool(url, { name: system, logger });
     const registry = new Registry();
     const context = { system, pool, lanes, pageSize, migrates, logger };
-    const source = attachedSource(context, configured, kinds);
+    const source = attachedSource(context, { ...configured, ...decisions }, kinds);
     const publishing = createPublishing(source, {
       ...context,
       outageLimit: 180_000,
@@ -130,5 +131,5 @@ export async function createAttached(sql: string, tables: Record<string, string[
     const own = (await published()).filter(({ origin }) => origin.table === `public.${table}`);
     return Object.fromEntries(own.map((body) => [Object.values(body.key ?? {}).join(), body]));
   };
-  return { application, sql: (text: string) => application.query(text), attach, start, published, rowsOf };
+  return { url, vhost, application, sql: (text: string) => application.query(text), attach, start, published, rowsOf };
 }

@@ -3,7 +3,7 @@ import type { Outgoing } from '../../messages/outgoing.ts';
 import type { TableDescription } from '../../rabbitmq/descriptions.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { DroppedTable } from './matching.ts';
-import type { TableState } from './table-state.ts';
+import type { Addition, TableState } from './table-state.ts';
 import type { StoppedTable } from './trouble.ts';
 
 /** The inlet of a source. `publishInlet` publishes any of them, and confirms each batch after the broker has. */
@@ -57,6 +57,7 @@ export interface Books {
   tables?: TableState[];
   stopped?: StoppedTable[];
   dropped?: DroppedTable[];
+  added?: Addition[];
   outdated?: string | undefined;
 }
 

@@ -1,5 +1,6 @@
 // Finds the tables that the patterns of a source match, and keeps up with those that are created, dropped and renamed. The messages of a
 // matched table belong to its name, as its copy does: a renamed table is a new one, and a table that takes an old name continues its messages.
+import { isDeepStrictEqual } from 'node:util';
 import { asArgument, type Attachment, type Database, lostKey, readAttachments } from '../../db/attached/attachments.ts';
 import { attachBriefly, detachBriefly, hasOtherKeyTypes, hasPublishedNothing } from '../../db/attached/by-source.ts';
 import { releaseTable } from '../../db/attached/claims.ts';
@@ -12,7 +13,7 @@ import { identityOf } from '../../messages/table-names.ts';
 import { learnKind, patternOf, tablesOf } from '../../messages/table-patterns.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
-import { guardHidden } from './hiding.ts';
+import { type Guard, guardHidden } from './hiding/guard.ts';
 import { concernsTable, explain, type StoppedTable, TableTrouble } from './trouble.ts';
 
 export interface Matching extends ConfiguredTables {
@@ -35,6 +36,7 @@ interface Matched {
   targets: readonly AttachedTable[];
   stopped: StoppedTable[];
   dropped: DroppedTable[];
+  guard: Guard;
 }
 
 interface Survey extends Matching {
@@ -45,25 +47,24 @@ interface Survey extends Matching {
 
 /** Resolves with the targets that are worth opening, and with the reasons why the other matched tables are not. */
 export async function matchTables(client: Database, matching: Matching): Promise<Matched> {
-  if (!matching.patterns?.length) return { targets: matching.tables, stopped: [], dropped: [] };
-  const listed = await listTables(client);
+  const listed = matching.patterns?.length ? await listTables(client) : undefined;
+  // Detaching removes what an earlier release has recorded about a table, so the guard comes first.
+  let guard = await guardHidden(client, matching);
+  if (!listed) return { targets: matching.tables, stopped: [], dropped: [], guard };
   const read = async (): Promise<Survey> => ({
     ...{ ...matching, client, listed: await listTables(client) },
     attachments: await readAttachments(client),
   });
   let survey: Survey;
-  let guard: Awaited<ReturnType<typeof guardHidden>>;
   try {
     survey = { ...matching, client, listed, attachments: await readAttachments(client) };
     if (await detachOutdated(survey)) survey = await read();
-    guard = await guardHidden(survey);
-    if (matching.claims) await guard.keep();
   } catch (error) {
     if (!concernsTable(error)) throw error;
     // Without our own tables, it is not known whether a matched table may be published.
     const stopped: StoppedTable[] = [];
     for (const { name } of listed) if (isMatched(matching, name)) stopped.push(await explain(client, name, error));
-    return { targets: matching.tables, stopped, dropped: [] };
+    return { targets: matching.tables, stopped, dropped: [], guard };
   }
 
   const targets = tablesOf(
@@ -73,21 +74,22 @@ export async function matchTables(client: Database, matching: Matching): Promise
   const stopped: StoppedTable[] = [];
   for (const table of survey.listed)
     try {
-      const refusal = guard.refusals.get(table.name);
-      if (refusal !== undefined) throw new TableTrouble('unusable', refusal);
+      if (isMatched(matching, table.name)) guard.admit(table.name);
       if (patternOf(matching, table.name)) await prepareMatched(survey, table, targets);
       else if (isOverride(survey, table)) await prepare(survey, table);
     } catch (error) {
       stopped.push(withAdvice(await explain(client, table.name, error)));
     }
-  // The first table that a source attaches also creates the one in which this is kept.
-  if (matching.attaching && survey.attachments.length === 0) await guard.keep();
+  // Attaching a table may have changed its key, and has created the table for the inventory if that was missing.
+  if (matching.attaching && !isDeepStrictEqual(survey.attachments, await readAttachments(client)))
+    guard = await guardHidden(client, matching);
   const refused = new Set(stopped.map(({ table }) => identityOf(table)));
   const gone = await findGone(survey);
   return {
     targets: targets.filter(({ table }) => !refused.has(identityOf(table))),
     stopped: [...stopped, ...gone.flatMap((one) => ('problem' in one ? one : []))],
     dropped: gone.flatMap((one) => ('problem' in one ? [] : one)),
+    guard,
   };
 }
 

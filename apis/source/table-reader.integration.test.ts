@@ -10,7 +10,7 @@ import { withClient } from '../../db/pool.ts';
 import { defineKind } from '../../messages/define-kind.ts';
 import type { Outgoing } from '../../messages/outgoing.ts';
 import { copyOf, type SourceTable, type SourceTables } from '../../messages/source-table.ts';
-import { configuredTablesOf, tablesOf } from '../../messages/table-patterns.ts';
+import { configuredTablesOf } from '../../messages/table-patterns.ts';
 import { createDatabase } from '../../test/harness/databases.ts';
 import type { Batches } from './inlet.ts';
 import { createTableReader } from './table-reader.ts';
@@ -43,8 +43,7 @@ async function createUsers() {
       logger,
     },
   );
-  const open = (given: SourceTables) =>
-    openTables(pool, { system: 'app', tables: tablesOf(configuredTablesOf(given), ['public.users']), claims: true });
+  const open = (given: SourceTables) => openTables(pool, { system: 'app', ...configuredTablesOf(given), claims: true });
   async function openUsers(...entries: SourceTable[]): Promise<PublishedTable> {
     const { tables, stopped } = await open({ users: entries });
     if (!tables[0]) throw new Error(stopped[0]?.reason);

@@ -30,3 +30,21 @@ export const TableState = Type.Object({
   ),
 });
 export type TableState = Static<typeof TableState>;
+
+/** Milliseconds for which a table or a column counts as new. */
+export const REPORTED_FOR = 7 * 24 * 3_600_000;
+
+/** A table or a column that a migration has added. */
+export const Addition = Type.Object({
+  table: Type.String(),
+  column: nullable(Type.String(), 'Null if the whole table is new.'),
+  since: nullable(
+    Type.String(),
+    'When the source found it. Null for a waiting column that came with its table, or before the first start.',
+  ),
+  waits: nullable(
+    Type.String(),
+    'Why the column is not published, and how to decide. Null unless it waits for a decision.',
+  ),
+});
+export type Addition = Static<typeof Addition>;

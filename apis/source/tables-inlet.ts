@@ -1,4 +1,5 @@
 import { countRows } from '../../db/attached/changes.ts';
+import { copyIn } from '../../db/attached/copied-values.ts';
 import { OUTBOX } from '../../db/attached/outbox.ts';
 import { isLocked, TableChangedError } from '../../db/attached/pages.ts';
 import { refuseStandby } from '../../db/attached/server.ts';
@@ -60,6 +61,7 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
       tables,
       stopped,
       dropped: opened.dropped ?? [],
+      added: opened.added ?? [],
       outdated: opened.outdated,
     };
   }
@@ -130,6 +132,8 @@ async function* readTables(
       watch.succeeded(table, step);
     } catch (error) {
       if (!concernsTable(error)) throw error;
+      const copy = copyIn(error);
+      if (copy) used?.terms?.noteCopy(table, copy);
       // Like a lock, a migration that has just changed the table only delays it.
       if (isLocked(error) || error instanceof TableChangedError) locked.add(table);
       await retry(() => watch.failed(table, step, error, used));

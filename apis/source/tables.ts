@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type pg from 'pg';
 import { asArgument, type Attachment, describeAttached } from '../../db/attached/attachments.ts';
 import { probeTable } from '../../db/attached/changes.ts';
@@ -10,6 +11,9 @@ import { referencedFirst } from '../../db/attached/references.ts';
 import type { TableShape } from '../../db/attached/table.ts';
 import type { Pool } from '../../db/pool.ts';
 import { refuseStandby } from '../../db/attached/server.ts';
+import { readDatabaseId } from '../../db/attached/targets.ts';
+import type { Guard, Permit } from './hiding/guard.ts';
+import type { Addition } from './table-state.ts';
 import { type DroppedTable, type Matching, matchTables, withAdvice } from './matching.ts';
 import { openTargets, type Target } from './targets.ts';
 import { explain, requireTriggers, type StoppedTable, TableTrouble } from './trouble.ts';
@@ -24,6 +28,8 @@ export interface PublishedTable extends Publishable {
   published: readonly string[];
   /** It was read before the shape, so a migration in between counts as a change the next time. */
   definition: Definition;
+  /** The terms under which it was opened. Undefined for the table of a plugin. */
+  terms?: { permit: Permit; database: string; noteCopy: Guard['noteCopy'] };
 }
 
 /** The tables of a source. Trouble with one of them does not affect the others. */
@@ -35,6 +41,7 @@ export interface OpenedTables {
   /** Whether the source has an outbox that can be published. */
   isOutboxOpen: boolean;
   dropped?: DroppedTable[];
+  added?: Addition[];
   /** Says what to run if the database still has the triggers of an earlier release. */
   outdated?: string | undefined;
 }
@@ -51,11 +58,13 @@ interface GivenTables extends Matching {
  */
 export async function openTables(
   client: Client,
-  { claims = false, unchanged = [], ...matching }: GivenTables,
+  { claims = false, unchanged: known = [], ...matching }: GivenTables,
 ): Promise<OpenedTables> {
   await refuseStandby(client);
   const { system } = matching;
-  const { targets: tables, stopped, dropped } = await matchTables(client, { ...matching, claims });
+  const { targets: tables, stopped, dropped, guard } = await matchTables(client, { ...matching, claims });
+  const database = await readDatabaseId(client);
+  const unchanged = known.filter((table) => hasSameTerms(table, guard, database));
   const names = new Set(unchanged.map(({ shape }) => shape.name));
   const check = (shape: TableShape) => {
     if (names.has(shape.name))
@@ -77,8 +86,13 @@ export async function openTables(
       (await openTable(
         client,
         { table, types, describe: describeAttached, check, command },
-        (shape, { namespace }, definition) =>
-          openTargets(client, { system, shape, definition, namespace, claims }, entries),
+        async (shape, { namespace }, definition) => {
+          const terms = { permit: guard.permitOf(shape.name), database, noteCopy: guard.noteCopy };
+          return {
+            ...(await openTargets(client, { system, shape, definition, namespace, claims, ...terms }, entries)),
+            terms,
+          };
+        },
       ));
     opened.push('problem' in one && entries[0]?.pattern !== undefined ? withAdvice(one) : one);
   }
@@ -89,7 +103,22 @@ export async function openTables(
     claims,
   });
   const sorted = sortOut(typeof outbox === 'boolean' ? opened : [...opened, outbox]);
-  return { ...sorted, tables: await referencedFirst(client, sorted.tables), isOutboxOpen: outbox === true, dropped };
+  return {
+    ...sorted,
+    tables: await referencedFirst(client, sorted.tables),
+    isOutboxOpen: outbox === true,
+    dropped,
+    added: guard.added,
+  };
+}
+
+function hasSameTerms({ shape, terms }: PublishedTable, guard: Guard, database: string): boolean {
+  try {
+    return terms?.database === database && isDeepStrictEqual(terms.permit, guard.permitOf(shape.name));
+  } catch {
+    // Opening it again reports why it has no permit.
+    return false;
+  }
 }
 
 export const sortOut = (opened: readonly (PublishedTable | StoppedTable)[]) => ({
@@ -107,7 +136,7 @@ interface Opening {
   /** The command that creates its triggers if they are missing. */
   command: (name: string) => string;
 }
-type Completion = Pick<Publishable, 'isCurrent'> & { targets: readonly Target[] };
+type Completion = Pick<PublishedTable, 'isCurrent' | 'terms'> & { targets: readonly Target[] };
 
 /** Checks everything that publishing a table needs. `complete` says how its rows become messages. */
 export async function openTable(
@@ -126,8 +155,9 @@ export async function openTable(
     });
     attached = { shape, targets: types.map((type) => ({ type })) };
     requireTriggers(name, definition, command(name));
-    const { targets, isCurrent = 'true' } = await complete(shape, attachment, definition);
+    const { targets, isCurrent = 'true', ...rest } = await complete(shape, attachment, definition);
     const table: PublishedTable = {
+      ...rest,
       ...{ shape, spelling: given, definition, targets: targets as PublishedTable['targets'] },
       published: [...new Set(targets.flatMap(({ published }) => published))],
       isCurrent: `${hasColumnsOf(name, definition)} and ${hasPartitionsOf(shape, definition)} and ${isCurrent}`,

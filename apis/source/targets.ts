@@ -1,14 +1,14 @@
 // A target is a table together with one of its kinds. This file decides what each target gets of a row.
 import { asArgument, type Database } from '../../db/attached/attachments.ts';
+import { unlessCopied } from '../../db/attached/copied-values.ts';
 import type { Definition } from '../../db/attached/definitions.ts';
 import { checkFilter, columnsIn } from '../../db/attached/filter.ts';
 import type { PublishableRow, Selection } from '../../db/attached/pages.ts';
-import { onSource } from '../../db/attached/server.ts';
+import { askSource, onSource } from '../../db/attached/server.ts';
 import type { TableShape } from '../../db/attached/table.ts';
 import {
   hasTargets,
   keepTargets,
-  type KeptTarget,
   namespaceOf,
   planTargets,
   readTargets,
@@ -21,6 +21,7 @@ import { type Checker, needsNumber } from '../../messages/numbers.ts';
 import type { Outgoing } from '../../messages/outgoing.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
 import type { TableDescription } from '../../rabbitmq/descriptions.ts';
+import { hasChanged, type Permit } from './hiding/guard.ts';
 import { messageOfRow, rowMessageId, type RowStamp } from './outgoing.ts';
 import { TableTrouble } from './trouble.ts';
 
@@ -51,6 +52,9 @@ interface Opening {
   namespace: string;
   /** Whether to record the targets, and begin the snapshots that they need. Otherwise, nothing is changed. */
   claims: boolean;
+  permit: Permit;
+  /** See `KeptTarget`. */
+  database: string;
 }
 
 /** Opens the targets of an attached table. Rejects with a `ConfigurationError` if one of them cannot be published. */
@@ -59,8 +63,9 @@ export async function openTargets(
   opening: Opening,
   entries: readonly AttachedTable[],
 ): Promise<{ targets: Target[]; isCurrent?: string }> {
-  const { shape, definition, namespace, claims } = opening;
-  const wanted = entries.map((entry) => wantedOf(entry, shape, definition));
+  const { shape, namespace, claims, permit } = opening;
+  if ((await askSource(client, `select where ${permit.isCurrent}`)).length === 0) throw hasChanged(shape.name);
+  const wanted = entries.map((entry) => wantedOf(entry, opening));
   for (const { kind, where } of entries)
     if (where !== undefined) await checkFilter(client, shape.name, kind.name, where);
   const descriptions = new Map<AttachedTable, TableDescription>();
@@ -77,13 +82,11 @@ export async function openTargets(
     const plan = planTargets(shape.name, kept, wanted);
     const targets = entries.map((entry) => {
       const { slot = '' } = plan.targets.find(({ kind }) => kind === entry.kind.name) ?? {};
-      const before = kept.targets?.find((one) => one.slot === slot);
-      refuseRenamed(entry, opening, before?.hidden);
       return targetOf(entry, opening, slot, descriptions.get(entry));
     });
-    if (!claims || kept.targets === undefined) return { targets };
+    if (!claims || kept.targets === undefined) return { targets, isCurrent: permit.isCurrent };
     if (await keepTargets(client, namespace, kept, plan))
-      return { targets, isCurrent: hasTargets(namespace, plan.targets) };
+      return { targets, isCurrent: `${permit.isCurrent} and ${hasTargets(namespace, plan.targets)}` };
   }
 }
 
@@ -93,13 +96,13 @@ const described = new WeakMap<Database, Map<string, { from: string; result: Tabl
 async function describeTarget(
   client: Database,
   given: AttachedTable,
-  { system, shape, definition }: Opening,
+  { system, shape, definition, permit }: Opening,
 ): Promise<TableDescription> {
   const namesOf = (columns: readonly Column[]) => columns.map(({ plainName }) => plainName);
   const selection = {
     key: namesOf(shape.key),
-    published: namesOf(columnsOf(given, shape)),
-    except: given.except ?? [],
+    published: namesOf(columnsOf(given, shape, permit)),
+    except: [...(given.except ?? []), ...waitingOf(given, permit)],
   };
   const kind = given.kind.name;
   const from = JSON.stringify([system, shape.name, selection, definition]);
@@ -115,7 +118,7 @@ async function describeTarget(
 
 function targetOf(
   given: AttachedTable,
-  { system, shape, namespace }: Opening,
+  { system, shape, namespace, permit }: Opening,
   slot: string,
   description: Target['description'],
 ): Target {
@@ -124,7 +127,13 @@ function targetOf(
   const stamp: RowStamp = { system, kind: kind.name, table: shape.name, key, deletes, map };
   if (kind.copying?.create) stamp.description = description?.id;
   const write = kind.verbatim ? textOf : (column: Column) => jsonOf(column, kind.schemaChecker);
-  const values = Object.fromEntries(columnsOf(given, shape).map((column) => [column.plainName, write(column)]));
+  const guarded = (column: Column) => {
+    const watched = permit.clearances.get(kind.name)?.watched.find((one) => one.column.name === column.plainName);
+    return watched ? unlessCopied(write(column), watched.column, watched.hidden) : write(column);
+  };
+  const values = Object.fromEntries(
+    columnsOf(given, shape, permit).map((column) => [column.plainName, guarded(column)]),
+  );
   const hearsOfDeletions = 'onDelete' in kind || 'storeDeletion' in kind;
   const keyValues = hearsOfDeletions
     ? Object.fromEntries(shape.key.map((column) => [column.plainName, write(column)]))
@@ -156,9 +165,10 @@ function targetOf(
   };
 }
 
-function wantedOf(given: AttachedTable, shape: TableShape, definition: Definition): WantedTarget {
+function wantedOf(given: AttachedTable, { shape, definition, permit, database }: Opening): WantedTarget {
+  const waiting = waitingOf(given, permit);
   const { kind, columns, except = [], where, map } = given;
-  const names = columnsOf(given, shape)
+  const names = columnsOf(given, shape, permit)
     .map(({ plainName }) => plainName)
     .sort();
   const hidden = except.filter((name) => Object.hasOwn(definition.columns, name)).sort();
@@ -178,33 +188,23 @@ function wantedOf(given: AttachedTable, shape: TableShape, definition: Definitio
         // A migration may have added a column since the definition was read.
         filled: names.filter((name) => !Object.hasOwn(definition.columns, name) || definition.filled?.includes(name)),
       }),
-    ...(hidden.length > 0 && { hidden: Object.fromEntries(hidden.map((name) => [name, numberOf(definition, name)])) }),
+    ...(waiting.length > 0 && { waiting }),
+    database,
   };
 }
 
-/** A column keeps its number when it is renamed. */
-const numberOf = ({ columns }: Definition, name: string): number => parseInt(columns[name]?.identity ?? '', 10);
-
-/** With a pattern, `except` may name columns that a table lacks. A hidden column must not be published just because it was renamed. */
-function refuseRenamed(given: AttachedTable, { shape, definition }: Opening, hidden: KeptTarget['hidden'] = {}): void {
-  for (const [name, number] of Object.entries(hidden)) {
-    if (!given.except?.includes(name) || Object.hasOwn(definition.columns, name)) continue;
-    const renamed = columnsOf(given, shape).find(({ plainName }) => numberOf(definition, plainName) === number);
-    if (renamed)
-      throw new TableTrouble(
-        'column',
-        `Column ${name} of ${shape.name}, which except hides, has been renamed to ${renamed.plainName}. Use the new name in except, and restart the source`,
-      );
-  }
-}
+const waitingOf = ({ kind }: AttachedTable, { clearances }: Permit): string[] =>
+  clearances.get(kind.name)?.waiting.map(({ name }) => name) ?? [];
 
 type Column = TableShape['columns'][number];
 
 /** The columns in the data of a target's messages. Throws a `TableTrouble` if the config does not fit the table. */
-function columnsOf({ kind, columns: wanted, except = [], pattern }: AttachedTable, shape: TableShape): Column[] {
+function columnsOf(given: AttachedTable, shape: TableShape, permit: Permit): Column[] {
+  const { kind, columns: wanted, except = [], pattern } = given;
   const { name, columns, key } = shape;
   const has = (one: string) => columns.some(({ plainName }) => plainName === one);
-  const visible = columns.filter(({ plainName }) => !except.includes(plainName));
+  const omitted = [...except, ...waitingOf(given, permit)];
+  const visible = columns.filter(({ plainName }) => !omitted.includes(plainName));
   const known = `Its columns are ${columns.map(({ plainName }) => plainName).join(', ')}`;
   const missing = wanted?.filter((one) => !has(one)) ?? [];
   if (missing.length > 0)

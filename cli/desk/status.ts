@@ -1,4 +1,5 @@
 // Answers whether anything is wrong. The answer comes last, where a terminal shows it.
+import type { Addition } from '../../apis/source/table-state.ts';
 import { titleOfSource, verdictOf } from '../../apis/web/balance/balance-cli.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
 import { EXIT, WebError } from '../../apis/web/client.ts';
@@ -35,6 +36,20 @@ const TABLE_COLUMNS: Column<TableOverview>[] = [
   { title: 'dead', of: ({ dead }) => dead },
   { title: 'kind', of: ({ kind, table: name }) => (kind === name ? '' : kind), isText: true, isOptional: true },
 ];
+
+const additionColumns = (now: number): Column<Addition & { source: string }>[] => [
+  { title: 'table', of: ({ table: name }) => name },
+  { title: 'source', of: ({ source }) => source },
+  { title: 'column', of: ({ column }) => column ?? '(new table)' },
+  { title: 'age', of: ({ since }) => since && duration(Math.max(0, now - Date.parse(since)) / 1_000), isRight: true },
+  { title: 'state', of: ({ waits }) => (waits === null ? '' : 'waits for a decision'), isText: true, isOptional: true },
+];
+
+/** The overview lists a table once for each of its kinds. */
+const additionsIn = (tables: readonly TableOverview[]) =>
+  [...new Map(tables.map((one) => [`${one.source} ${one.table}`, one])).values()].flatMap(({ source, added = [] }) =>
+    added.map((one) => ({ ...one, source })),
+  );
 
 const BOOK_COLUMNS: Column<Balance['sources'][number]>[] = [
   { title: 'source', of: ({ source }) => titleOfSource(source) },
@@ -93,6 +108,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   terminal.print({ ...answer, books: { text: books.text, balance: books.balance } }, () => [
     ...section('KINDS', table(kindColumns(Date.parse(as_of)), kinds, width)),
     ...section('TABLES', table(TABLE_COLUMNS, tables, width)),
+    ...section('NEW TABLES AND COLUMNS', table(additionColumns(Date.parse(as_of)), additionsIn(tables), width)),
     ...section('LANES', table(LANE_COLUMNS, lanes, width)),
     ...section('BOOKS', [
       ...table(BOOK_COLUMNS, books.balance?.sources ?? [], width),

@@ -63,6 +63,8 @@ export default defineConfig({
   sources: {
     ${source}: {
       url: process.env.${variableOf(source)},
+      // New columns and tables named like secrets wait for a decision.
+      newSecrets: 'wait',
       tables: {
 ${lines.map((line) => `        ${line}\n`).join('')}      },
     },
@@ -73,10 +75,3 @@ ${lines.map((line) => `        ${line}\n`).join('')}      },
 });
 `;
 }
-
-const SECRET =
-  /(^|_)(passw(or)?d|pwd|passphrase|secret|token|salt|otp|credentials?|(api|private|secret|access|encryption|signing)_?key|(backup|recovery)_codes?)(_(hash|hashed|digest|encrypted))?$/;
-
-/** Whether the name of a column suggests a secret, as `passwordHash` does, but not `token_type`. */
-export const looksSecret = (column: string): boolean =>
-  SECRET.test(column.replaceAll(/(?<=[a-z\d])(?=[A-Z])/g, '_').toLowerCase());

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ListedTable } from '../../db/attached/listing.ts';
-import { configOf, looksSecret, sourceNameOf, withNameConflicts } from './copy-config.ts';
+import { looksSecret } from '../../messages/secret-names.ts';
+import { configOf, sourceNameOf, withNameConflicts } from './copy-config.ts';
 
 const table = (name: string, reason?: string): ListedTable => ({
   ...{ name, rows: 0, key: ['id'], hasPrimaryKey: true, hasOtherKey: false, id: 1, columns: ['id'], stem: undefined },
@@ -14,7 +15,7 @@ test('the config has a pattern for each schema with a usable table, and leaves o
   ]);
   const copy = "{ kind: copyOf({ create: true, record: 'failures' }), deletes: 'follow' },";
   const lines = configOf('app', tables).split('\n');
-  expect(lines.slice(7, -8).map((line) => line.trim())).toEqual([
+  expect(lines.slice(9, -8).map((line) => line.trim())).toEqual([
     `'"Ana\\'s.shop".*': ${copy}`,
     `'public.*': ${copy}`,
     expect.stringContaining('// public.a_b would get the same kind as public."a b"'),

@@ -9,6 +9,7 @@ import { findExisting, findPublished, readTextColumns, restartStep, surveyDataba
 import { PARTIAL_DUMPS, warnOfKeys, warnOfPublications, warnOfSetup } from '../../db/attached/warnings.ts';
 import { requireSession } from '../../db/pooler.ts';
 import { isSameDatabase } from '../../db/same-database.ts';
+import { looksSecret } from '../../messages/secret-names.ts';
 import { identityOf } from '../../messages/table-names.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { dataFolder } from '../../runtime/data-folder.ts';
@@ -200,7 +201,7 @@ async function adviseOnSecrets(client: pg.Client, tables: readonly ListedTable[]
   const keys = new Map(tables.map(({ name, key }) => [name, key]));
   const entries = (await readTextColumns(client, [...keys.keys()])).flatMap(({ table, columns }) => {
     // A copy always needs its key.
-    const secrets = columns.filter((column) => copyConfig.looksSecret(column) && !keys.get(table)?.includes(column));
+    const secrets = columns.filter((column) => looksSecret(column) && !keys.get(table)?.includes(column));
     return secrets.length > 0 ? `  ${copyConfig.entryOf(table, secrets)}` : [];
   });
   const advice =

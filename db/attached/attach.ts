@@ -107,6 +107,7 @@ async function planNew(client: pg.ClientBase, given: TableShape, all: readonly A
 insert into ingestion.attached_tables (name) values (${pg.escapeLiteral(name)})
 on conflict (name) do update
   set published = null, walk_requested = true, walk = null, walked_rows = 0${hasList ? '' : ', source = null'};
+select ingestion.note_tables();
 `;
   const partitions = table.isPartitioned ? partitionsSql(table) : '';
   // The application's table is locked last, so that writers wait as briefly as possible.
@@ -202,7 +203,7 @@ const MISSING_GRANTS = `
      union all
     select format('grant select on ingestion.%I to %s', relname, role::regrole) from readers, own join pg_class c on relnamespace = schema
      where relkind in ('r', 'S') and not has_table_privilege(role, c.oid, 'select') and pg_has_role(relowner, 'usage')
-       and relname ~ '^(attached_tables|versions|outbox|unlisted_changes|hidden_tables|changes_)'`;
+       and relname ~ '^(attached_tables|versions|outbox|unlisted_changes|hidden_tables|inventories|changes_)'`;
 
 const GRANT_TO_OWNERS = `
 -- The owners of the application must still be able to dump their database.
@@ -253,6 +254,8 @@ update ingestion.outbox_sent s
    set source = ${to}, messages = case when source is null then messages else coalesce((others ->> ${to})::bigint, 0) end,
        others = case when source is null then others else (others - ${to}) || jsonb_build_object(source, messages) end
  where source is distinct from ${to}${tables.length > 0 ? losesLastTable : ''};
+insert into ingestion.inventories
+select ${to}, inventory from ingestion.inventories join ingestion.attached_tables using (source) where ${given} limit 1 on conflict do nothing;
 update ingestion.attached_tables set source = ${to}, walk_requested = true where ${given} and source is distinct from ${to};
 `;
   return { subject: SHARED, sql };

@@ -97,8 +97,8 @@ end
 $$;
 drop function if exists ingestion.send(text, json), ingestion.send(text, json, timestamptz), ingestion.send(text, json, interval),
   ingestion.cancel, ingestion.complete_entry, ingestion.next_version, ingestion.key_columns, ingestion.find_key, ingestion.key_text,
-  ingestion.note_slowly, ingestion.merge_entries, ingestion.adapt_list, ingestion.is_valid, ingestion.list_types;
-drop table if exists ingestion.outbox, ingestion.unlisted_changes, ingestion.hidden_tables;
+  ingestion.note_slowly, ingestion.merge_entries, ingestion.note_tables, ingestion.adapt_list, ingestion.is_valid, ingestion.list_types;
+drop table if exists ingestion.outbox, ingestion.unlisted_changes, ingestion.hidden_tables, ingestion.inventories;
 drop sequence ingestion.versions;
 `;
   return { subject: 'ingestion.outbox', sql };

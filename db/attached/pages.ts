@@ -3,6 +3,7 @@ import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { Key } from '../compare.ts';
 import { isDatabaseError, isTableError } from '../errors.ts';
 import { inTransaction, type Pool, type PoolClient } from '../pool.ts';
+import { copyIn } from './copied-values.ts';
 import { onSource } from './server.ts';
 import { BadBytes, isMarked, keyText, readTexts, unmarked } from './bad-bytes.ts';
 import { asListed, isEntryOf, keyOfEntry } from './list.ts';
@@ -229,7 +230,7 @@ export class FilterError extends ConfigurationError {}
 /** Replaces an error that a filter may have caused while rows were read. Its text is dropped, because it can quote the value of any column. */
 export function blameFilters(error: unknown, table: string, targets: readonly Pick<Selection, 'where'>[]): unknown {
   const counts = targets.flatMap(({ where }) => (where === undefined ? [] : `count(*) filter (where ${where})`));
-  if (counts.length === 0 || isTableError(error) || !isDatabaseError(error)) return error;
+  if (counts.length === 0 || copyIn(error) || isTableError(error) || !isDatabaseError(error)) return error;
   return new FilterError(
     `The option where fails for a row of ${table} with SQLSTATE ${error.code ?? ''}. Correct the row, or the condition in the config. ` +
       `To see the error, run: select ${counts.join(', ')} from ${table}`,

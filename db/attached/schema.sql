@@ -60,21 +60,40 @@ alter table ingestion.unlisted_changes alter n drop identity if exists, drop con
 alter table ingestion.unlisted_changes alter n set default date_part('epoch', clock_timestamp()) * 1000000;
 create index if not exists unlisted_changes_stem on ingestion.unlisted_changes (stem);
 
--- The tables of which the config of a source hides something. If one is renamed, no pattern may publish it.
-create table if not exists ingestion.hidden_tables (
-  source  text not null,
-  id      oid not null,
-  name    text not null,
-  pattern text,
-  columns text[] not null,
-  primary key (source, id)
+-- The tables and columns that each source has seen, and where their data may come from. With it, what a config hides stays hidden under other names.
+create table if not exists ingestion.inventories (
+  source    text primary key,
+  inventory jsonb not null
 );
+
+-- Adds the tables that `attach` sees for the first time to the inventory without a source, with which each source begins.
+create or replace function ingestion.note_tables() returns void language sql set search_path = pg_catalog, pg_temp as $$
+  insert into ingestion.inventories as i
+  select '', jsonb_build_object(
+           'epoch', (select system_identifier || ' ' || 'ingestion.attached_tables'::regclass::oid from pg_control_system()),
+           'tables', jsonb_agg(jsonb_build_object('id', c.oid::int8, 'name', format('%I.%I', nspname, relname),
+             'ancestors', array(with recursive up (id) as (select c.oid union select inhparent from up join pg_inherits on inhrelid = id)
+                                select id::int8 from up where id <> c.oid),
+             'columns', array(select jsonb_build_object('number', attnum, 'name', attname,
+                                       'category', (select typcategory from pg_type where oid = atttypid),
+                                       'isKey', exists (select from pg_constraint where conrelid = c.oid and contype = 'p' and attnum = any (conkey)))
+                                from pg_attribute where not relispartition and attrelid = c.oid and attnum > 0 and not attisdropped order by attnum))))
+    from pg_class c join pg_namespace n on n.oid = relnamespace
+   where relkind in ('r', 'p', 'f') and nspname !~ '^(pg_|information_schema$|ingestion$)'
+     and c.oid::int8 not in (select jsonb_path_query(inventory, '$.tables[*].id')::int8 from ingestion.inventories where source = '')
+  having count(*) > 0
+      on conflict (source) do update set inventory = jsonb_set(i.inventory, '{tables}', (i.inventory -> 'tables') || (excluded.inventory -> 'tables'))
+   where i.inventory -> 'epoch' = excluded.inventory -> 'epoch'
+$$;
 
 do $$
 begin
   -- The triggers and the source write to them as this owner, even if an administrator has added the tables.
-  execute (select format('alter table ingestion.unlisted_changes owner to %s; alter table ingestion.hidden_tables owner to %1$s', relowner::regrole)
+  execute (select format('alter table ingestion.unlisted_changes owner to %s; alter table ingestion.inventories owner to %1$s', relowner::regrole)
              from pg_class where oid = 'ingestion.attached_tables'::regclass);
+  -- The user of a source may have got its permissions before this table existed.
+  execute (select coalesce(string_agg(format('grant %s on ingestion.inventories to %s', privilege_type, grantee::regrole), ';'), '')
+             from pg_class, aclexplode(relacl) where oid = 'ingestion.attached_tables'::regclass and grantee not in (0, relowner));
 end
 $$;
 

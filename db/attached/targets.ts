@@ -1,6 +1,7 @@
 // A source database remembers the kinds of each table: their message IDs, and the options with which their rows were published.
 import { isDeepStrictEqual } from 'node:util';
 import { ConfigurationError } from '../../runtime/configuration.ts';
+import { RUNNING_DATABASE_ID } from '../same-database.ts';
 import type { Database } from './attachments.ts';
 import { askSource } from './server.ts';
 
@@ -17,8 +18,10 @@ export interface KeptTarget {
   former?: readonly string[];
   /** A hash of the files of the table, if new columns may start without a snapshot. A rewrite changes it. */
   files?: string;
-  /** The numbers of the columns that `except` hides, by name. */
-  hidden?: Readonly<Record<string, number>>;
+  /** The columns that wait for a decision. Rows are published without them meanwhile. */
+  waiting?: readonly string[];
+  /** The `RUNNING_DATABASE_ID` with which a source has last opened it. With that, a consumer notices that its destination is the source. */
+  database?: string;
   /** It took no part in the snapshots after its own `lastWalk`, up to and including the one with the version `until`. */
   skipped?: { until: number; lastWalk: number | null };
 }
@@ -36,7 +39,7 @@ export interface KeptTargets extends Walks {
 }
 
 /** A kind that the config gives to a table. */
-export interface WantedTarget extends Pick<KeptTarget, 'kind' | 'columns' | 'files' | 'hidden'> {
+export interface WantedTarget extends Pick<KeptTarget, 'kind' | 'columns' | 'files' | 'waiting' | 'database'> {
   /** The columns that may have had values from the start. */
   filled?: readonly string[];
   aliases: readonly string[];
@@ -90,6 +93,7 @@ export function planTargets(table: string, kept: KeptTargets, wanted: readonly W
 
 function isOutdated(before: KeptTarget | undefined, now: KeptTarget, filled: readonly string[]): boolean {
   if (before?.digest !== now.digest) return true;
+  if (before.waiting?.some((name) => !now.waiting?.includes(name))) return true;
   if (isDeepStrictEqual(before.columns, now.columns)) return false;
   // A column that begins with nulls on both sides needs no snapshot, because the triggers record each row that gets a value.
   const { columns = [], former = [], files } = now;
@@ -103,6 +107,9 @@ function isOutdated(before: KeptTarget | undefined, now: KeptTarget, filled: rea
 }
 
 export type TargetPlan = ReturnType<typeof planTargets>;
+
+export const readDatabaseId = async (client: Database): Promise<string> =>
+  (await askSource<{ id: string }>(client, `select ${RUNNING_DATABASE_ID} as id`))[0]?.id ?? '';
 
 export async function readTargets(client: Database, namespace: string): Promise<KeptTargets> {
   const [row] = await askSource<Omit<KeptTargets, 'targets'> & { row: Partial<Pick<KeptTargets, 'targets'>> }>(client, {

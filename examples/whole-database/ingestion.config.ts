@@ -4,6 +4,8 @@ export default defineConfig({
   sources: {
     app: {
       url: process.env.APP_DATABASE_URL,
+      // New columns and tables named like secrets wait for a decision.
+      newSecrets: 'wait',
       tables: {
         'public.*': { kind: copyOf({ create: true, record: 'failures' }), deletes: 'follow' },
         // public.audit_log has no primary key, and no unique index on columns that are all NOT NULL. Add one of them

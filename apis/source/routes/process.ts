@@ -4,7 +4,7 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { nullable } from '../../http/nullable.ts';
 import { Run } from '../publishing.ts';
 import type { SourceServices } from '../source.ts';
-import { TableState } from '../table-state.ts';
+import { Addition, TableState } from '../table-state.ts';
 import { PROBLEMS } from '../trouble.ts';
 
 /** Releases before 1.2.0 held rows back until all older transactions had ended. Their clients read this field. */
@@ -49,6 +49,12 @@ const STATE = {
   outdated: Type.Optional(
     Type.String({ description: 'Says what to run if the source cannot update the triggers of an earlier release.' }),
   ),
+  added: Type.Optional(
+    Type.Array(Addition, {
+      description:
+        'The new tables and columns of the last 7 days, and all columns that wait for a decision. Missing if there are none.',
+    }),
+  ),
   rabbitmq_prefix: Type.Optional(Type.String({ description: 'The setting RABBITMQ_PREFIX, unless it is empty.' })),
   imports: Empty,
   finished_imports: Empty,
@@ -92,10 +98,8 @@ export function registerProcess(
   app.get('/v0/process', { schema: stateSchema }, async () => {
     database.requirePrepared();
     const state = publishing.isRunning() ? ('running' as const) : ('idle' as const);
-    const [own, { rows, unpublished, tables = [], stopped = [], dropped = [], outdated }] = await Promise.all([
-      api.status?.read(),
-      inlet.books(),
-    ]);
+    const [own, { rows, unpublished, tables = [], stopped = [], dropped = [], added = [], outdated }] =
+      await Promise.all([api.status?.read(), inlet.books()]);
     const run = publishing.latest();
     return {
       system,
@@ -114,6 +118,7 @@ export function registerProcess(
       stopped,
       ...(dropped.length > 0 && { dropped }),
       ...(outdated && { outdated }),
+      ...(added.length > 0 && { added }),
       ...(prefix && { rabbitmq_prefix: prefix }),
       imports: [],
       finished_imports: [],

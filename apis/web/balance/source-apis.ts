@@ -5,6 +5,7 @@ import { follow } from '../../../runtime/abort.ts';
 import { type Logger, reasonOf } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError } from '../../http/errors.ts';
+import { Addition } from '../../source/table-state.ts';
 import type { SourceApi } from '../configuration.ts';
 
 export const StoppedTable = Type.Object({
@@ -24,6 +25,7 @@ const SourceAnswer = Type.Object({
   /** Missing in releases before 1.3.0. */
   stopped: Type.Optional(Type.Array(StoppedTable)),
   dropped: Type.Optional(Type.Array(Type.Object({ table: Type.String(), kinds: Type.Array(Type.String()) }))),
+  added: Type.Optional(Type.Array(Addition)),
   /** Missing in releases before 1.2.0. */
   tables: Type.Optional(
     Type.Array(

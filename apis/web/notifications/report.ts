@@ -39,6 +39,8 @@ const SECTIONS: Record<Trouble['type'], string> = {
   lane_held: 'lanes',
   groups_blocked: 'blocked',
   table_stopped: 'balance',
+  column_waiting: 'balance',
+  schema_added: 'balance',
   source_unavailable: 'balance',
   differences: 'balance',
 };
@@ -75,7 +77,7 @@ export function reportOf(notification: Notification, details: Details, context: 
 }
 
 /** The fields that still apply to a trouble that is over. */
-const IDENTIFYING = ['type', 'key', 'kinds', 'cause_key', 'reason', 'lane', 'source', 'table'];
+const IDENTIFYING = ['type', 'key', 'kinds', 'cause_key', 'reason', 'lane', 'source', 'table', 'column'];
 
 export const testReport = (channel: string, deskUrl: string | undefined): Report => ({
   event: 'test',
@@ -115,6 +117,12 @@ function describeOpen(trouble: Notification['troubles'][number], context: Report
       return `Dead letters block ${counted(trouble.groups, 'group')} in lane ${trouble.lane}, with ${counted(trouble.messages, 'message')} waiting`;
     case 'table_stopped':
       return `Table ${trouble.table} of source ${trouble.source} is stopped`;
+    case 'column_waiting':
+      return `Column ${trouble.column} of table ${trouble.table} of source ${trouble.source} waits for a decision`;
+    case 'schema_added':
+      return trouble.columns.length === 0
+        ? `Source ${trouble.source} has the new table ${trouble.table}`
+        : `Table ${trouble.table} of source ${trouble.source} has ${counted(trouble.columns.length, 'new column')}: ${shorten(trouble.columns.join(', '))}`;
     case 'source_unavailable':
       return `Source ${trouble.source} does not respond`;
     case 'differences':
@@ -132,6 +140,10 @@ function describeOver(trouble: Trouble, context: ReportContext): string {
       return `Over: no group in lane ${trouble.lane} is blocked`;
     case 'table_stopped':
       return `Over: table ${trouble.table} of source ${trouble.source} is no longer stopped`;
+    case 'column_waiting':
+      return `Over: column ${trouble.column} of table ${trouble.table} of source ${trouble.source} no longer waits`;
+    case 'schema_added':
+      return describeOpen(trouble, context);
     case 'source_unavailable':
       return `Over: source ${trouble.source} responds again`;
     case 'differences':
@@ -150,6 +162,8 @@ function describeMany({ type, status, troubles, more, letters }: Notification): 
     lane_held: [`${n} lanes are held`, `${n} lanes are no longer held`],
     groups_blocked: [`Dead letters block groups in ${n} lanes`, `${n} lanes no longer have blocked groups`],
     table_stopped: [`${n} tables are stopped`, `${n} tables are no longer stopped`],
+    column_waiting: [`${n} columns wait for a decision`, `${n} columns no longer wait`],
+    schema_added: [`${n} tables are new or have new columns`, ''],
     source_unavailable: [`${n} sources do not respond`, `${n} sources respond again`],
     differences: [`${n} tables differ from the destination`, `verify found no more differences in ${n} tables`],
   }[type] as [string, string];
@@ -167,6 +181,7 @@ function factsOf(
   if (trouble.type === 'lane_held') return fact('It waits for', detail);
   // The reason names the table, and contains statements to copy.
   if (trouble.type === 'table_stopped') return fact('Reason', detail ?? trouble.problem, false);
+  if (trouble.type === 'column_waiting') return fact('Reason', detail, false);
   if (trouble.type !== 'dead_letters') return [];
   const byKind = trouble.by_kind.map(({ kind, count }) => `${kind} ${number(count)}`).join(', ');
   return [

@@ -10,6 +10,7 @@ import { laneQueue } from '../../../rabbitmq/topology.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
+import { REPORTED_FOR } from '../../source/table-state.ts';
 import { isConclusive, type TableResult, unaccountedIn } from '../../verify/result.ts';
 import { readSources, type SourceAnswer } from '../balance/source-apis.ts';
 import type { SourceApi } from '../configuration.ts';
@@ -81,7 +82,7 @@ export interface Readings {
     | undefined;
   lines: ReadonlyMap<string, { blockedGroups: number; blocked: number }> | undefined;
   /** A source that does not respond has the answer undefined. */
-  answers: ReadonlyMap<string, Pick<SourceAnswer, 'stopped' | 'tables'> | undefined> | undefined;
+  answers: ReadonlyMap<string, Pick<SourceAnswer, 'stopped' | 'tables' | 'added'> | undefined> | undefined;
   verifications: { source: string; table: string; kind: string; result: TableResult }[] | undefined;
 }
 
@@ -105,8 +106,27 @@ export function surveyOf(
       const kinds = patterns.length > 0 ? [] : [...new Set(tables.map(({ kind }) => kind.name))];
       found.push({ trouble: { type: 'source_unavailable', key: `source_unavailable:${source}`, kinds, source } });
     }
+    const kindsOf = (table: string) =>
+      tables.flatMap((one) => (identityOf(one.table) === identityOf(table) ? one.kind.name : []));
+    const added = answer?.added ?? [];
+    for (const addition of added) {
+      const { table, column, since, waits } = addition;
+      const about = { kinds: kindsOf(table), source, table };
+      if (waits !== null && column !== null)
+        found.push({
+          trouble: { type: 'column_waiting', key: `column_waiting:${source}:${table}:${column}`, ...about, column },
+          detail: waits,
+        });
+      // The columns that a table has got together are reported together.
+      const together = added.filter((one) => one.table === table && one.since === since);
+      if (since === null || together[0] !== addition) continue;
+      const columns = together.flatMap((one) => one.column ?? []);
+      found.push({
+        trouble: { type: 'schema_added', key: `schema_added:${source}:${table}:${since}`, ...about, columns, since },
+      });
+    }
     for (const { table, problem, reason } of answer?.stopped ?? []) {
-      const kinds = tables.flatMap((one) => (identityOf(one.table) === identityOf(table) ? one.kind.name : []));
+      const kinds = kindsOf(table);
       const key = `table_stopped:${source}:${table}`;
       found.push({ trouble: { type: 'table_stopped', key, kinds, source, table, problem }, detail: reason });
     }
@@ -136,6 +156,16 @@ export function surveyOf(
       }
       case 'groups_blocked':
         return lines ? 'over' : 'unknown';
+      case 'schema_added':
+        // It is never over, and is remembered for as long as its source could report it again.
+        return answers?.get(trouble.source) && Date.now() - Date.parse(trouble.since) > REPORTED_FOR
+          ? 'unwatched'
+          : 'unknown';
+      case 'column_waiting': {
+        if (answers?.has(trouble.source) === false) return 'unwatched';
+        const answer = answers?.get(trouble.source);
+        return answer && !answer.stopped?.some(({ table }) => table === trouble.table) ? 'over' : 'unknown';
+      }
       case 'table_stopped':
       case 'source_unavailable':
         if (answers?.has(trouble.source) === false) return 'unwatched';

@@ -3,6 +3,8 @@ import { lanesOf } from '../../../messages/lanes.ts';
 import { copyOf } from '../../../messages/source-table.ts';
 import { defineConfig } from '../../../released/config.ts';
 import { emptyResult } from '../../verify/result.ts';
+import { decide, timingOf, type Tracked } from './decide.ts';
+import { reportOf } from './report.ts';
 import { type Readings, surveyOf } from './survey.ts';
 
 const { kinds, sources } = defineConfig({ sources: { billing: { tables: { invoices: { kind: copyOf({}) } } } } });
@@ -37,6 +39,36 @@ test('held lanes, blocked groups, stopped tables and differences are found with 
   ]);
   expect(survey(fine).found).toEqual([]);
   expect(absences(fine)).toEqual(['over', 'over', 'over', 'over']);
+});
+
+test('new columns are notified once, even if their source omits them for a while, and a decision ends the wait', () => {
+  const column = { table: 'public.invoices', column: 'note', since: new Date().toISOString(), waits: null };
+  const added = (waits: string | null) => ({ added: [column, { ...column, column: 'token', waits }] });
+  let [tracked, now] = [new Map<string, Tracked>(), 0];
+  const titles = [added('Decide'), added(null), {}, added(null)]
+    .flatMap((one) => [one, one])
+    .flatMap((answer) => {
+      const seen = survey({ ...fine, answers: new Map([['billing', answer]]) });
+      const { after, notifications } = decide(
+        tracked,
+        {
+          now: (now += 60_000),
+          isFirst: false,
+          found: seen.found,
+          absenceOf: (trouble) => (trouble.type === 'dead_letters' ? 'over' : seen.absenceOf(trouble)),
+        },
+        timingOf(10_000),
+      );
+      tracked = after;
+      return notifications.map(
+        (one) => reportOf(one, new Map(), { deskUrl: undefined, isConfigured: () => true }).title,
+      );
+    });
+  expect(titles).toEqual([
+    'Table public.invoices of source billing has 2 new columns: note, token',
+    'Column token of table public.invoices of source billing waits for a decision',
+    'Over: column token of table public.invoices of source billing no longer waits',
+  ]);
 });
 
 test('nothing is over without a reading, a consumer, an answer of the source or a complete comparison', () => {

@@ -22,6 +22,9 @@ export type Trouble = {
   | { type: 'lane_held'; lane: string }
   | { type: 'groups_blocked'; lane: string; groups: number; messages: number }
   | { type: 'table_stopped'; source: string; table: string; problem: string }
+  | { type: 'column_waiting'; source: string; table: string; column: string }
+  /** `columns` is empty if the table itself is new. */
+  | { type: 'schema_added'; source: string; table: string; columns: string[]; since: string }
   | { type: 'source_unavailable'; source: string }
   | { type: 'differences'; source: string; table: string; missing: number; different: number; surplus: number }
 );

@@ -1,5 +1,6 @@
 // The response of `GET /v0/overview`.
 import Type, { type Static } from 'typebox';
+import { Addition } from '../../source/table-state.ts';
 import { named, nullable, OutcomeCounts, Time } from '../schemas.ts';
 
 const count = (description: string) => Type.Integer({ description });
@@ -25,6 +26,7 @@ export const Problem = named('Problem', {
     'late',
     'not_configured',
     'table_stopped',
+    'column_waiting',
     'differences',
     'drift',
     'lagging',
@@ -115,6 +117,9 @@ export const TableOverview = named('TableOverview', {
   lag_seconds: nullable(
     Type.Number(),
     'How long the oldest change has waited in the source. Null if unknown, or if the source only publishes on request.',
+  ),
+  added: Type.Optional(
+    Type.Array(Addition, { description: 'The table or its columns, if they are new or wait for a decision.' }),
   ),
   stored: count('Stored messages of this kind and source.'),
   dead: count('Dead letters of this kind and source.'),

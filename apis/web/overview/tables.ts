@@ -81,6 +81,7 @@ function factsOf({ source, table, kind: named }: Row, reads: TableReads, kinds: 
     rows: counts?.rows ?? null,
     unpublished,
     lag_seconds: counts?.lag_seconds ?? (unpublished === 0 ? 0 : null),
+    added: answer?.added?.filter((one) => one.table === table) ?? [],
     stored: inState('stored'),
     dead: inState('dead'),
     verified_at: verified?.endedAt.toISOString() ?? null,

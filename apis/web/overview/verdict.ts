@@ -159,6 +159,9 @@ function problemsOfTable(table: TableFacts): Problem[] {
     const text = `Table ${name} is stopped. ${stopped}`;
     problems.push({ code: 'table_stopped', severity: 'problem', text, name, detail: stopped });
   }
+  for (const { waits } of table.added ?? [])
+    if (waits !== null)
+      problems.push({ code: 'column_waiting', severity: 'warning', text: `${waits}.`, name, detail: waits });
   if (differences !== null && differences > 0 && since !== null) {
     const text = `${counted(differences, 'row')} of table ${name} differed from the destination at the last comparison.`;
     problems.push({ code: 'differences', severity: 'problem', text, name, count: differences, since });

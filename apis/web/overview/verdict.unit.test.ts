@@ -87,6 +87,16 @@ test('a table shows the progress of its first copy, and then its lag', () => {
   });
 });
 
+test('a new column is listed, and is only a warning while it waits for a decision', () => {
+  const withColumn = (waits: string | null) =>
+    withTables({ answers: answering({ added: [{ table: 'people', column: 'token', since: null, waits }] }) });
+  expect(withColumn(null)).toMatchObject({ verdict: 'ok', tables: [{ added: [{ column: 'token' }] }] });
+  expect(withColumn('Decide')).toMatchObject({
+    verdict: 'warning',
+    tables: [{ problems: [{ code: 'column_waiting' }] }],
+  });
+});
+
 test('a stopped table and the differences of a table are problems of its kind, too', () => {
   const stopped = [{ table: 'people', problem: 'permission', reason: 'Grant it' }];
   const result = { ...emptyResult(), missing: 3, dead: 1 };

@@ -39,7 +39,7 @@ export function problemNote({ text: { count, known }, formats }, problem, now) {
   const key = /** @type {Parameters<typeof count>[0]} */ (`problem.${code}`);
   const said = foreignText(known(key, '') === '' ? problem.text : count(key, n, { name, detail, age }));
   const place = PLACES[code];
-  const reason = ['table_stopped', 'drift', 'source_outdated'].includes(code)
+  const reason = ['table_stopped', 'column_waiting', 'drift', 'source_outdated'].includes(code)
     ? html`<span lang="en">${foreignText(detail)}</span>`
     : nothing;
   return html`<p>${place ? html`<a href="desk#${place}">${said}</a>` : said} ${reason}</p>`;

@@ -76,5 +76,9 @@ export const overviewTexts = {
     '{n} {linha|linhas} de {name} {diverge|divergem} do destino.',
   ],
   'problem.drift': ['The columns of {name} differ from its copy.', 'As colunas de {name} diferem da cópia.'],
+  'problem.column_waiting': [
+    'A column of table {name} waits for a decision.',
+    'Uma coluna da tabela {name} aguarda uma decisão.',
+  ],
   'problem.lagging': ['Table {name} is {age} behind.', 'A tabela {name} está {age} atrasada.'],
 };
