@@ -10,6 +10,7 @@ import {
   listDescriptions,
 } from '../db/destination/descriptions.ts';
 import { registerLanes } from '../db/destination/lanes.ts';
+import { refusalOfOwnSource } from '../db/destination/own-source.ts';
 import { tableOf } from '../db/destination/sinks/table.ts';
 import type { Pool } from '../db/pool.ts';
 import { contentOf } from '../messages/content.ts';
@@ -76,6 +77,25 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   /** The number of kinds when their lanes were last registered. */
   let registered = kinds.size;
 
+  /** Whether each copy is its own source, by the name under which its rows arrive. */
+  const checks = new Map<string, { at: number; done: Promise<void> }>();
+  const ownSources = new Map<string, [TableKind, string]>();
+
+  /** Batches that arrive at the same time wait for the same check. */
+  function checkSource(name: string, kind: TableKind): Promise<void> {
+    const last = checks.get(name);
+    if (last && Date.now() - last.at < TIMES.refresh) return last.done;
+    const done = refusalOfOwnSource(pool, kind).then((reason) => {
+      if (reason === ownSources.get(name)?.[1]) return;
+      if (reason === undefined) ownSources.delete(name);
+      else ownSources.set(name, [kind, reason]);
+      report();
+    });
+    checks.set(name, { at: Date.now(), done });
+    done.catch(() => checks.delete(name));
+    return done;
+  }
+
   const pendingOf = (id: string, kind: TableKind): Pending => {
     const one = pending.get(id) ?? { kind, since: Date.now(), neededAt: 0 };
     pending.set(id, one);
@@ -100,7 +120,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
         : 'the description of their table has not arrived. Restart their source, which sends it again';
       reasons.set(one.kind, one.failure?.reason ?? otherwise);
     }
-    onUnfit(reasons);
+    onUnfit(new Map([...reasons, ...ownSources.values()]));
   }
 
   async function apply(id: string, one: Pending): Promise<void> {
@@ -169,15 +189,18 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     },
     /** Waits briefly for the descriptions that these messages need. Reading their bodies also learns the kinds of matched tables. */
     prepare: async (messages: readonly Message[]): Promise<void> => {
-      if (!isUsed) return;
       const needed = new Set<string>();
       for (const message of messages) {
-        if (!message.version || message.largeBytes !== undefined) continue;
+        if (!isUsed || !message.version || message.largeBytes !== undefined) continue;
         const content = contentOf(message, kinds);
         const id = awaitedBy(message);
         if (id === undefined || needed.has(id) || !('kind' in content) || !hasTable(content.kind)) continue;
         needed.add(id);
         pendingOf(id, content.kind).neededAt = Date.now();
+      }
+      for (const name of new Set(messages.map(({ kind }) => kind))) {
+        const kind = kinds.get(name);
+        if (kind?.copying && hasTable(kind)) await checkSource(name, kind);
       }
       const awaited = () => [...needed].flatMap((id) => pending.get(id) ?? []).filter((one) => !isOverdue(one));
       // A quarantine has no `watch`, so its rows have to repeat what has failed.
@@ -189,9 +212,11 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
         else if (awaited().length > 0) await setTimeout(TIMES.search);
       }
     },
-    admits: (message: Message): boolean => !isUsed || awaitedBy(message) === undefined,
+    admits: (message: Message): boolean =>
+      !ownSources.has(message.kind) && (!isUsed || awaitedBy(message) === undefined),
     /** Repeats what has failed, and notices what other consumers have received. Never rejects. */
     async watch(): Promise<void> {
+      for (const [name, [kind]] of ownSources) await checkSource(name, kind).catch(() => undefined);
       if (isUsed && (pending.size > 0 || Date.now() - refreshedAt >= TIMES.refresh))
         await refresh(true).catch((err: unknown) => logger.debug({ err }, 'the descriptions could not be read'));
     },

@@ -5,7 +5,7 @@ import { CodedError, type Logger, reasonOf, withoutPassword } from '../runtime/l
 import { nameIn } from '../runtime/released-names.ts';
 import { attemptLogSettings, destinationSettings, sourceSettings } from '../runtime/settings.ts';
 import { LOG_STORE } from './attempt-log/postgres.ts';
-import { followsSources, migrateCopies } from './destination/descriptions.ts';
+import { migrateCopies } from './destination/descriptions.ts';
 import { createUserPool } from './destination/pool.ts';
 import { destinationStore } from './destination/prepare.ts';
 import { namesOf, runSteps, type Store, withMigrationClient } from './migrate.ts';
@@ -78,7 +78,7 @@ async function forEachStore(
     };
     const steps = await use(url, store).catch(fail);
     results.push({ store: place, steps });
-    if (name === 'destination' && followsSources(kinds))
+    if (name === 'destination' && [...kinds.values()].some(({ copying, standsFor }) => copying ?? standsFor))
       finishDestination = async () => {
         const pool = createUserPool(url, { name: 'migrations', logger, max: 1 });
         const ofCopies = migrateCopies(pool, kinds, options).finally(() => pool.end());

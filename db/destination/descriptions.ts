@@ -7,6 +7,7 @@ import { learnKind } from '../../messages/table-patterns.ts';
 import { CodedError } from '../../runtime/logger.ts';
 import { hasRow, type Pool, rowsOf } from '../pool.ts';
 import { type Applied, applyDescription } from './follow/apply.ts';
+import { refusalOfOwnSource } from './own-source.ts';
 import { tableOf } from './sinks/table.ts';
 
 type Client = Pool | pg.ClientBase;
@@ -98,6 +99,8 @@ export async function applyKept(
   { migrates, recreates = false, isDryRun = false }: { migrates: boolean; recreates?: boolean; isDryRun?: boolean },
 ): Promise<Applied> {
   const table = tableOf(kind);
+  const refusal = await refusalOfOwnSource(pool, kind);
+  if (refusal !== undefined) return { state: 'refused', reason: refusal };
   const [found] = await rowsOf<{ description: Description; earlier: Description[]; previous: string | null }>(
     pool,
     `select description, array(select description from ingestion.descriptions where applied_to = $2) as earlier,
@@ -153,6 +156,11 @@ export async function migrateCopies(
     if (isDryRun) continue;
     const applied = await applyKept(pool, one, kind, { migrates: true, recreates: true });
     if (applied.state !== 'applied' && one.isNewest) faults.push(`${name} failed: ${applied.reason}`);
+  }
+  // The loop has seen only the copies with `create` whose descriptions have arrived.
+  for (const kind of faults.length > 0 ? [] : kinds.values()) {
+    const refusal = kind.copying && hasTable(kind) ? await refusalOfOwnSource(pool, kind) : undefined;
+    if (refusal !== undefined) faults.push(refusal);
   }
   if (faults.length > 0) throw new CodedError('MIGRATION_FAILED', faults.join('; '));
   return [...steps];

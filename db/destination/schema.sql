@@ -362,7 +362,7 @@ CREATE TABLE ingestion.commands (
 CREATE TABLE ingestion.descriptions (
   id text NOT NULL, source text NOT NULL, table_name text NOT NULL, kind text NOT NULL, description json NOT NULL,
   first_received_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(),
-  sent_at timestamp with time zone NOT NULL, applied_to text,
+  sent_at timestamp with time zone NOT NULL, applied_to text, found_in text,
   CONSTRAINT descriptions_pkey PRIMARY KEY (id)
 );
 
