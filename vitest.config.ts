@@ -11,7 +11,7 @@ const SLOW = [
   '{test/releases,examples/checkout}/*.integration.test.ts',
   'test/e2e/*.broker.test.ts',
   // They mostly wait for periodic work or for a timeout.
-  'test/{erasure,overview,prefix,retention}.integration.test.ts',
+  'test/{erasure,large-rows,overview,prefix,retention,stale-rows}.integration.test.ts',
   'apis/{source/trouble,web/balance/balance,web/dead-letters/worker,web/totals/totals}.integration.test.ts',
   '{consumer/connections,consumer/descriptions,consumer/line/pump,consumer/other-kinds,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
   // They try long random sequences.

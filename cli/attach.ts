@@ -54,7 +54,7 @@ export const attach = new Command('attach')
         throw new ConfigurationError(
           `${publications.join('\n')}\nNothing was changed. To keep the publication, repeat the command with --allow-publications`,
         );
-      warn([...publications, ...(await warnings.warnOfKeys(client, tables))]);
+      warn(publications);
       if (tables.length > 0 && steps.some(({ addsTables }) => addsTables)) warn([warnings.PARTIAL_DUMPS]);
       if (steps.length === 0) print(dryRun ? '-- Nothing is missing.' : 'Nothing was missing.');
       else if (dryRun) print(asScript([...steps, await plans.planGrants(client, tables)]));

@@ -1,11 +1,20 @@
 import type { ConsumeMessage } from 'amqplib';
-import { claimedMessageId, claimedSource, fieldsOf, idOfBytes, MOST_IN_LIST, parseBody } from '../messages/body.ts';
+import {
+  claimedMessageId,
+  claimedSource,
+  fieldsOf,
+  idOfBytes,
+  limitOfKept,
+  MOST_IN_LIST,
+  parseBody,
+} from '../messages/body.ts';
 import { digestOf, FILTERED, mayNeedOtherKind, readContent } from '../messages/content.ts';
-import { type Arrived, type Content, type Message, newMessage, type Version } from '../messages/message.ts';
+import { type Arrived, type Chunk, type Content, type Message, newMessage, type Version } from '../messages/message.ts';
 import { storableText, textOf } from '../messages/failure.ts';
 import { writeJson } from '../messages/json.ts';
 import { type Kinds, primaryKindOf } from '../messages/kind.ts';
 import { type Position } from '../messages/steps.ts';
+import { CHUNK_TYPE, readChunk } from '../rabbitmq/chunks.ts';
 import { COMMAND_TYPE } from '../rabbitmq/commands.ts';
 import { descriptionIn, type SentDescription } from '../rabbitmq/descriptions.ts';
 import { HEADERS, readCount, readTraceparent } from '../rabbitmq/headers.ts';
@@ -41,6 +50,8 @@ export interface Delivery<Raw = ConsumeMessage> {
   members: Member[];
   /** Set if a trusted source describes a table. Such a delivery has no members. */
   description?: SentDescription;
+  /** Set if a trusted source sends a part of a large row. Such a delivery has no members before `receiveChunk`. */
+  chunk?: Chunk;
 }
 
 /**
@@ -55,6 +66,8 @@ export function readDelivery(
   isForOthers?: (kind: string) => boolean,
 ): Delivery {
   const redelivered = raw.fields.redelivered || replacesRedelivery(raw, sources);
+  const chunk = chunkIn(raw, sources);
+  if (chunk) return { raw, redelivered, members: [], chunk };
   const members = readMembers(raw, kinds, sources, isForOthers);
   if (!Array.isArray(members)) return { raw, redelivered, members: [], description: members };
   // Anyone can set the header of a ticket.
@@ -62,6 +75,25 @@ export function readDelivery(
   return { raw, redelivered, members };
 }
 const NOBODY: ReadonlySet<unknown> = new Set();
+
+function chunkIn({ content, properties }: ConsumeMessage, sources: ReadonlySet<unknown>): Chunk | undefined {
+  if (properties.type !== CHUNK_TYPE || !sources.has(properties.userId)) return undefined;
+  const version = readCount(properties.headers, HEADERS.version);
+  return version > 0 ? readChunk(content, version) : undefined;
+}
+
+/** Reads the joined chunks of a row as if the delivery of one of them had brought the whole `body`. */
+export function readJoined(
+  raw: ConsumeMessage,
+  { messageId, kind }: Chunk,
+  body: Buffer,
+  kinds: Kinds,
+  sources: ReadonlySet<unknown>,
+): Message | undefined {
+  const whole = { ...raw, content: body, properties: { ...raw.properties, messageId, type: kind } };
+  const members = readMembers(whole, kinds, sources, undefined, limitOfKept(messageId, body));
+  return Array.isArray(members) ? members[0]?.message : undefined;
+}
 
 const replacesRedelivery = ({ properties }: ConsumeMessage, sources: ReadonlySet<unknown>): boolean =>
   (properties.type === TICKET_TYPE || sources.has(properties.userId)) &&
@@ -77,6 +109,7 @@ function readMembers(
   kinds: Kinds,
   sources: ReadonlySet<unknown>,
   isForOthers?: (kind: string) => boolean,
+  limit?: number,
 ): Member[] | SentDescription {
   const { type, headers, messageId, userId } = properties as {
     type?: unknown;
@@ -96,7 +129,7 @@ function readMembers(
   const isPassedOn = isForOthers?.(kind) === true;
   let parsed: unknown;
   try {
-    parsed = parseBody(body);
+    parsed = parseBody(body, limit);
     if (kind === TICKET_TYPE) {
       const isForeign = !sources.has(userId);
       const description = isForeign ? undefined : descriptionIn(parsed);

@@ -1,5 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import pLimit from 'p-limit';
+import { readOrigin } from '../db/destination/bodies.ts';
 import {
   applyKept,
   creatorOf,
@@ -13,7 +14,7 @@ import { registerLanes } from '../db/destination/lanes.ts';
 import { refusalOfOwnSource } from '../db/destination/own-source.ts';
 import { tableOf } from '../db/destination/sinks/table.ts';
 import type { Pool } from '../db/pool.ts';
-import { contentOf } from '../messages/content.ts';
+import { contentOf, contentOfOrigin } from '../messages/content.ts';
 import { hasTable, type Kinds, type TableKind } from '../messages/kind.ts';
 import type { Lanes } from '../messages/lanes.ts';
 import type { Message } from '../messages/message.ts';
@@ -73,6 +74,8 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   let kept = new Map<string, KeptDescription>();
   let applied = new Set<string>();
   const pending = new Map<string, Pending>();
+  /** The bodies of large rows are not read before their attempts. */
+  const ofLarge = new WeakMap<Message, ReturnType<typeof contentOfOrigin>>();
   let refreshedAt = 0;
   /** The number of kinds when their lanes were last registered. */
   let registered = kinds.size;
@@ -163,7 +166,8 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   }
 
   /** The description that a message has to wait for. */
-  function awaitedBy({ content }: Message): string | undefined {
+  function awaitedBy(message: Message): string | undefined {
+    const content = message.largeBytes === undefined ? message.content : ofLarge.get(message);
     const id = content && 'kind' in content ? content.description : undefined;
     if (id === undefined || applied.has(id)) return undefined;
     const one = pending.get(id);
@@ -191,8 +195,10 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     prepare: async (messages: readonly Message[]): Promise<void> => {
       const needed = new Set<string>();
       for (const message of messages) {
-        if (!isUsed || !message.version || message.largeBytes !== undefined) continue;
-        const content = contentOf(message, kinds);
+        if (!isUsed || !message.version) continue;
+        if (message.largeBytes !== undefined)
+          ofLarge.set(message, contentOfOrigin(message.kind, await readOrigin(pool, message.messageId), kinds));
+        const content = ofLarge.get(message) ?? contentOf(message, kinds);
         const id = awaitedBy(message);
         if (id === undefined || needed.has(id) || !('kind' in content) || !hasTable(content.kind)) continue;
         needed.add(id);

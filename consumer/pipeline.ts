@@ -8,6 +8,7 @@ import { ticketsNow } from '../rabbitmq/tickets.ts';
 import { follow } from '../runtime/abort.ts';
 import { createActivities } from './activities.ts';
 import { type AttemptsContext, createAttempts, type InTurn } from './attempt.ts';
+import { receiveChunk } from './chunks.ts';
 import { CLAIM_INTERVAL } from './claims.ts';
 import { createCommits } from './commits.ts';
 import { LONGEST_WAIT } from './configuration.ts';
@@ -104,6 +105,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     );
     const descriptions = deliveries.flatMap(({ description }) => description ?? []);
     if (descriptions.length > 0) await hold(() => tables.receive(descriptions));
+    for (const delivery of deliveries) if (delivery.chunk) await receiveChunk(delivery, context);
     subscription.acknowledge(deliveries.flatMap((one) => (one.members.length === 0 ? one.raw : [])));
     await judgeAndStart(inFlight.take(deliveries));
   }

@@ -1,5 +1,6 @@
 import { readLanes } from '../db/destination/lanes.ts';
 import { forgetBodies } from '../db/destination/bodies.ts';
+import { forgetChunks } from '../db/destination/chunks.ts';
 import { sweepOverdue } from '../db/destination/messages.ts';
 import type { Pool } from '../db/pool.ts';
 import { PRIMARY_LANE } from '../messages/lanes.ts';
@@ -56,6 +57,7 @@ export async function runSweeper(context: SweeperContext): Promise<void> {
       if (Date.now() >= forgetAt) {
         forgetAt = Date.now() + cleanupInterval;
         await forgetBodies(pool, kept, stop);
+        await forgetChunks(pool);
       }
     } catch (error) {
       logger.warn({ err: error }, 'the search for overdue messages failed and will be repeated');

@@ -56,8 +56,10 @@ export const describeColumns = (client: pg.Pool | pg.ClientBase, table: string):
             case when type in ('smallint', 'integer', 'bigint') then 'integer'
                  else concat_ws(' ', replace(type, 'character varying', 'text'), case collname when 'default' then (
                         select concat_ws(' ', d ->> 'datcollate', nullif(d ->> 'datlocprovider', 'c'), d ->> 'daticulocale', d ->> 'datlocale')
-                          from to_jsonb((select d from pg_database d where datname = current_database())) d) else collname end) end as "order"
-       from (select attnum, attname::text as name, format_type(atttypid, atttypmod) as declared, ${baseTypeOf('atttypid')} as type, collname::text
+                          from to_jsonb((select d from pg_database d where datname = current_database())) d) else collname end, labels) end as "order"
+       from (select attnum, attname::text as name, format_type(atttypid, atttypmod) as declared, ${baseTypeOf('atttypid')} as type, collname::text,
+                    (select md5(array_agg(enumlabel order by enumsortorder)::text) from pg_enum
+                      where enumtypid in (atttypid, (select typbasetype from pg_type where oid = atttypid))) as labels
                from pg_attribute left join pg_collation c on c.oid = attcollation
               where attrelid = to_regclass($1) and attnum > 0 and not attisdropped) a
       order by attnum`,
@@ -123,7 +125,7 @@ export const castOf = ({ type, order }: Pick<ColumnType, 'type' | 'order'>): str
   order === 'integer' ? 'bigint' : type.replace(/^character(?! )/, 'bpchar').replace(/^bit(?! )/, '"bit"');
 
 /** The clauses that select the rows of a range in the order of their keys, and their parameters from `$2` on. */
-function clausesOf(side: Compared, { after, upTo }: KeyRange): { from: string; values: string[] } {
+export function clausesOf(side: Compared, { after, upTo }: KeyRange): { from: string; values: string[] } {
   const order = namesOf(side).join(', ');
   const values: string[] = [];
   const bound = (operator: string, key: Key | null) =>
@@ -136,9 +138,9 @@ function clausesOf(side: Compared, { after, upTo }: KeyRange): { from: string; v
   };
 }
 
-const keyTextOf = (side: Compared): string =>
+export const keyTextOf = (side: Compared): string =>
   `array[${namesOf(side)
-    .map((name) => `${name}::text`)
+    .map((name) => `${name}::text collate "C"`)
     .join(', ')}]`;
 
 export interface RangeHash {
@@ -213,6 +215,15 @@ export const findDigests = (side: Compared, keys: readonly Key[]): Promise<(stri
     const text = `select d.digest from ${given}, ${digestsOf(side, isSame, false)} order by k.n`;
     const rows = await side.transact((client) => rowsOf<{ digest: string | null }>(client, text, values));
     return rows.map(({ digest }) => digest);
+  });
+
+/** Resolves with the keys of the rows that these keys find, as the table spells them, or with null if it has no such row. */
+export const findKeys = (side: Compared, keys: readonly Key[]): Promise<(Key | null)[]> =>
+  forKeys(keys, async (some) => {
+    const { given, isSame, values } = lookupOf(side, some);
+    const text = `select (select ${keyTextOf(side)} from ${relationOf(side)} where ${isSame} limit 1) as key from ${given} order by k.n`;
+    const rows = await side.transact((client) => rowsOf<{ key: Key | null }>(client, text, values));
+    return rows.map(({ key }) => key);
   });
 
 /** The digest of a row whose values cannot be converted. No stored row has it. */

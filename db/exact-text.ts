@@ -40,3 +40,7 @@ export function textOf({ name, type, baseType = type }: { name: string; type: st
   return `case when array_ndims(${value}) = 1 and array_lower(${value}, 1) = 1
                then array(select ${qualified('e')} from unnest(${value}) e)::text else ${value}::text end`;
 }
+
+/** Matches base types whose equal values have the same text, unless their collation is nondeterministic. */
+export const ONE_SPELLING =
+  /^(smallint|integer|bigint|uuid|boolean|bytea|date|timestamp.*zone|text|character varying)$/;

@@ -11,6 +11,10 @@ export const MAX_BODY_BYTES = 256 * 1024;
 export const MAX_PAYLOAD_BYTES = 32 * 1024 * 1024;
 /** The limit for its whole body, which may contain the payload a second time, in Base64. */
 export const MAX_KEPT_BYTES = 3 * MAX_PAYLOAD_BYTES;
+/** The limit for the `text` and `bytea` columns of a source row. It leaves room for some of them beside a file of 8 MiB. */
+export const MAX_ROW_BYTES = 8 * 1024 * 1024 + MAX_BODY_BYTES;
+/** The limit for a row as JSON, which takes six bytes for a control character. */
+export const MAX_ROW_JSON = 50 * 1024 * 1024;
 /** The largest number of messages that a source may publish in one body. */
 export const MOST_IN_LIST = 50;
 
@@ -50,8 +54,8 @@ export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES): unknow
 }
 
 /**
- * The limit for a body that the destination has stored. Only the body of a received message may be large, and it begins with the ID of that
- * message. A delivery that was too large is stored under the hash of its bytes, which it cannot contain.
+ * The limit for a body that the destination has stored. Only the body of a received message or a row may be large, and it begins with the ID
+ * of that message. A delivery that was too large is stored under the hash of its bytes, which it cannot contain.
  */
 export function limitOfKept(messageId: string, body: Buffer | string): number {
   if (body.length <= MAX_BODY_BYTES) return MAX_BODY_BYTES;

@@ -39,6 +39,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
     deleted,
     key,
     key_data: keyData,
+    successor,
     refused,
     refused_by_source: unsendable,
     send_at: sendAt,
@@ -47,8 +48,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
   if (typeof unsendable === 'string') return { unreadable: unsendable };
   const kind = kindOfBody(name, fieldsOf(origin), kinds, isVersion);
   if (typeof kind === 'string') return { unreadable: kind };
-  const needed = kind.copying?.create ? fieldsOf(origin).description : undefined;
-  const description = typeof needed === 'string' ? needed : undefined;
+  const description = descriptionFor(kind, origin);
   const isDeletion = deleted === 'keep' || deleted === 'follow';
   if (isVersion) {
     if (typeof refused === 'string') return { unreadable: refused };
@@ -56,6 +56,8 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
     if (isDeletion && Object.keys(names).length > 0) {
       const deletion: Deletion = { isFollowed: deleted === 'follow', key: names };
       if (keyData !== undefined) deletion.keyData = fieldsOf(keyData);
+      const messageId = claimedMessageId(successor);
+      if (messageId) deletion.successor = { messageId, key: fieldsOf(fieldsOf(successor).key) as typeof names };
       return description ? { kind, deletion, description } : { kind, deletion };
     }
   } else if (kind.verbatim) return { unreadable: UNTRUSTED };
@@ -72,6 +74,17 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
   } catch (error) {
     return { unreadable: isDeletion && !isVersion ? UNTRUSTED : textOf(error) };
   }
+}
+
+function descriptionFor(kind: AnyKind, origin: unknown): string | undefined {
+  const needed = kind.copying?.create ? fieldsOf(origin).description : undefined;
+  return typeof needed === 'string' ? needed : undefined;
+}
+
+/** The part of a row's content that follows from its `origin` alone. */
+export function contentOfOrigin(name: string, origin: unknown, kinds: Kinds) {
+  const kind = kindOfBody(name, fieldsOf(origin), kinds, true);
+  return typeof kind === 'string' ? undefined : { kind, description: descriptionFor(kind, origin) };
 }
 
 /**

@@ -232,8 +232,11 @@ export function defineKind(given: object): AnyKind {
     },
     record(message) {
       const whole: unknown = titleOf(message.data, message);
-      // Records pass through the broker, and a title could be as large as a received payload.
-      const text = typeof whole === 'string' && receivedOf(message) ? storableText(whole, LONGEST_TITLE) : whole;
+      // Records pass through the broker, and a title could be as large as a received payload or a row.
+      const text =
+        typeof whole === 'string' && (receivedOf(message) || 'key' in message)
+          ? storableText(whole, LONGEST_TITLE)
+          : whole;
       return { ...(message.origin && { origin: message.origin }), title: text as string };
     },
     handle: (message, context: HandlerContext) => handle(message.data, context),

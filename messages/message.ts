@@ -39,6 +39,8 @@ export interface Deletion {
   key: Readonly<Record<string, string>>;
   /** The same with the values as handlers get them. Only sent for kinds that handle deletions. */
   keyData?: RowKey;
+  /** The row that the source has under another spelling of this key. The deletion must not remove it. */
+  successor?: { messageId: string; key: Deletion['key'] };
 }
 
 /** The version of a source row that a message brings. */
@@ -53,6 +55,16 @@ export interface Version {
   isWalk?: boolean;
   /** It replaces a version below this number even if their content is the same. */
   rerun?: number;
+}
+
+/** A part of the body of a large row. It begins at the offset `start`, and the whole body has `size` bytes. */
+export interface Chunk {
+  messageId: string;
+  version: number;
+  kind: string;
+  start: number;
+  size: number;
+  bytes: Buffer;
 }
 
 /** Where a message waits in the destination for its turn. */

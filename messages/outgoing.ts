@@ -30,7 +30,7 @@ export interface Outgoing {
 /** Takes the place of the data if a row was deleted, or if a row or an entry of the outbox has to become a dead letter. */
 export type Notice =
   /** With `filtered`, the row exists, but does not meet the condition `where`. `key_data` is the key as handlers get it. */
-  | { deleted: 'keep' | 'follow'; filtered?: true; key_data?: unknown }
+  | { deleted: 'keep' | 'follow'; filtered?: true; key_data?: unknown; successor?: { message_id: string; key: object } }
   | { refused: string }
   | { refused_by_source: string; sent: object }
   | { refused_by_source: string; beginning: object };

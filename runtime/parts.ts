@@ -1,3 +1,23 @@
 /** Splits a list into parts of `size` items. The last one may be shorter, and none is empty. */
 export const inParts = <Item>(items: readonly Item[], size: number): Item[][] =>
   Array.from({ length: Math.ceil(items.length / size) }, (_, n) => items.slice(n * size, (n + 1) * size));
+
+/** Splits a list into parts whose items have a total weight of at most `most`, unless a single one is heavier. */
+export function inPartsByWeight<Item>(
+  items: readonly Item[],
+  most: number,
+  weightOf: (item: Item) => number,
+): Item[][] {
+  const parts: Item[][] = [];
+  let sum = Infinity;
+  for (const item of items) {
+    const weight = weightOf(item);
+    sum += weight;
+    if (sum > most) {
+      parts.push([]);
+      sum = weight;
+    }
+    parts.at(-1)?.push(item);
+  }
+  return parts;
+}

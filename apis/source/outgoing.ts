@@ -7,6 +7,7 @@ import {
   fieldsOf,
   isDeeperThan,
   MAX_BODY_BYTES,
+  MAX_ROW_JSON,
   parsedOf,
   timeOrderedId,
 } from '../../messages/body.ts';
@@ -31,9 +32,9 @@ export interface RowStamp {
 }
 
 /** The message of a row in an attached table. */
-export function messageOfRow(read: PublishableRow, stamp: RowStamp, id: string): Outgoing {
+export function messageOfRow(read: PublishableRow, stamp: RowStamp, id: string, successorId?: string): Outgoing {
   const { kind, system: source, table, description } = stamp;
-  const key = Object.fromEntries(stamp.key.map((name, n) => [name, read.key[n]]));
+  const key = namedKey(stamp, read.key);
   const row = description === undefined ? { table, key } : { table, key, description };
   const mapped = stamp.map && read.text !== undefined ? mapRow(stamp.map, read.text, stamp.key, read.key) : undefined;
   const json = mapped ? mapped.json : read.text;
@@ -43,6 +44,10 @@ export function messageOfRow(read: PublishableRow, stamp: RowStamp, id: string):
   if (json !== undefined) return { kind, id, source, row, json };
   const deleted = read.hasBadKey ? 'keep' : stamp.deletes;
   const typed = read.keyData === undefined ? {} : { key_data: parseJson(read.keyData) };
+  if (read.successor && successorId !== undefined) {
+    const successor = { message_id: successorId, key: namedKey(stamp, read.successor) };
+    return { kind, id, source, row, notice: { deleted, ...typed, successor } };
+  }
   return {
     kind,
     id,
@@ -52,6 +57,9 @@ export function messageOfRow(read: PublishableRow, stamp: RowStamp, id: string):
   };
 }
 
+const namedKey = ({ key }: RowStamp, values: readonly string[]) =>
+  Object.fromEntries(key.map((name, n) => [name, values[n]]));
+
 const nameOfRow = ({ key }: PublishableRow, stamp: RowStamp): string =>
   `the row of ${stamp.table} with ${stamp.key.map((name, n) => `${name} = "${key[n]?.slice(0, 200) ?? ''}"`).join(', ')}`;
 
@@ -59,8 +67,11 @@ const nameOfRow = ({ key }: PublishableRow, stamp: RowStamp): string =>
 function refusalOfRow(read: PublishableRow, text: string | undefined, stamp: RowStamp): string | undefined {
   const { key, tooLarge, badBytes } = read;
   if (tooLarge !== undefined)
-    return `the row has ${tooLarge} bytes as JSON, which do not fit into a message. Publish fewer of its columns`;
-  const fault = badBytes ? faultOfBytes(badBytes) : text && faultOfJson(text);
+    return (
+      `${nameOfRow(read, stamp)} has ${tooLarge.bytes} bytes, and the limit is 8 MiB. Its largest column is ${tooLarge.column}. ` +
+      'Shorten the value in the source, or leave the column out with except'
+    );
+  const fault = badBytes ? faultOfBytes(badBytes) : text && faultOfJson(text, MAX_ROW_JSON);
   if (!fault) return undefined;
   const columns = badBytes ? [...stamp.key.filter((_, n) => isMarked(key[n] ?? '')), ...columnsWith(badBytes)] : [];
   const where = columns.length > 0 ? ` in column ${[...new Set(columns)].join(', ')}` : '';
@@ -81,12 +92,12 @@ const DEEPEST_DATA = DEEPEST_NESTING - 2;
 const LARGEST_DATA = MAX_BODY_BYTES - 2_000;
 
 /** Finds data for which a consumer would refuse the whole body, together with the other messages of its list. */
-function faultOfJson(json: string): string | undefined {
+function faultOfJson(json: string, limit = LARGEST_DATA): string | undefined {
   if (json.length <= 2 * DEEPEST_DATA) return undefined;
   // The database has counted the bytes in its own encoding.
-  if (json.length * 3 > LARGEST_DATA && Buffer.byteLength(json) > LARGEST_DATA)
+  if (json.length * 3 > limit && Buffer.byteLength(json) > limit)
     return `has ${Buffer.byteLength(json)} bytes in UTF-8, which do not fit into a message`;
-  const mayBeDeep = (json.match(/[[{]/g)?.length ?? 0) > DEEPEST_DATA;
+  const mayBeDeep = json.split(/[[{]/, DEEPEST_DATA + 2).length > DEEPEST_DATA + 1;
   if (mayBeDeep && isDeeperThan(JSON.parse(json), DEEPEST_DATA)) return `is nested deeper than ${DEEPEST_DATA} levels`;
   return undefined;
 }

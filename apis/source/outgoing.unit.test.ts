@@ -25,12 +25,6 @@ test.each([
   ['a row', row({ text: '{"total": 1.50}' }), `${ROW},"data":{"total": 1.50}}`, '1805b51b1f6b383853562a104885c707'],
   ['a deletion', row({}), `${ROW},"deleted":"follow"}`, 'ce6772793e3b208cb757a32e0512ca8f'],
   [
-    'a row that is too large',
-    row({ tooLarge: 300_000 }),
-    `${ROW},"refused":"the row has 300000 bytes as JSON, which do not fit into a message. Publish fewer of its columns"}`,
-    'be3b38f2bc97adb9a16b86f13c52edcd',
-  ],
-  [
     'an entry of the outbox',
     sent('mail', '{"to": "é"}'),
     `${SENT},"data":{"to": "é"}}`,

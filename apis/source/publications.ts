@@ -1,6 +1,7 @@
 import { MAX_BODY_BYTES, MOST_IN_LIST, traceparentOf } from '../../messages/body.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { type Outgoing, writeEnvelope } from '../../messages/outgoing.ts';
+import { inChunks } from '../../rabbitmq/chunks.ts';
 import { HEADERS } from '../../rabbitmq/headers.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';
 import { laneKey, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
@@ -60,19 +61,25 @@ export function toPublications(
     ...(isSnapshot && { [HEADERS.walk]: 1 }),
     ...(first.rerun !== undefined && { [HEADERS.rerun]: first.rerun }),
   };
-  if (!inLists)
-    return messages.map((message) => ({
+  const alone = (message: Outgoing): Publication[] => {
+    const whole = {
       ...common,
       messageId: message.id,
       body: Buffer.from(writeEnvelope(message)),
       headers: { ...headers, [HEADERS.traceparent]: traceparentOf(message.id) },
-    }));
-  const listsOf = (texts: readonly string[]): Publication[] => {
-    const body = Buffer.from(`[${texts.join(',')}]`);
-    if (body.length <= MAX_BODY_BYTES || texts.length === 1)
-      return [{ ...common, body, headers: { ...headers, [HEADERS.members]: texts.length } }];
-    const middle = texts.length >> 1;
-    return [...listsOf(texts.slice(0, middle)), ...listsOf(texts.slice(middle))];
+    };
+    return whole.body.length > MAX_BODY_BYTES && version !== undefined ? inChunks(whole) : [whole];
   };
-  return inParts(messages.map(writeEnvelope), MOST_IN_LIST).flatMap(listsOf);
+  if (!inLists) return messages.flatMap(alone);
+  const listsOf = (some: readonly Outgoing[]): Publication[] => {
+    if (some.reduce((sum, { json = '' }) => sum + json.length, 0) <= MAX_BODY_BYTES) {
+      const body = Buffer.from(`[${some.map(writeEnvelope).join(',')}]`);
+      if (body.length <= MAX_BODY_BYTES)
+        return [{ ...common, body, headers: { ...headers, [HEADERS.members]: some.length } }];
+    }
+    if (some.length === 1) return some.flatMap(alone);
+    const middle = some.length >> 1;
+    return [...listsOf(some.slice(0, middle)), ...listsOf(some.slice(middle))];
+  };
+  return inParts(messages, MOST_IN_LIST).flatMap(listsOf);
 }

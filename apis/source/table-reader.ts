@@ -1,9 +1,9 @@
 import { confirmChanges, countRows, lastChange } from '../../db/attached/changes.ts';
-import { type Page, type PublishableRow, readChanges, readRows } from '../../db/attached/pages.ts';
+import { readFormerKeys } from '../../db/attached/former-keys.ts';
+import { type Page, readChanges, readRows } from '../../db/attached/pages.ts';
 import { hasVanishedRow } from '../../db/attached/partitions.ts';
 import { findReruns } from '../../db/attached/republish.ts';
 import { advanceSnapshot, continueSnapshot, endSnapshot, requestSnapshot } from '../../db/attached/snapshots.ts';
-import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import type { Outgoing } from '../../messages/outgoing.ts';
 import { descriptionsOf } from './descriptions.ts';
 import type { SourceBatch, Batches, Reading } from './inlet.ts';
@@ -11,26 +11,18 @@ import type { SourceContext } from './source.ts';
 import type { PublishedTable } from './tables.ts';
 import type { Target } from './targets.ts';
 
-/** Bytes of rows that are read together. */
-const PAGE_BYTES = 8 * 1024 * 1024;
-/** Rows of the first page, as long as their size is not known. */
-const FIRST_PAGE = 100;
 /** Milliseconds between two log lines about the progress of a snapshot. */
 const PROGRESS_INTERVAL = 5_000;
 
 type PageWithReruns = Page & { rerunsOfRows: ReadonlyMap<string, readonly number[]> };
 
-/** Reads the rows of attached tables in pages, and adapts the size of the pages to that of the rows. */
+/** Reads the rows of attached tables in pages. */
 export function createTableReader(
   { pool, pageSize }: Pick<SourceContext, 'pool' | 'pageSize'>,
   { retry, logger }: Reading,
 ) {
-  const limits = new Map<string, number>();
-
   async function readPage({ shape }: PublishedTable, read: (limit: number) => Promise<Page>): Promise<PageWithReruns> {
-    const limit = limits.get(shape.name) ?? Math.min(pageSize, FIRST_PAGE);
-    const page = await retry(() => read(limit));
-    if (page.rows.length > 0) limits.set(shape.name, Math.min(pageSize, rowsThatFit(page)));
+    const page = await retry(() => read(pageSize));
     return { ...page, rerunsOfRows: await retry(() => findReruns(pool, shape, page)) };
   }
 
@@ -65,6 +57,13 @@ export function createTableReader(
       if (!next) return;
       page = await next;
     }
+  }
+
+  async function* changesAndFormerKeys(table: PublishedTable): Batches {
+    yield* changes(table);
+    const read = () => retry(() => readFormerKeys(pool, table, pageSize));
+    for (let found = await read(); found; found = await read())
+      yield batchOf(table.targets, { ...found.page, rerunsOfRows: new Map() }, false, found.confirm);
   }
 
   /**
@@ -123,7 +122,7 @@ export function createTableReader(
     logger.info(`publishing all rows of ${table.shape.name}: ${done} of about ${rows}, ${rate}/s${left}`);
   }
 
-  return { changes, snapshot };
+  return { changes, changesAndFormerKeys, snapshot };
 }
 
 /** The progress of a snapshot of `total` rows. The rate is in rows per second. */
@@ -155,13 +154,3 @@ const withReruns = (messages: Outgoing[], versions: readonly number[] | undefine
   versions
     ? messages.map((message, n) => (versions[n] && !message.notice ? { ...message, rerun: versions[n] } : message))
     : messages;
-
-/** How many rows of this size fit into a page. */
-function rowsThatFit({ rows, byTarget }: Page): number {
-  const bytesOf = ({ text, tooLarge }: PublishableRow) =>
-    tooLarge === undefined ? (text?.length ?? 0) : MAX_BODY_BYTES;
-  let bytes = 0;
-  for (const some of byTarget) for (const row of some) bytes += bytesOf(row);
-  const average = bytes / rows.length;
-  return Math.max(1, Math.floor(PAGE_BYTES / Math.max(1, average)));
-}

@@ -83,7 +83,10 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
       // Only reading a table shows whether it works again.
       const isUnsure = opened.stopped.some(({ isBrief, isRetried }) => isBrief || isRetried);
       const hasWork =
-        !work || isUnsure || announcements.areDue(opened.tables) || work.changes.size + work.snapshots.size > 0;
+        !work ||
+        isUnsure ||
+        announcements.areDue(opened.tables) ||
+        work.changes.size + work.snapshots.size + work.former.size > 0;
       found = hasWork ? work : undefined;
       return hasWork;
     },
@@ -151,7 +154,9 @@ async function* readTables(
     }
     for (const table of tables) {
       const last = work?.changes.get(table.shape.name);
-      if (work && last === undefined) watch.succeeded(table.shape.name, 'changes');
+      if (work ? work.former.has(table.shape.name) : table.shape.listsTexts)
+        yield* isolated('changes', reader.changesAndFormerKeys(table), table);
+      else if (work && last === undefined) watch.succeeded(table.shape.name, 'changes');
       else yield* isolated('changes', reader.changes(table, last), table);
     }
   }

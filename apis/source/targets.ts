@@ -139,7 +139,8 @@ function targetOf(
     ? Object.fromEntries(shape.key.map((column) => [column.plainName, write(column)]))
     : undefined;
   const ofIds = namespaceOf(namespace, slot);
-  const messageOf = (row: PublishableRow) => messageOfRow(row, stamp, rowMessageId(ofIds, row.key));
+  const messageOf = (row: PublishableRow) =>
+    messageOfRow(row, stamp, rowMessageId(ofIds, row.key), row.successor && rowMessageId(ofIds, row.successor));
   const contained = [...new Set([...key, ...Object.keys(values)])];
   const published = [
     ...contained,

@@ -1,8 +1,9 @@
 // The source's side of `verify`.
-import { countRows, lastChange, latestVersion, publishAgain } from '../../db/attached/changes.ts';
-import { countEntries, forFitting, inspectRows, snapshotProgress } from '../../db/attached/inspect.ts';
+import { countRows, lastChange, latestVersion } from '../../db/attached/changes.ts';
+import { publishAgain, spellKeys } from '../../db/attached/former-keys.ts';
+import { countEntries, inspectRows, rowsThatFit, snapshotProgress } from '../../db/attached/inspect.ts';
 import { OUTBOX } from '../../db/attached/outbox.ts';
-import { blameFilters, type PublishableRow, readKeys, withSettings } from '../../db/attached/pages.ts';
+import { blameFilters, type PublishableRow, readKeys, type OfTarget, withSettings } from '../../db/attached/pages.ts';
 import { onSource } from '../../db/attached/server.ts';
 import { recountRows } from '../../db/attached/snapshots.ts';
 import {
@@ -10,7 +11,6 @@ import {
   type Compared,
   describeColumns,
   digestValues,
-  findDigests,
   type Form,
   hashRange,
   hasForm,
@@ -19,12 +19,12 @@ import {
 } from '../../db/compare.ts';
 import { refusalOf } from '../../db/errors.ts';
 import type { Pool } from '../../db/pool.ts';
-import { fieldsOf, parsedOf } from '../../messages/body.ts';
+import { fieldsOf, MAX_KEPT_BYTES, parsedOf } from '../../messages/body.ts';
 import { digestOf, FILTERED } from '../../messages/content.ts';
 import { writeEnvelope } from '../../messages/outgoing.ts';
 import { errorAnswers, invalidRequest } from '../http/errors.ts';
 import type { HttpServer } from '../http/http-server.ts';
-import { KEYS_AT_ONCE, QUESTIONS, type SourceSide, type SourceTable } from '../verify/protocol.ts';
+import { KEYS_AT_ONCE, QUESTIONS, type SourceRow, type SourceSide, type SourceTable } from '../verify/protocol.ts';
 import { republish, tableNamed, targetNamed } from './republish.ts';
 import type { SourceServices } from './source.ts';
 import type { OpenedTables, PublishedTable } from './tables.ts';
@@ -82,13 +82,19 @@ export function localSource({
           throw blameFilters(error, name, [target]);
         }),
     };
-    if (!target.isMapped && columns.every((column) => hasForm(column, column.form))) return { target, plain, side };
+    if (!target.isMapped && columns.every((column) => hasForm(column, column.form))) return { target, side };
     const valuesOf = (read: PublishableRow | undefined) => {
       const { row, json } = read ? target.messageOf(read) : {};
       return json === undefined ? undefined : { ...row?.key, ...fieldsOf(JSON.parse(json)) };
     };
     const digestsOf = (rows: readonly (PublishableRow | undefined)[]) => digestValues(plain, rows.map(valuesOf));
-    return { target, plain, side: { ...side, columns: [] }, digestsOf };
+    return { target, side: { ...side, columns: [] }, digestsOf };
+  }
+
+  /** The messages of a plugin write their keys in a format of their own, which is not another spelling. */
+  async function spell({ shape, given }: Target & OfTarget, keys: readonly Key[]) {
+    const all = await spellKeys(pool, shape, keys);
+    return given ? all : all.map(({ key, spelled }) => ({ key: spelled ?? key, spelled }));
   }
 
   return {
@@ -125,57 +131,59 @@ export function localSource({
       return { system, tables };
     },
     async hash({ after, up_to: upTo, limit, ...about }) {
-      const { side, digestsOf } = await sideOf(about, [after, upTo]);
+      const { target, side, digestsOf } = await sideOf(about, [after, upTo]);
       if (digestsOf)
         throw invalidRequest(
           `The ranges of ${about.table} cannot be hashed, because of a map or of these forms. Compare it again.`,
         );
-      return hashRange(side, { after, upTo }, limit);
+      return hashRange(side, { after, upTo }, await rowsThatFit(target.shape, side, { after, upTo }, limit));
     },
     async list({ after, up_to: upTo, ...about }) {
       const { target, side, digestsOf } = await sideOf(about, [after, upTo]);
-      const rows = await listRange(side, { after, upTo }, KEYS_AT_ONCE);
-      if (!digestsOf) return { rows };
-      const digests = await digestsOf(
-        await readKeys(
-          pool,
-          target,
-          rows.map(({ key }) => key),
-        ),
-      );
-      return { rows: rows.map(({ key }, n) => ({ key, digest: digests[n]?.digest ?? '' })) };
+      const limit = await rowsThatFit(target.shape, side, { after, upTo }, KEYS_AT_ONCE);
+      const rows = await listRange(side, { after, upTo }, limit);
+      const rest = limit < KEYS_AT_ONCE ? { is_cut: true } : {};
+      if (!digestsOf) return { rows, ...rest };
+      const keys = rows.map(({ key }) => ({ key, spelled: key }));
+      const digests: string[] = [];
+      for await (const page of readKeys(pool, target, keys))
+        digests.push(...(await digestsOf(page)).map(({ digest }) => digest));
+      return { rows: rows.map(({ key }, n) => ({ key, digest: digests[n] ?? '' })), ...rest };
     },
     async find({ keys, ...about }) {
-      const { plain, side } = await sideOf(about, keys);
-      return {
-        digests: await (side.where === undefined
-          ? findDigests(side, keys)
-          : forFitting(plain, keys, (some) => findDigests(side, some))),
-      };
+      const { target, side } = await sideOf(about, keys);
+      const states = await inspectRows(target.shape, { ...side, columns: [] }, await spell(target, keys));
+      return { digests: states.map((state) => state?.digest ?? null) };
     },
     async inspect({ keys, with_earlier: withEarlier = false, ...about }) {
-      const { target, plain, side, digestsOf } = await sideOf(about, keys);
-      const inspected = await forFitting(plain, keys, (some) => inspectRows(pool, target, side, some));
-      const digests = await digestsOf?.(inspected.map((found) => found?.row));
-      const rows = inspected.map((found, n) => {
-        if (!found) return null;
-        const { row, stamp, isPending } = found;
-        const { digest, columns } = (stamp === null ? undefined : digests?.[n]) ?? found;
-        const message = target.messageOf(row);
-        const body = fieldsOf(parsedOf(Buffer.from(writeEnvelope(message))));
-        const content = row.isFiltered ? FILTERED : stamp === null ? null : digestOf(body);
-        const earlier = withEarlier ? earlierDigestsOf(body) : [];
-        return {
-          key: [...row.key],
-          message_id: message.id,
-          stamp,
-          is_pending: isPending,
-          content,
-          earlier,
-          digest,
-          columns,
-        };
-      });
+      const { target, side, digestsOf } = await sideOf(about, keys);
+      const spelled = await spell(target, keys);
+      const rows: (SourceRow | null)[] = [];
+      for await (const page of readKeys(pool, target, spelled)) {
+        const own = spelled.slice(rows.length, rows.length + page.length);
+        const states = await inspectRows(target.shape, side, own);
+        const digests = await digestsOf?.(page);
+        const inspected = page.map((row, n) => {
+          const state = states[n];
+          if (!state || !(target.given ?? own[n]?.spelled)) return null;
+          const { stamp, isPending } = state;
+          const { digest, columns } = (stamp === null ? undefined : digests?.[n]) ?? state;
+          const message = target.messageOf(row);
+          const body = fieldsOf(parsedOf(Buffer.from(writeEnvelope(message)), MAX_KEPT_BYTES));
+          return {
+            key: [...row.key],
+            ...(row.successor && { successor: [...row.successor] }),
+            message_id: message.id,
+            stamp,
+            is_pending: isPending,
+            content: row.isFiltered ? FILTERED : stamp === null ? null : digestOf(body),
+            earlier: withEarlier ? earlierDigestsOf(body) : [],
+            digest,
+            columns,
+          };
+        });
+        rows.push(...inspected);
+      }
       return { version: await latestVersion(pool), rows };
     },
     async publish({ table: name, keys }) {

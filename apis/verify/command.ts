@@ -1,5 +1,4 @@
 import { ConfigurationError } from '../../runtime/configuration.ts';
-import { reasonOf } from '../../runtime/logger.ts';
 import type { Target } from './comparison.ts';
 import { openDestination, withSources } from './connections.ts';
 import { type Difference, differencesIn, emptyResult, labelOf, type Project, type TableResult } from './result.ts';
@@ -105,16 +104,10 @@ async function finishRepair(
   const latest = new Map([...found].filter(([, result]) => differencesIn(result) > 0));
   let open = [...latest];
   for (let round = 1; round <= REPAIRS && open.length > 0; round += 1) {
-    const reasons = new Map<string, string | undefined>();
-    const targets = open.map(([target]) => target);
-    for (const system of new Set(targets.map((target) => target.system)))
-      reasons.set(
-        system,
-        await verifier.awaitProcessed(targets.filter((target) => target.system === system)).catch(reasonOf),
-      );
+    const reasons = await verifier.awaitProcessed(open.map(([target]) => target));
     const next: typeof open = [];
     for (const [target, before] of open) {
-      const reason = reasons.get(target.system);
+      const reason = reasons.get(target);
       if (reason !== undefined) {
         latest.set(target, { ...before, problem: `the repair has not finished, because ${reason}` });
         continue;

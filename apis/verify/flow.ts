@@ -6,6 +6,8 @@ import { countDead, countWaiting } from '../../db/destination/verifications.ts';
 import { hasTable, type Kinds, namesOf } from '../../messages/kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { pause } from '../../runtime/abort.ts';
+import { reasonOf } from '../../runtime/logger.ts';
+import { rememberingAll } from '../../runtime/remembering.ts';
 import { awaitLane, type BarrierOptions } from './barrier.ts';
 import type { Target } from './comparison.ts';
 
@@ -123,17 +125,24 @@ export function createFlow(options: FlowOptions) {
       return (await countDown(count, patience)) ? undefined : notPublishing(target);
     },
 
-    /** Waits until the changes that these tables have now are stored, or have become dead letters. */
-    awaitProcessed: async (targets: readonly Target[]): Promise<string | undefined> => {
-      let reason: string | undefined;
-      for (const target of targets) reason ??= await awaitChanges(target, patience);
-      for (const lane of new Set(targets.map(laneOf))) reason ??= await awaitLane(lane, options);
-      for (const target of targets) {
-        reason ??= await findHold(target);
-        if (reason === undefined && !(await countDown(() => waitingOf(target), RETRIES * patience)))
-          reason = 'messages are waiting for a retry';
-      }
-      return reason;
+    /** Waits until the changes that these tables have now are stored, or have become dead letters. Each table has a reason of its own. */
+    awaitProcessed: async (targets: readonly Target[]): Promise<Map<Target, string | undefined>> => {
+      const reasons = new Map<Target, string | undefined>();
+      const awaitEach = async (wait: (target: Target) => Promise<string | undefined>) => {
+        for (const one of targets) reasons.set(one, reasons.get(one) ?? (await wait(one).catch(reasonOf)));
+      };
+      // Once one table has used up the patience, the others have had that time, too.
+      const unlessLate = (limit: number) => ([...reasons.values()].some(Boolean) ? Math.min(limit, STALL) : limit);
+      const awaitOnce = rememberingAll((lane: string) => awaitLane(lane, options));
+      const awaitRetries = async (target: Target) =>
+        (await countDown(() => waitingOf(target), unlessLate(RETRIES * patience)))
+          ? undefined
+          : 'messages are waiting for a retry';
+      await awaitEach((target) => awaitChanges(target, unlessLate(patience)));
+      await awaitEach((target) => awaitOnce(laneOf(target)));
+      await awaitEach(async (target) => (await findHold(target)) ?? awaitRetries(target));
+      stop.throwIfAborted();
+      return reasons;
     },
   };
 }

@@ -21,7 +21,7 @@ export interface Fault {
 /** `kept`: its deletion was not followed. `overruled`: an operator has edited or discarded its message. */
 export type Verdict = Fault | 'equal' | 'in_flight' | 'kept' | 'overruled';
 
-/** Compares a row of a source with what the destination has of it. `source` is null if the source cannot have a row with this key. */
+/** Compares a row of a source with what the destination has of it. `source` is null if the source cannot read a row with this key. */
 export function judgeRow(
   source: SourceRow | null,
   destination: DestinationRow,

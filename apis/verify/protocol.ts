@@ -32,6 +32,9 @@ export type SourceTable = Static<typeof SourceTable>;
 
 const SourceRow = Type.Object({
   key: Key,
+  successor: Type.Optional(
+    Type.Array(Type.String(), { description: 'The key of a row that spells this key differently.' }),
+  ),
   message_id: Type.String(),
   stamp: orNull<string>(
     Type.String(),
@@ -79,13 +82,16 @@ export const QUESTIONS = {
     answer: Type.Object({
       rows: Type.Integer(),
       hash: Type.String(),
-      last: orNull<string[]>(Key, 'The key of the last row, unless there were fewer than `limit`.'),
+      last: orNull<string[]>(Key, 'The key of the last row, unless the range has ended. Large rows lower the `limit`.'),
     }),
   },
   list: {
     summary: 'List the keys and digests of the first rows of a range',
     question: Type.Object({ table, kind, forms, ...range }, strict),
-    answer: Type.Object({ rows: Type.Array(Type.Object({ key: Key, digest: Type.String() })) }),
+    answer: Type.Object({
+      rows: Type.Array(Type.Object({ key: Key, digest: Type.String() })),
+      is_cut: Type.Optional(Type.Boolean({ description: 'Whether the list ends early, because its rows are large.' })),
+    }),
   },
   find: {
     summary: 'Look up which rows exist',
@@ -97,7 +103,7 @@ export const QUESTIONS = {
     question: Type.Object({ table, kind, forms, keys: Keys, with_earlier: Type.Optional(Type.Boolean()) }, strict),
     answer: Type.Object({
       version: Type.Number({ description: 'No version that has been published until now is higher.' }),
-      rows: Type.Array(Type.Union([SourceRow, Type.Null()], { description: 'Null for a key of another type.' })),
+      rows: Type.Array(Type.Union([SourceRow, Type.Null()], { description: 'Null for a row that cannot be read.' })),
     }),
   },
   publish: {

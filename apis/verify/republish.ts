@@ -67,7 +67,7 @@ export function runRepublish(
       (await flow.awaitPublished(target, ({ entries, snapshot }) => {
         const done = isWhole ? (snapshot ?? rows) : Math.max(0, rows - entries);
         options.onProgress?.({ rows: done, of: Math.max(done, rows) });
-      })) ?? (await flow.awaitProcessed(targets));
+      })) ?? [...(await flow.awaitProcessed(targets)).values()].find(Boolean);
     let dead = 0;
     for (const one of targets) dead += await flow.countDead(one);
     return { ...report, waited_for: reason ?? null, dead };

@@ -72,7 +72,10 @@ async function* byRows(comparison: Comparison, stored: Compared, range: KeyRange
     );
     yield { keys: rows.filter(({ digest }, n) => digest !== digests[n]).map(({ key }) => key), passed: rows.length };
   }
-  for await (const rows of pagesOf((after) => listRange(stored, { ...range, after }, KEYS_AT_ONCE), range.after)) {
+  const listKeys = async (after: Key | null) => ({
+    rows: await listRange({ ...stored, columns: [] }, { ...range, after }, KEYS_AT_ONCE),
+  });
+  for await (const rows of pagesOf(listKeys, range.after)) {
     const keys = rows.map(({ key }) => key);
     const { digests } = await comparison.source.find({ ...comparison.about, keys });
     yield { keys: keys.filter((_, n) => digests[n] === null), passed: 0 };
@@ -80,16 +83,16 @@ async function* byRows(comparison: Comparison, stored: Compared, range: KeyRange
 }
 
 const sourceRows = ({ source, about }: Comparison, range: KeyRange) =>
-  pagesOf(async (after) => (await source.list({ ...about, after, up_to: range.upTo })).rows, range.after);
+  pagesOf((after) => source.list({ ...about, after, up_to: range.upTo }), range.after);
 
 async function* pagesOf<Row extends { key: Key }>(
-  read: (after: Key | null) => Promise<Row[]>,
+  read: (after: Key | null) => Promise<{ rows: Row[]; is_cut?: boolean }>,
   after: Key | null,
 ): AsyncGenerator<Row[]> {
   for (;;) {
-    const rows = await read(after);
+    const { rows, is_cut: isCut } = await read(after);
     if (rows.length > 0) yield rows;
-    if (rows.length < KEYS_AT_ONCE) return;
+    if (rows.length < (isCut ? 1 : KEYS_AT_ONCE)) return;
     after = rows.at(-1)?.key ?? null;
   }
 }
@@ -127,7 +130,9 @@ async function withKeys({ pool, kind, format, table }: Comparison, messages: rea
     const named = fieldsOf(
       body === null ? parsedOf(rowKey ?? '{}') : format?.rowIn(parsedOf(Buffer.from(body, 'base64'))),
     );
-    const key = stored?.get(messageId) ?? table.key.flatMap(({ name }) => textsOf(named[name]));
+    const key =
+      stored?.get(messageId) ??
+      table.key.flatMap(({ name }, n) => textsOf(named[name] ?? (format ? undefined : Object.values(named)[n])));
     return key.length === table.key.length ? { messageId, key } : [];
   });
 }

@@ -1,23 +1,26 @@
 // The exact half of a comparison: it decides which of the suspect rows really differ.
-import type { Key } from '../../db/compare.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { findKeys, type Key } from '../../db/compare.ts';
 import { readDestinationRows } from '../../db/destination/verifications.ts';
 import { pause } from '../../runtime/abort.ts';
-import { inParts } from '../../runtime/parts.ts';
+import { inParts, inPartsByWeight } from '../../runtime/parts.ts';
 import type { Comparison } from './comparison.ts';
 import { type Fault, judgeRow } from './judge.ts';
-import { KEYS_AT_ONCE } from './protocol.ts';
+import { KEYS_AT_ONCE, type SourceRow } from './protocol.ts';
 import type { Difference, TableResult } from './result.ts';
 import type { Suspects } from './suspects.ts';
 
 /** A row that differed when it was last looked at. */
 export interface FaultyRow {
   key: Key;
-  /** Undefined if the key does not fit the types of the source. */
+  /** Undefined if the source cannot read the row. */
   messageId: string | undefined;
   fault: Fault;
   /** The source's stamp of the row and its latest version at the first look. */
   stamp: string | null;
   version: number;
+  /** Its share of the milliseconds that the first look took. */
+  took: number;
 }
 
 export interface Examination {
@@ -34,6 +37,8 @@ export interface Examination {
 const CONFIRMED_AT_ONCE = 20_000;
 /** Milliseconds within which most changes arrive. */
 const USUAL_LAG = 300;
+/** Milliseconds that one question should take. It keeps large rows from adding up. */
+const QUESTION_TIME = 3_000;
 
 /**
  * Yields the rows that really differ. Such a row has the same fault at a second look, although the source has not written it in between, and
@@ -48,7 +53,9 @@ export async function* confirmSuspects(
 
   async function look(rows: readonly (Pick<FaultyRow, 'key'> & Partial<FaultyRow>)[]): Promise<FaultyRow[]> {
     const faulty: FaultyRow[] = [];
-    for (const some of inParts(rows, KEYS_AT_ONCE)) {
+    const parts = inPartsByWeight(rows, QUESTION_TIME, ({ took = 0 }) => took);
+    for (const some of parts.flatMap((part) => inParts(part, KEYS_AT_ONCE))) {
+      const began = performance.now();
       const { source, about, pool, stored, evidence } = comparison;
       const { version, rows: ours } = await source.inspect({
         ...about,
@@ -60,11 +67,14 @@ export async function* confirmSuspects(
         const messageId = ours[n]?.message_id;
         return { messageId, key: evidence === 'message' ? [messageId ?? ''] : key };
       });
-      for (const [n, theirs] of (await readDestinationRows(pool, stored, wanted)).entries()) {
+      const all = await readDestinationRows(pool, stored, wanted);
+      const succeeded = await findSucceeded(comparison, ours);
+      const took = (performance.now() - began) / some.length;
+      for (const [n, theirs] of all.entries()) {
         const [row = null, before] = [ours[n], some[n]];
-        const verdict = judgeRow(row, theirs, comparison);
+        const verdict = judgeRow(row, succeeded.has(row) ? { ...theirs, digest: null } : theirs, comparison);
         if (verdict === 'equal' || !before) continue;
-        const first = { stamp: row?.stamp ?? null, version, ...before };
+        const first = { stamp: row?.stamp ?? null, version, took, ...before };
         if (typeof verdict === 'string') result[verdict] += 1;
         // A row that was deleted at both looks may have existed in between.
         else if (
@@ -101,6 +111,14 @@ export async function* confirmSuspects(
     found = [];
   }
   yield await confirm(found);
+}
+
+/** Finds the keys whose row in the copy belongs to another spelling, which the source has. Such a row is not surplus. */
+async function findSucceeded({ stored }: Comparison, rows: readonly (SourceRow | null)[]): Promise<Set<unknown>> {
+  const respelled = rows.flatMap((row) => (row?.successor ? row : []));
+  const keys = respelled.flatMap(({ key, successor = [] }) => [key, successor]);
+  const found = stored ? await findKeys(stored, keys) : [];
+  return new Set(respelled.filter((_, n) => isDeepStrictEqual(found[2 * n], found[2 * n + 1])));
 }
 
 const isCertain = ({ fault }: FaultyRow): boolean => fault.isCertain;

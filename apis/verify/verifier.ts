@@ -1,3 +1,4 @@
+import { countSettled } from '../../db/destination/totals.ts';
 import { forgetContents, readVerifications, saveVerification } from '../../db/destination/verifications.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { inParts } from '../../runtime/parts.ts';
@@ -53,6 +54,10 @@ export function createVerifier(options: VerifierOptions) {
       await requestRepair(target, rows);
   }
 
+  /** A row whose key has changed its spelling can have two messages, even if the tables are equal. */
+  const hasMoreMessages = async ({ table }: Target, { rows }: TableResult): Promise<boolean> =>
+    ((await countSettled(pool)).get(table.kind)?.stored ?? 0) > rows;
+
   /** A difference stays known until a comparison has shown that it is gone. */
   async function record(
     { system, table: { table, kind } }: Target,
@@ -105,7 +110,8 @@ export function createVerifier(options: VerifierOptions) {
           }
           if (repairs) await requestRepair(target, rows);
         }
-        if (repairs && result.missing + result.surplus > 0) await repairBooks(target, comparison);
+        if (repairs && (result.missing + result.surplus > 0 || (await hasMoreMessages(target, result))))
+          await repairBooks(target, comparison);
         if (result.in_flight > 0) await checkFlow(target, comparison, result);
         result.problem ??= (await flow.findBlock(target)) ?? null;
       } catch (error) {

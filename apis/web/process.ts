@@ -118,7 +118,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     closers.push('the database pool of operations', () => operatorPool.end());
     const deskPool = createCountingPool(destinationUrl, { name: 'web: desk commands', logger, max: 4 });
     closers.push('the database pool of desk commands', () => deskPool.end());
-    const verifyPool = createVerifyPool(destinationUrl, { name: 'web: verify', logger, max: 2 });
+    const verifyPool = createVerifyPool(destinationUrl, { name: 'web: verify', logger, max: 3 });
     closers.push('the database pool of comparisons', () => verifyPool.end());
     const userSessions = createUserSessions(destinationUrl, { name: 'web: kinds', logger, ...timeouts });
     closers.push('the database pool of kinds', userSessions.close);
@@ -207,8 +207,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     }
     const comparing = checkSurplus({
       ...shared,
-      pool: countingPool,
-      queues,
+      pool: verifyPool,
+      readQueue: (queue) => queues.readQueue(queue),
       sourceApis: configuration.sourceApis,
       prefix: rabbitmq.prefix,
     });

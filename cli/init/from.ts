@@ -6,7 +6,7 @@ import { lacksAccess, planAttach, planHandover } from '../../db/attached/attach.
 import { type ListedTable, listTables } from '../../db/attached/listing.ts';
 import { runPlan } from '../../db/attached/steps.ts';
 import { findExisting, findPublished, readTextColumns, restartStep, surveyDatabase } from '../../db/attached/survey.ts';
-import { PARTIAL_DUMPS, warnOfKeys, warnOfPublications, warnOfSetup } from '../../db/attached/warnings.ts';
+import { PARTIAL_DUMPS, warnOfPublications, warnOfSetup } from '../../db/attached/warnings.ts';
 import { requireSession } from '../../db/pooler.ts';
 import { isSameDatabase } from '../../db/same-database.ts';
 import { looksSecret } from '../../messages/secret-names.ts';
@@ -144,7 +144,6 @@ async function makePlan(
     text: sections.flatMap((lines) => (lines.length > 0 ? lines.join('\n') : [])).join('\n\n'),
     warnings: [
       ...[...destination.warnings, ...publications, ...(isShared ? [sharing] : [])],
-      ...(await warnOfKeys(client, names)),
       ...(options.docker && /^(localhost|127\.|::1$)/.test(client.host)
         ? [`In a container, this machine is host.docker.internal. Use that name in ${variable} before you run Compose.`]
         : []),

@@ -11,6 +11,7 @@ import { ticketsNow } from '../../rabbitmq/tickets.ts';
 import { backoffDelay, pause } from '../../runtime/abort.ts';
 import { retry } from '../../runtime/keep-running.ts';
 import { type Attempts, type AttemptsContext, createAttempts } from '../attempt.ts';
+import { receiveChunk } from '../chunks.ts';
 import { CLAIM_INTERVAL } from '../claims.ts';
 import { type Delivery, type Member, readDelivery } from '../deliveries.ts';
 import { finishMessages } from '../after-settling.ts';
@@ -88,6 +89,7 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
       await context.hold(() => context.tables.receive([description]));
       return true;
     }
+    await receiveChunk(delivery, context);
     if (delivery.members.length > 1) {
       // A redelivery may have crashed the previous process.
       const rest = raw.fields.redelivered ? delivery.members : await clearInnocent(delivery, sequence, context);

@@ -203,7 +203,7 @@ const MISSING_GRANTS = `
      union all
     select format('grant select on ingestion.%I to %s', relname, role::regrole) from readers, own join pg_class c on relnamespace = schema
      where relkind in ('r', 'S') and not has_table_privilege(role, c.oid, 'select') and pg_has_role(relowner, 'usage')
-       and relname ~ '^(attached_tables|versions|outbox|unlisted_changes|hidden_tables|inventories|changes_)'`;
+       and relname ~ '^(attached_tables|versions|outbox|unlisted_changes|former_keys|hidden_tables|inventories|changes_)'`;
 
 const GRANT_TO_OWNERS = `
 -- The owners of the application must still be able to dump their database.

@@ -7,7 +7,6 @@ import { createPool, type Pool, withClient } from '../pool.ts';
 import { planAttach } from './attach.ts';
 import { planDetach } from './detach.ts';
 import { runPlan, type Step } from './steps.ts';
-import { warnOfKeys } from './warnings.ts';
 import { confirmChanges, countRows, lastChange } from './changes.ts';
 import { isLocked, listRows, type Page, type Publishable, readChanges, readRows } from './pages.ts';
 import { tablesToAttach, tablesToDetach } from './patterns.ts';
@@ -385,14 +384,4 @@ test('the progress of the first walk counts the rows of partitions once', async 
     insert into t values (1), (2); analyze t`);
   await attach('t');
   expect(await countRows(pool, await open('t'))).toMatchObject({ rows: 2 });
-});
-
-test('attaching warns of keys whose values can be spelled in several ways', async () => {
-  await pool.query(
-    'create extension citext; create table t (a numeric, b numeric(9), c citext, d text, e numeric, primary key (a, b, c, d))',
-  );
-  expect(await withClient(pool, (client) => warnOfKeys(client, ['t']))).toEqual([
-    expect.stringContaining('of t.a'),
-    expect.stringContaining('of t.c'),
-  ]);
 });

@@ -28,8 +28,8 @@ export async function probeTable(client: Pool | pg.ClientBase, table: Publishabl
   );
 }
 
-/** Adds rows to the list of changes, whether they exist or not. */
-export async function publishAgain(
+/** Adds rows to the list of changes, whether they exist or not. The types of the table must not change their keys. */
+export async function listKeys(
   pool: Pool,
   { shape }: Publishable,
   keys: readonly (readonly string[])[],

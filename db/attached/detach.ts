@@ -2,6 +2,7 @@ import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { rowsOf } from '../pool.ts';
 import { type Attachment, asArgument, exists, findAttachment, findHolder, readAttachments } from './attachments.ts';
+import { formerKeysOf } from './former-keys.ts';
 import type { Step } from './steps.ts';
 import { changesOf } from './table.ts';
 import { dropAllSql, type Holder } from './triggers.ts';
@@ -28,7 +29,8 @@ export function detachStep({ name, namespace, stem = '', hasColumns }: Attachmen
   const forget = `update ingestion.attached_tables set published = null, walk = null, walked = null${hasColumns ? ', stem = null' : ''}
  where namespace = '${namespace}';\n`;
   const unlisted = hasColumns ? `delete from ingestion.unlisted_changes where stem = ${pg.escapeLiteral(stem)};\n` : '';
-  return { subject: holder?.name ?? name, sql: dropAllSql({ stem }, holder) + forget + unlisted };
+  const former = `do $$ begin delete from ${formerKeysOf({ stem })}; exception when undefined_table then null; end $$;\n`;
+  return { subject: holder?.name ?? name, sql: dropAllSql({ stem }, holder) + forget + unlisted + former };
 }
 
 export const isAttached = async (client: pg.ClientBase, { stem }: Attachment): Promise<boolean> =>
@@ -98,7 +100,7 @@ $$;
 drop function if exists ingestion.send(text, json), ingestion.send(text, json, timestamptz), ingestion.send(text, json, interval),
   ingestion.cancel, ingestion.complete_entry, ingestion.next_version, ingestion.key_columns, ingestion.find_key, ingestion.key_text,
   ingestion.note_slowly, ingestion.merge_entries, ingestion.note_tables, ingestion.adapt_list, ingestion.is_valid, ingestion.list_types;
-drop table if exists ingestion.outbox, ingestion.unlisted_changes, ingestion.hidden_tables, ingestion.inventories;
+drop table if exists ingestion.outbox, ingestion.unlisted_changes, ingestion.former_keys, ingestion.hidden_tables, ingestion.inventories;
 drop sequence ingestion.versions;
 `;
   return { subject: 'ingestion.outbox', sql };

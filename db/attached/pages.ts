@@ -2,22 +2,28 @@ import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { Key } from '../compare.ts';
 import { isDatabaseError, isTableError } from '../errors.ts';
+import { ONE_SPELLING } from '../exact-text.ts';
 import { inTransaction, type Pool, type PoolClient } from '../pool.ts';
 import { copyIn } from './copied-values.ts';
+import {
+  dropUnread,
+  EMPTY_PAGE,
+  joinTexts,
+  type PublishableRow,
+  type RowColumns,
+  rowOf,
+  rowText,
+  type Select,
+  type Selection,
+  textColumns,
+  textOf,
+} from './row-texts.ts';
 import { onSource } from './server.ts';
-import { BadBytes, isMarked, keyText, readTexts, unmarked } from './bad-bytes.ts';
+import { type BadBytes, isMarked, keyText, readTexts, unmarked } from './bad-bytes.ts';
 import { asListed, isEntryOf, keyOfEntry } from './list.ts';
 import { changesOf, keyNames, type TableShape } from './table.ts';
 
-/** The rows and columns of a table that one kind gets. */
-export interface Selection {
-  /** SQL expressions on table `t` for the fields of a JSON object, or a single expression for the whole text of a row. */
-  values: Readonly<Record<string, string>> | string;
-  /** An SQL condition on the columns of the table. Rows for which it is not true have no values. */
-  where?: string | undefined;
-  /** The same as `values` for the columns of the key. If it is set, rows that are deleted or filtered get `keyData`. */
-  keyValues?: Readonly<Record<string, string>> | undefined;
-}
+export type { PublishableRow, Selection };
 
 /** An attached table, and what is published of its rows. */
 export interface Publishable {
@@ -29,24 +35,6 @@ export interface Publishable {
 
 /** The table has to be opened again, because a page would not fit what is known about it. */
 export class TableChangedError extends ConfigurationError {}
-
-/** A row as it was when a page was read. */
-export interface PublishableRow {
-  /** The values of the primary key as text. */
-  key: readonly string[];
-  /** Its `values`. Undefined if the row was deleted, is filtered, is too large, or has bad bytes. */
-  text: string | undefined;
-  /** The size of the text if that is more than `MAX_ROW_BYTES`. */
-  tooLarge: number | undefined;
-  /** The text, or else a value of the key, if it cannot be converted to UTF-8. */
-  badBytes?: BadBytes;
-  /** The `keyValues` of a row that is deleted or filtered, as JSON text. */
-  keyData?: string;
-  /** The row exists, but does not meet the condition `where`. */
-  isFiltered?: true;
-  /** The row was deleted or filtered, and the destination never had it, because its key has bad bytes. */
-  hasBadKey?: true;
-}
 
 /** Entries in the list of changes of one server. */
 export interface Entries {
@@ -82,8 +70,6 @@ export interface Page {
   isFull: boolean;
 }
 
-/** A larger row does not fit into a message. Its text is not read. */
-const MAX_ROW_BYTES = 250_000;
 /** During an outage, a row may change a million times. Its other entries follow in the next run. */
 const MAX_ENTRIES = 50_000;
 
@@ -97,9 +83,6 @@ interface Read {
 const orderOf = ({ key }: TableShape) => key.map(({ name }) => `t.${name}`).join(', ');
 const keyOf = ({ key }: TableShape, select: Select) => key.map(({ name }) => select(`t.${name}::text`)).join(', ');
 
-/** See `readTexts`. */
-type Select = (text: string) => string;
-
 /** The values of a key, as constants of type text. */
 const keyTexts = (values: readonly string[]) =>
   values.map((value) => (isMarked(value) ? unmarked : String)(`${pg.escapeLiteral(value)}::text`));
@@ -107,43 +90,34 @@ const keyTexts = (values: readonly string[]) =>
 const keyValues = ({ key }: TableShape, values: readonly string[]) =>
   key.map(({ type }, n) => `(${keyTexts(values)[n] ?? "''"})::${type}`).join(', ');
 
-/** Selects the `text` of a row, which is empty if it is filtered. Without `offset 0`, PostgreSQL may scan the whole table for each page. */
-function rowText({ values, where }: Selection, from: string): string {
-  if (typeof values === 'string') return `lateral (select ${values} as text ${from} offset 0)`;
-  const named = Object.entries(values).map(([name, value]) => `${value} as ${pg.escapeIdentifier(name)}`);
-  const json = (source: string) =>
-    `select row_to_json(v.*)::text as text from (select ${named.join(', ')} ${source}) v`;
-  if (where === undefined) return `lateral (${json(`${from} offset 0`)} offset 0)`;
-  // The condition needs the row in the innermost scope, where no other column has the same name. It may end with a comment.
-  return `lateral (select case when (${where}\n) then (${json('')}) else '' end as text ${from || 'from (select t.*) t'} offset 0)`;
-}
-
 /** The key as one more selection after those of the targets, if one of them needs it. */
 const keySelectionOf = (targets: readonly Selection[]): Selection[] =>
   targets.flatMap(({ keyValues: values }) => (values ? { values } : [])).slice(0, 1);
-
-/** Joins the texts of a row as `r0`, `r1` and so on. */
-const joinTexts = (targets: readonly Selection[], from: string, first = 0): string =>
-  targets.map((target, n) => `left join ${rowText(target, from)} r${first + n} on true`).join(' ');
-
-const textColumns = (targets: readonly Selection[], select: Select): string =>
-  targets
-    .map((_, n) => {
-      const size = `octet_length(r${n}.text)`;
-      return `case when ${size} <= ${MAX_ROW_BYTES} then ${select(`r${n}.text`)} end, nullif(greatest(${size}, ${MAX_ROW_BYTES}), ${MAX_ROW_BYTES})`;
-    })
-    .join(', ');
 
 /** Statements that read no row, but fail for the same reasons as reading a page. */
 export const probeOfRows = ({ shape, targets }: Publishable): string =>
   targets
     .map(
-      (target) => `select r.text from ${rowText(target, `from ${shape.name} t order by ${orderOf(shape)}`)} r limit 0`,
+      (target) =>
+        `select r.text from ${rowText(shape, target, `from ${shape.name} t order by ${orderOf(shape)}`)} r limit 0`,
     )
     .join('; ');
 
-/** The columns of a page: numbers and places of the entries, for each target the text and its size if that is too large, and the key. */
-type RowColumns = [string | null, string | null, ...(string | BadBytes | number | null)[]];
+/** Selects `RowColumns` for the relation `c` of keys. `values` are their columns with the types of the table, or null. */
+function lookUp({ shape, targets }: Publishable, c: string, values: readonly string[], select: Select): string {
+  const texts = keyNames(shape).map((key) => `c.${key}::text`);
+  const names = shape.key.map(({ name }) => name).join(', ');
+  const isSame = shape.key.map(({ name }) => `t.${name} = typed.${name}`).join(' and ');
+  const ofKey = keySelectionOf(targets);
+  const keyData = ofKey.map(
+    (one) =>
+      `left join lateral (select ${textOf(one)} as text from (select typed.*) t where num_nulls(${names}) = 0) r${targets.length} on true`,
+  );
+  return `
+    select c.numbers, c.places, ${textColumns([...targets, ...ofKey], select)}, ${texts.map(select).join(', ')}
+      from ${c} cross join lateral (select ${values.join(', ')}) typed (${names})
+           ${joinTexts(shape, targets, `from ${shape.name} t where ${isSame}`, texts)} ${keyData.join('')}`;
+}
 
 /** Reads rows that have changed, in the order of their keys, up to the entry `last` of the list. */
 export function readChanges(
@@ -151,24 +125,21 @@ export function readChanges(
   table: Publishable,
   { after, limit, last }: Read & { last: string },
 ): Promise<Page> {
-  const { shape, targets } = table;
+  const { shape } = table;
   const keys = keyNames(shape);
-  const isSame = shape.key.map(({ name }) => `t.${name} = typed.${name}`).join(' and ');
   const order = keys.join(', ');
   const isLater = after ? `and (${order}) > (${asListed(shape, keyTexts(after)).join(', ')})` : '';
-  const ofKey = keySelectionOf(targets);
-  const names = shape.key.map(({ name }) => name).join(', ');
-  const textOf = (select: Select) => `
-    select c.numbers, c.places, ${textColumns([...targets, ...ofKey], select)}, ${keys.map((key) => select(`c.${key}::text`)).join(', ')}
-      from (select ${order}, string_agg(n::text, ',') as numbers, string_agg(place, '","') as places
-              from (select ${order}, n, ctid::text as place from ${changesOf(shape)} where n <= ${BigInt(last)} ${isLater}
-                     order by ${order}, n limit ${MAX_ENTRIES}) e
-             group by ${order} order by ${order} limit ${limit}) c
-           cross join lateral (select ${keyOfEntry(shape).join(', ')}) typed (${names})
-           ${joinTexts(targets, `from ${shape.name} t where ${isSame}`)}
-           ${joinTexts(ofKey, `from (select typed.*) t where num_nulls(${names}) = 0`, targets.length)}
-     order by ${keys.map((key) => `c.${key}`).join(', ')}`;
-  return readPage(pool, table, limit, textOf);
+  // Equal keys with different spellings have different messages. If a page ends between them, the others follow in the next run.
+  const spellings = shape.key.flatMap(({ baseType = '', customType }, n) =>
+    ONE_SPELLING.test(baseType) || (customType && shape.listsTexts) ? [] : `k${n + 1}::text`,
+  );
+  const entries = `
+    (select ${order}, string_agg(n::text, ',') as numbers, string_agg(place, '","') as places
+       from (select ${order}, n, ctid::text as place from ${changesOf(shape)} where n <= ${BigInt(last)} ${isLater}
+              order by ${order}, n limit ${MAX_ENTRIES}) e
+      group by ${[order, ...spellings].join(', ')} order by ${order} limit ${limit}) c`;
+  const sorted = `order by ${keys.map((key) => `c.${key}`).join(', ')}`;
+  return readPage(pool, table, limit, (select) => `${lookUp(table, entries, keyOfEntry(shape), select)} ${sorted}`);
 }
 
 /** Selects `RowColumns` of the rows that meet the `conditions` on their key. */
@@ -177,7 +148,7 @@ function rangeOf({ shape, targets }: Publishable, conditions: string[], limit: n
   return `
     select null, null, ${textColumns(targets, select)}, ${keyOf(shape, select)}
       from (select * from ${shape.name} t where ${conditions.join(' and ') || 'true'} order by ${order} limit ${limit}) t
-           ${joinTexts(targets, '')}
+           ${joinTexts(shape, targets, 'from (select t.*) t')}
      order by ${order}`;
 }
 
@@ -194,34 +165,49 @@ export function readRows(pool: Pool, table: Publishable, { after, limit }: Read)
 /** One target of a table. */
 export type OfTarget = Selection & { shape: TableShape };
 
-/** Reads the rows with these keys, in the same order, as a page would contain them. It assigns no version. */
-export function readKeys(pool: Pool, target: OfTarget, keys: readonly Key[]): Promise<PublishableRow[]> {
-  const { shape } = target;
-  const names = keyNames(shape);
-  const arrays = names.map((_, n) => `$${n + 1}::text[]`);
-  const typed = shape.key.map(({ type }, n) => `k${n + 1}::${type} as k${n + 1}`);
-  const isSame = shape.key.map(({ name }, n) => `t.${name} = c.k${n + 1}`).join(' and ');
-  return readWithoutVersion(pool, target, (select) => ({
-    text: `
-      select null, null, ${textColumns([target], select)}, ${names.map((key) => select(`c.${key}::text`)).join(', ')}
-        from (select n, ${typed.join(', ')} from unnest(${arrays.join(', ')}) with ordinality k (${names.join(', ')}, n)) c
-             ${joinTexts([target], `from ${shape.name} t where ${isSame}`)}
-       order by c.n`,
-    values: names.map((_, n) => keys.map((key) => key[n])),
-  }));
+/** A key as a message or a destination has it, and as the types of the table spell it. The latter is null if they reject it. */
+export interface SpelledKey {
+  key: Key;
+  spelled: Key | null;
 }
 
-async function readWithoutVersion(
+function lookUpKeys(table: Publishable, keys: readonly SpelledKey[], select: Select): string {
+  const { key } = table.shape;
+  const texts = key.map((_, n) => `${unmarked(`(e -> 'key' ->> ${n})`)} as k${n + 1}`);
+  const given = `
+    (select null as numbers, null as places, n, e, ${texts.join(', ')}
+       from json_array_elements(${pg.escapeLiteral(JSON.stringify(keys))}) with ordinality k (e, n) offset 0) c`;
+  // A domain may reject null.
+  const values = key.map(({ type }, n) => {
+    const text = `(c.e -> 'spelled' ->> ${n})`;
+    return `case when ${text} is not null then (${unmarked(text)})::${type} end`;
+  });
+  return `${lookUp(table, given, values, select)} order by c.n`;
+}
+
+/** Reads the rows with the first of these keys, as far as they fit into a page. */
+export const readPageOfKeys = (pool: Pool, table: Publishable, keys: readonly SpelledKey[]): Promise<Page> =>
+  readPage(pool, table, Infinity, (select) => lookUpKeys(table, keys, select));
+
+/** Yields the rows with these keys, in the same order, as pages would contain them. It assigns no version. */
+export async function* readKeys(
   pool: Pool,
   target: OfTarget,
-  queryOf: (select: Select) => pg.QueryConfig,
-): Promise<PublishableRow[]> {
-  const { rows } = await readTexts(pool, (select) =>
-    withSettings(pool, (client) => client.query<RowColumns>({ ...queryOf(select), rowMode: 'array' })),
-  ).catch((error: unknown) => {
-    throw blameFilters(error, target.shape.name, [target]);
-  });
-  return rows.map((row) => rowOf(row, 0, 1));
+  keys: readonly SpelledKey[],
+): AsyncGenerator<PublishableRow[]> {
+  const table = { shape: target.shape, targets: [{ ...target, keyValues: undefined }] };
+  for (const left = [...keys]; left.length > 0;) {
+    const { rows } = await readTexts(pool, (select) =>
+      withSettings(pool, (client) =>
+        client.query<RowColumns>({ text: lookUpKeys(table, left, select), rowMode: 'array' }),
+      ),
+    ).catch((error: unknown) => {
+      throw blameFilters(error, target.shape.name, [target]);
+    });
+    dropUnread(rows, 1);
+    left.splice(0, rows.length);
+    yield rows.splice(0).map((row) => rowOf(row, 0, 1));
+  }
 }
 
 /** The condition `where` of a target cannot be used. */
@@ -263,6 +249,7 @@ const PAGE_SETTINGS = setLocally({
   ...TEXT_SETTINGS,
   ...{ enable_seqscan: 'off', enable_bitmapscan: 'off', jit: 'off' },
   ...WITHOUT_SYNC,
+  ...EMPTY_PAGE,
 });
 
 export const withSettings = <T>(pool: Pool, work: (client: PoolClient) => Promise<T>): Promise<T> =>
@@ -301,7 +288,7 @@ async function readPage(
   pool: Pool,
   table: Publishable,
   limit: number,
-  textOf: (select: Select) => string,
+  queryOf: (select: Select) => string,
 ): Promise<Page> {
   const { shape, targets, isCurrent = 'true' } = table;
   const { head, tail, rows } = await readTexts(pool, async (select) => {
@@ -310,7 +297,7 @@ async function readPage(
       // The limit comes last, because it must not apply to the lock on versions. No function in a filter may write.
       `select ingestion.next_version()::float8, ${serverOf(shape)}, ${WAITS_BRIEFLY}, ${setLocally({ transaction_read_only: 'on' })}`,
       // A statement of its own, so that it sees all rows that were committed before the version was assigned.
-      textOf(select),
+      queryOf(select),
       // The table is locked against migrations by now.
       // A database that release 1.2.0 has attached lacks the column `reruns`.
       `select ${isCurrent}, (select to_jsonb(a) -> 'reruns' from ingestion.attached_tables a where name = ${pg.escapeLiteral(shape.name)})`,
@@ -328,10 +315,11 @@ async function readPage(
       `${shape.name} keeps changing while it is read. If another process of this source has another config, stop that one`,
     );
   const [version, server] = head as [number, string];
+  const selections = targets.length + keySelectionOf(targets).length;
+  const isCut = dropUnread(rows, selections);
   const listed = rows.filter((row) => row[0] !== null);
   const numbers = listed.map((row) => row[0]).join(',');
   const places = listed.map((row) => `"${row[1] ?? ''}"`).join(',');
-  const selections = targets.length + keySelectionOf(targets).length;
   const byTarget = targets.map((target, n) =>
     rows.map((row) => {
       const read = rowOf(row, n, selections);
@@ -342,29 +330,11 @@ async function readPage(
   return {
     version,
     // A page ends early at `MAX_ENTRIES`, and then has fewer rows.
-    isFull: rows.length === limit || (numbers.match(/,/g)?.length ?? 0) + 1 >= MAX_ENTRIES,
+    isFull: isCut || rows.length === limit || (numbers.match(/,/g)?.length ?? 0) + 1 >= MAX_ENTRIES,
     rows: byTarget[0] ?? [],
     byTarget,
     reruns: (tail[1] as Rerun[] | null) ?? [],
     entries: { numbers: `{${numbers}}`, places: `{${places}}`, server },
-  };
-}
-
-const hasBadBytes = (value: unknown): value is BadBytes => value instanceof BadBytes;
-
-/** The row of the target at `index`, out of `targets`. */
-function rowOf(row: RowColumns, index: number, targets: number): PublishableRow {
-  const text = row[2 + 2 * index] as string | BadBytes | null;
-  const tooLarge = (row[3 + 2 * index] as number | null) ?? undefined;
-  const key = row.slice(2 + 2 * targets) as (string | BadBytes)[];
-  const badBytes = hasBadBytes(text) ? text : key.find(hasBadBytes);
-  if (!badBytes && text !== '') return { key: key as string[], text: (text as string | null) ?? undefined, tooLarge };
-  return {
-    key: key.map(keyText),
-    text: undefined,
-    tooLarge,
-    ...(text === '' && { isFiltered: true }),
-    ...(badBytes && (text ? { badBytes } : { hasBadKey: true })),
   };
 }
 

@@ -137,7 +137,10 @@ async function findWithin(
   rows: Page['rows'],
 ): Promise<number[][]> {
   const names = keyNames(shape);
-  const values: unknown[] = names.map((_, n) => rows.map(({ key }) => key[n]));
+  // The types may reject the key of a deleted row, which needs no rerun.
+  const exists = ({ text, tooLarge, badBytes, isFiltered }: Page['rows'][number]) =>
+    text ?? tooLarge ?? badBytes ?? isFiltered;
+  const values: unknown[] = names.map((_, n) => rows.map((row) => (exists(row) ? row.key[n] : null)));
   const typed = typesOf(shape).map((type, n) => `(${unmarked(`k${n + 1}`)})::${type}`);
   const lists = ranges.map(
     (range) => `array_to_json(array(select n from keys where ${isWithin(shape, names, range, values)}))`,

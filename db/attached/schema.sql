@@ -60,6 +60,14 @@ alter table ingestion.unlisted_changes alter n drop identity if exists, drop con
 alter table ingestion.unlisted_changes alter n set default date_part('epoch', clock_timestamp()) * 1000000;
 create index if not exists unlisted_changes_stem on ingestion.unlisted_changes (stem);
 
+-- Keys that a destination still has, but the types of their table reject or spell differently. The source publishes their deletion.
+create table if not exists ingestion.former_keys (
+  stem text not null,
+  id   uuid not null default gen_random_uuid(),
+  key  json not null,
+  primary key (stem, id)
+);
+
 -- The tables and columns that each source has seen, and where their data may come from. With it, what a config hides stays hidden under other names.
 create table if not exists ingestion.inventories (
   source    text primary key,
@@ -89,10 +97,11 @@ $$;
 do $$
 begin
   -- The triggers and the source write to them as this owner, even if an administrator has added the tables.
-  execute (select format('alter table ingestion.unlisted_changes owner to %s; alter table ingestion.inventories owner to %1$s', relowner::regrole)
+  execute (select format('alter table ingestion.unlisted_changes owner to %s; alter table ingestion.inventories owner to %1$s;
+                          alter table ingestion.former_keys owner to %1$s', relowner::regrole)
              from pg_class where oid = 'ingestion.attached_tables'::regclass);
-  -- The user of a source may have got its permissions before this table existed.
-  execute (select coalesce(string_agg(format('grant %s on ingestion.inventories to %s', privilege_type, grantee::regrole), ';'), '')
+  -- The user of a source may have got its permissions before these tables existed.
+  execute (select coalesce(string_agg(format('grant %s on ingestion.inventories, ingestion.former_keys to %s', privilege_type, grantee::regrole), ';'), '')
              from pg_class, aclexplode(relacl) where oid = 'ingestion.attached_tables'::regclass and grantee not in (0, relowner));
 end
 $$;

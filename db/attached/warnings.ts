@@ -67,24 +67,3 @@ export async function warnOfPublications(client: pg.ClientBase): Promise<string[
       'as pg_dump --schema-only --schema=ingestion prints them.',
   );
 }
-
-/** Returns a warning for each key column in which equal values can have different texts, and therefore different message IDs. */
-export async function warnOfKeys(client: pg.ClientBase, names: readonly string[]): Promise<string[]> {
-  const columns = await rowsOf<{ name: string }>(
-    client,
-    `select format('%s.%I', attrelid::regclass, attname) as name
-       from pg_constraint join pg_attribute on attrelid = conrelid and attnum = any (conkey)
-            join pg_type t on t.oid = atttypid join pg_type base on base.oid = coalesce(nullif(t.typbasetype, 0), t.oid)
-            left join pg_collation c on c.oid = attcollation
-      where conrelid = any ($1::text[]::regclass[]) and contype = 'p'
-        and (base.typname in ('citext', 'interval') or not collisdeterministic
-             or (base.typname = 'numeric' and greatest(atttypmod, t.typtypmod) = -1))
-      order by 1`,
-    [names],
-  );
-  return columns.map(
-    ({ name }) =>
-      `Equal values of ${name} can be spelled differently, like 1.0 and 1.00, or Ana and ana. A row whose key changes its spelling ` +
-      'counts twice, so always write a key in the same way.',
-  );
-}

@@ -14,6 +14,8 @@ export interface Work {
   changes: ReadonlyMap<string, string>;
   /** The tables whose rows are all being published, or will be. */
   snapshots: ReadonlySet<string>;
+  /** The tables that have former keys to publish. */
+  former: ReadonlySet<string>;
 }
 
 const WAITS_BRIEFLY = { name: 'wait_briefly', text: `select set_config('lock_timeout', '200ms', true)` };
@@ -24,11 +26,12 @@ const WAITS_BRIEFLY = { name: 'wait_briefly', text: `select set_config('lock_tim
  */
 export async function findWork(
   pool: Pool,
-  tables: readonly Pick<TableShape, 'name' | 'stem'>[],
+  tables: readonly Pick<TableShape, 'name' | 'stem' | 'listsTexts'>[],
   hasOutbox: boolean,
 ): Promise<Work> {
   const changes = new Map<string, string>();
   const snapshots = new Set<string>();
+  const former = new Set<string>();
   const parts = tables.map(
     (table) =>
       `select ${pg.escapeLiteral(table.name)}, last from ${lastEntryOf(table)} l (last) where last is not null`,
@@ -38,15 +41,17 @@ export async function findWork(
     parts.push(`
       select name, null from ingestion.attached_tables
        where walk_requested or walk is not null or system_identifier <> (select system_identifier from pg_control_system())`);
-  if (parts.length === 0) return { changes, snapshots };
+  if (tables.some(({ listsTexts }) => listsTexts))
+    parts.push('select name, -1 from ingestion.attached_tables where stem in (select stem from ingestion.former_keys)');
+  if (parts.length === 0) return { changes, snapshots, former };
   const text = parts.join(' union all ');
   const names = new Set(tables.map(({ name }) => name));
   const onRow = ([name, last]: readonly (string | null)[]) => {
-    if (last) changes.set(name ?? '', last);
-    else if (name && names.has(name)) snapshots.add(name);
+    if (last && last !== '-1') changes.set(name ?? '', last);
+    else if (name && names.has(name)) (last ? former : snapshots).add(name);
   };
   await askTogether(pool, [WAITS_BRIEFLY, { name: `find_work_${digestOf(text)}`, text, onRow }]);
-  return { changes, snapshots };
+  return { changes, snapshots, former };
 }
 
 /** Each change of a row in the catalog gives it another `xmin`. Only the statistics of a table are updated in place. */

@@ -1,6 +1,7 @@
+import { fieldsOf, parsedOf } from '../../messages/body.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { bulkOf } from '../bulk.ts';
-import type { Pool, PoolClient } from '../pool.ts';
+import { type Pool, type PoolClient, rowsOf } from '../pool.ts';
 import type { Statement } from '../together.ts';
 
 /** Table `message_bodies` stores the data for the next attempt of a message, because tickets contain only IDs. */
@@ -62,6 +63,14 @@ export async function keepProgress(client: PoolClient, attempts: readonly Attemp
         from json_to_recordset($1) as i (message_id uuid, progress json) where b.message_id = i.message_id`,
     values: [JSON.stringify(advanced)],
   });
+}
+
+/** Reads the field `origin` from the beginning of the body of a large row. */
+export async function readOrigin(pool: Pool, messageId: string): Promise<unknown> {
+  const text = 'select substring(body for 4096) as start from ingestion.message_bodies where message_id = $1';
+  const [row] = await rowsOf<{ start: Buffer }>(pool, text, [messageId]);
+  const [beforeKey = ''] = row?.start.toString().split(',"key":{') ?? [];
+  return fieldsOf(parsedOf(Buffer.from(`${beforeKey}}`))).origin;
 }
 
 const BODIES_AT_ONCE = 5_000;

@@ -123,10 +123,12 @@ export const BEGINS_CYCLE = `state = 'waiting', cycle = m.cycle + 1, attempt = 0
 /** In bytes. It is the most that RabbitMQ 4 delivers by default. */
 const LARGEST_BODY = 16 * 1024 * 1024;
 
-/** Table `message_bodies` with the size of each body. Bodies above the limits, which are in bytes, are null. */
+/** Table `message_bodies` with the size of each body. Bodies above the limits, which are in bytes, are null, and so are large rows (see `limitOfKept`). */
 const bodiesUpTo = (largest: number, largestReceived: number): string => `
   select message_id, traceparent, progress, octet_length(body) as size,
-         case when octet_length(body) <= case when is_received then ${largestReceived} else ${largest} end then body end as body
+         case when octet_length(body) > case when is_received then ${largestReceived} else ${largest} end then null
+              when octet_length(body) <= ${Math.max(MAX_BODY_BYTES, largestReceived)} then body
+              when encode(substring(body for 51), 'escape') <> '{"message_id":"' || message_id then body end as body
     from ingestion.message_bodies`;
 
 /** Joins the bodies of `messages m` as `b`. Larger ones than these limits are left for `withLargeBody`. */

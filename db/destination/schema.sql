@@ -347,6 +347,11 @@ CREATE TABLE ingestion.audit (
 );
 CREATE INDEX audit_refusals ON ingestion.audit USING btree (at) WHERE (action = ANY (ARRAY['refused'::text, 'login_refused'::text]));
 
+CREATE TABLE ingestion.chunks (
+  message_id uuid NOT NULL, version bigint NOT NULL, start integer NOT NULL, bytes bytea NOT NULL,
+  CONSTRAINT chunks_pkey PRIMARY KEY (message_id, version, start)
+);
+
 CREATE TABLE ingestion.claims (
   consumer uuid NOT NULL, attempts text[] NOT NULL, disconnected text[] NOT NULL, backend integer NOT NULL,
   seen_at timestamp with time zone NOT NULL, until timestamp with time zone NOT NULL,
@@ -529,6 +534,11 @@ CREATE TABLE ingestion.store_format (
   single boolean NOT NULL DEFAULT true, format integer NOT NULL, opens_from integer NOT NULL, release text NOT NULL,
   CONSTRAINT store_format_pkey PRIMARY KEY (single),
   CONSTRAINT store_format_single_check CHECK (single)
+);
+
+CREATE TABLE ingestion.successors (
+  message_id uuid NOT NULL, noted_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(),
+  CONSTRAINT successors_pkey PRIMARY KEY (message_id)
 );
 
 CREATE TABLE ingestion.totals (

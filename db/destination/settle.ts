@@ -14,6 +14,7 @@ import { ARRIVED, byMessageId, REPLACES_ARRIVED } from './messages.ts';
 import { keepForRepeats } from './repeats.ts';
 import type { PlanOptions } from './sinks/sink.ts';
 import { planWrites } from './sinks/sinks.ts';
+import { noteSuccessors } from './stale-rows.ts';
 
 /**
  * Settles attempts of different messages in one transaction. Resolves with the attempts whose messages it moved. Another process had already
@@ -83,6 +84,7 @@ async function write(
   if (newer.length > 0) await followWithBodies(client, settled.filter(isNewer));
   await keepProgress(client, settled);
   await keepForRepeats(client, settled);
+  await noteSuccessors(client, settled);
   if (settled === attempts) await plan.write(client, counts);
   else {
     const kept = new Set(settled);
@@ -98,7 +100,8 @@ const isFirst = (attempt: Attempt) => attempt.message.state === 'new' && !isNewe
 
 /** Like a new message, a newer version only leaves its body in the destination if its attempt has failed. */
 async function followWithBodies(client: PoolClient, newer: readonly Attempt[]): Promise<void> {
-  const outdated = newer.filter((attempt) => !isUnfinished(attempt) && attempt.message.replaces?.body() !== undefined);
+  const hadBody = ({ message: { replaces } }: Attempt) => (replaces?.largeBytes ?? replaces?.body()) !== undefined;
+  const outdated = newer.filter((attempt) => !isUnfinished(attempt) && hadBody(attempt));
   await dropBodies(
     client,
     outdated.map(({ message }) => message),

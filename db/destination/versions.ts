@@ -77,44 +77,6 @@ const replaceVersions = (pool: Pool, newer: readonly Newer[]): Promise<string[]>
     return [...changed];
   });
 
-/** A row of a source, with the names and values of its primary key. */
-export interface SourceRow {
-  message_id: string;
-  key: Record<string, string>;
-}
-
-/** Messages that are looked at together. */
-const LOOKED_AT = 20_000;
-
-/**
- * Looks for messages of a source whose version is lower than `version`. Resolves with their rows, and with the last message that
- * was looked at, which is undefined at the end.
- */
-export async function findOlder(
-  pool: Pool,
-  { source, kind, version, after }: { source: string; kind: string; version: number; after: string },
-): Promise<{ rows: SourceRow[]; last: string | undefined }> {
-  const [page] = await rowsOf<{ rows: { message_id: string; key: string }[]; last: string | null; looked: number }>(
-    pool,
-    {
-      name: 'find_older',
-      text: `
-      with page as materialized (
-        select message_id, source, kind, version, content, row_key from ingestion.messages
-         where message_id > $4 order by message_id limit ${LOOKED_AT}
-      )
-      select (select coalesce(json_agg(json_build_object('message_id', message_id, 'key', row_key)), '[]') from page
-               where source = $1 and kind = $2 and version < $3 and content is not null) as rows,
-             (select message_id from page order by message_id desc limit 1) as last, (select count(*)::int from page) as looked`,
-      values: [source, kind, version, after],
-    },
-  );
-  return {
-    rows: page?.rows.map(({ message_id, key }) => ({ message_id, key: JSON.parse(key) as SourceRow['key'] })) ?? [],
-    last: page?.looked === LOOKED_AT ? (page.last ?? undefined) : undefined,
-  };
-}
-
 /** The history of a dead letter has its latest updates. Without a limit, a row that is often changed would fill the table. */
 const UPDATES_KEPT = 10;
 

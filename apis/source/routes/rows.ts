@@ -1,5 +1,5 @@
 import Type, { type Static } from 'typebox';
-import { publishAgain } from '../../../db/attached/changes.ts';
+import { publishAgain } from '../../../db/attached/former-keys.ts';
 import { listRows } from '../../../db/attached/pages.ts';
 import { errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
@@ -110,7 +110,8 @@ export function registerRows(app: HttpServer, { pool, database, openTables }: So
     const table = (await openTables()).tables.find(({ shape }) => shape.name === name);
     if (!table) throw invalidRequest(`This source does not publish a table ${name}, or the table is stopped.`);
     const keys = rows.flatMap(({ key, message_id: messageId }) => {
-      const values = table.shape.key.map(({ plainName }) => key[plainName] ?? '');
+      // A column may have been renamed since.
+      const values = table.shape.key.map(({ plainName }, n) => key[plainName] ?? Object.values(key)[n] ?? '');
       return table.targets.some((target) => messageIdOf(target, values) === messageId) ? [values] : [];
     });
     if (keys.length > 0) await publishAgain(pool, table, keys);

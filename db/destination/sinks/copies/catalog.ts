@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import { baseTypeOf } from '../../../exact-text.ts';
+import { baseTypeOf, ONE_SPELLING } from '../../../exact-text.ts';
 import { rowsOf } from '../../../pool.ts';
 import type { Statement } from '../../../together.ts';
 
@@ -16,6 +16,8 @@ export interface Column {
   isPrimary: boolean;
   isNullable: boolean;
   isGenerated: boolean;
+  /** Whether equal values may have different texts, such as 1.0 and 1.00. */
+  hasSpellings: boolean;
   /** The sequence of a column that is `generated always as identity`. */
   sequence: string | null;
 }
@@ -112,6 +114,8 @@ export const describeTables = (client: pg.Pool | pg.ClientBase, names: readonly 
                        'isPrimary', exists (select from pg_constraint where conrelid = id and contype = 'p' and attnum = any (conkey)),
                        'isNullable', not attnotnull and not (select typnotnull from pg_type where oid = atttypid),
                        'isGenerated', attgenerated <> '',
+                       'hasSpellings', exists (select from pg_collation where oid = attcollation and not collisdeterministic)
+                         or (${baseTypeOf('atttypid')} !~ '${ONE_SPELLING.source}' and not exists (select from pg_enum where enumtypid = atttypid)),
                        'sequence', case when attidentity = 'a' then pg_get_serial_sequence(id::regclass::text, attname) end
                      ) order by attnum), '[]')
                 from pg_attribute where attrelid = id and attnum > 0 and not attisdropped) as columns, f.*

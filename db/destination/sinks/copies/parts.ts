@@ -130,7 +130,7 @@ export function emptyPart(kind: TableKind, table: Table, key: readonly string[],
 }
 const MISSING = {
   ...{ type: 'text', baseType: 'text', sequence: null },
-  ...{ isPrimary: false, isNullable: true, isGenerated: false },
+  ...{ isPrimary: false, isNullable: true, isGenerated: false, hasSpellings: false },
 };
 
 export const quoted = ({ name }: Pick<Column, 'name'>): string => pg.escapeIdentifier(name);
@@ -149,6 +149,19 @@ export const agreeIn = (columns: readonly Column[], a: string, b: string): strin
 /** Matches row `t` of the table with change `s`. */
 export const isSameRow = ({ key }: Part): string => agreeIn(key, 't', 's');
 
+/** Whether two rows have the same texts in some columns. */
+function spellAlike(columns: readonly Column[], a: string, b: string): string {
+  const textOf = (row: string) =>
+    `row(${columns.map((column) => `${row}.${quoted(column)}::text`).join(', ')})::text collate "C"`;
+  return `${textOf(a)} = ${textOf(b)}`;
+}
+
+/** Matches row `t` of the table with deletion `s`. A row that spells the key differently belongs to another message. */
+export function isDeletedRow(part: Part): string {
+  const loose = part.key.filter(({ hasSpellings }) => hasSpellings);
+  return loose.length > 0 ? `${isSameRow(part)} and ${spellAlike(loose, 't', 's')}` : isSameRow(part);
+}
+
 /** The column of `put` and `gone` that numbers their rows, starting at 1. */
 export const POSITION = '"ingestion.position"';
 /** The column of `put` that names a column whose amount of money would be rounded. */
@@ -160,20 +173,38 @@ export const ROUNDED = '"ingestion.rounded"';
  */
 export function withChanges(parts: readonly Part[]): { text: string; values: string[] } {
   const relations = parts.flatMap((part, n) => [
-    `put${n} as materialized (${rowsFrom(part, part.columns, 2 * n + 1)})`,
-    `gone${n} as materialized (${rowsFrom(part, part.key, 2 * n + 2)})`,
+    `put${n} as materialized (${rowsFrom(part, part.columns, `$${2 * n + 1}`)})`,
+    `gone${n} as materialized (${goneFrom(part, `$${2 * n + 2}`)})`,
   ]);
-  const values = parts.flatMap((part) => [part.put, part.gone].map((some) => JSON.stringify(rowsIn(part, some))));
+  const values = parts.flatMap((part) => [JSON.stringify(rowsIn(part, part.put)), JSON.stringify(keysOfGone(part))]);
   return { text: `with ${relations.join(', ')}`, values };
 }
 
 /** The rows or keys of some attempts of a part, with the names of the table's columns. */
-export function rowsIn({ renamed }: Part, attempts: readonly Attempt[]): Row[] {
-  const rows = attempts.map((attempt) => rowOf(attempt) ?? {});
-  if (!renamed) return rows;
-  return rows.map((row) =>
-    Object.fromEntries(Object.entries(row).map(([name, value]) => [renamed.get(name) ?? name, value])),
-  );
+export const rowsIn = (part: Part, attempts: readonly Attempt[]): Row[] =>
+  attempts.map((attempt) => withNamesOf(part, rowOf(attempt) ?? {}));
+
+const withNamesOf = ({ renamed }: Part, row: Row): Row =>
+  renamed ? Object.fromEntries(Object.entries(row).map(([name, value]) => [renamed.get(name) ?? name, value])) : row;
+
+const SUCCESSOR: Column = { ...MISSING, name: 'ingestion.successor' };
+const successorOf = ({ outcome }: Attempt) => (outcome.state === 'deleted' ? outcome.deletion.successor : undefined);
+
+const keysOfGone = (part: Part): Row[] =>
+  part.gone.map((attempt) => {
+    const [key, successor] = [withNamesOf(part, rowOf(attempt) ?? {}), successorOf(attempt)];
+    return successor ? { ...key, [SUCCESSOR.name]: [withNamesOf(part, successor.key)] } : key;
+  });
+
+/** Leaves out the deletions that would hit the row of another spelling. A column of type `numeric(10, 2)` even stores 1 and 1.00 alike. */
+function goneFrom(part: Part, json: string): string {
+  const { key, gone, kind } = part;
+  if (gone.length === 0 || !(gone.some(successorOf) || key.some(({ hasSpellings }) => hasSpellings)))
+    return rowsFrom(part, key, json);
+  return `
+    select * from (${rowsFrom(part, [...key, SUCCESSOR], json)}) s
+     where exists (select from ${tableOf(kind)} t where ${isDeletedRow(part)})
+       and not exists (select from (${rowsFrom(part, key, `${quoted(SUCCESSOR)}::json`)}) n where ${spellAlike(key, 'n', 's')})`;
 }
 
 const rowOf = ({ outcome }: Attempt): Row | undefined =>
@@ -182,7 +213,7 @@ const rowOf = ({ outcome }: Attempt): Row | undefined =>
 export const isMoney = ({ baseType }: Column): boolean => baseType === 'money' || baseType === 'money[]';
 
 /** All values arrive as JSON strings, which the input function of their type reads. Unlike a cast, it never truncates a value. */
-function rowsFrom({ key }: Part, columns: readonly Column[], parameter: number): string {
+function rowsFrom({ key }: Part, columns: readonly Column[], json: string): string {
   // The input of `money` depends on `lc_monetary`, so amounts arrive as numbers.
   const amounts = columns.filter((column) => isMoney(column) && !key.includes(column));
   const readAs = (column: Column): string => {
@@ -201,6 +232,6 @@ function rowsFrom({ key }: Part, columns: readonly Column[], parameter: number):
   const definitions = columns.map((column) => `${quoted(column)} ${readAs(column)}`);
   return `
     select ${values.join(', ')}, ${POSITION}, ${amounts.length > 0 ? `case ${rounded.join(' ')} end` : 'null::text'} as ${ROUNDED}
-      from rows from (json_to_recordset($${parameter}) as (${definitions.join(', ')}))
+      from rows from (json_to_recordset(${json}) as (${definitions.join(', ')}))
            with ordinality s (${columns.map(quoted).join(', ')}, ${POSITION})`;
 }

@@ -10,12 +10,13 @@ import {
   type MessageColumns,
   messageReader,
   readMessages,
+  withLargeBody,
 } from '../../messages.ts';
 import { TOTALS_NOW } from '../../totals.ts';
 import type { Group } from './order.ts';
 import { writeCopies } from './write.ts';
 
-/** Limits of what is read together. */
+/** Limits of what is read together. Large rows have as many bytes again, so that they do not crowd out the others. */
 const MOST_MESSAGES = 50_000;
 const MOST_BYTES = 32 * 1024 * 1024;
 
@@ -41,8 +42,8 @@ export async function readWaiting(
 ): Promise<{ messages: KeptMessage[]; isAll: boolean }> {
   const found = await rowsOf<[string, boolean]>(pool, {
     text: `
-      select message_id, sum(octet_length(body)) over (rows unbounded preceding) <= ${MOST_BYTES}
-        from (select message_id, (select body from ingestion.message_bodies b where b.message_id = m.message_id)
+      select message_id, sum(size) over (partition by size > ${MAX_BODY_BYTES} order by ${selection} rows unbounded preceding) - size < ${MOST_BYTES}
+        from (select message_id, (select octet_length(body) from ingestion.message_bodies b where b.message_id = m.message_id) as size
                 from (select message_id from ingestion.messages m
                        where ${WAITS} and kind = any ($1)
                          and kind not in (select unnest(kinds) from ingestion.lanes where paused_at is not null)
@@ -52,7 +53,9 @@ export async function readWaiting(
     rowMode: 'array',
   });
   const ids = found.flatMap(([id, fits]) => (fits ? id : []));
-  const messages = [...(await readMessages(pool, ids)).values()].filter(({ error }) => error?.kind === 'transient');
+  const messages: KeptMessage[] = [];
+  for (const message of (await readMessages(pool, ids)).values())
+    if (message.error?.kind === 'transient') messages.push(await withLargeBody(pool, message));
   return { messages, isAll: ids.length === found.length && found.length < MOST_MESSAGES };
 }
 

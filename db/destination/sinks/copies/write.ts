@@ -3,7 +3,7 @@ import type pg from 'pg';
 import type { Row, TableKind } from '../../../../messages/kind.ts';
 import type { Attempt } from '../../../../messages/message.ts';
 import { CodedError } from '../../../../runtime/logger.ts';
-import { RowLeftOutError } from '../../../errors.ts';
+import { refusalOf, RowLeftOutError } from '../../../errors.ts';
 import { hasRow, rowsOf } from '../../../pool.ts';
 import type { Plan, PlanOptions, Sink } from '../sink.ts';
 import { findTableSteps, tableOf } from '../table.ts';
@@ -18,6 +18,7 @@ import {
   describeTablesOf,
   emptyPart,
   hasUniqueKey,
+  isDeletedRow,
   isSameRow,
   type Part,
   partsIn,
@@ -109,6 +110,21 @@ export async function probeCopy(client: pg.Pool | pg.ClientBase, kind: TableKind
   await client.query(`explain ${text}, ${[...steps.put, ...(isFollowed ? steps.gone : [])].join(', ')} select`, values);
 }
 
+/** Whether the types of a copy reject the key of a deletion, so that it cannot have such a row. */
+export async function rejectsKey(client: pg.ClientBase, attempt: Attempt): Promise<boolean> {
+  try {
+    const parts = await partsOf(client, [attempt]);
+    const { text, values } = withChanges(
+      parts.map((part) => ({ ...part, columns: part.key, put: part.gone, gone: [] })),
+    );
+    await client.query(`${text} select from put0`, values);
+    return false;
+  } catch (error) {
+    if (refusalOf(error) === undefined) throw error;
+    return !(error instanceof RowLeftOutError);
+  }
+}
+
 /** The result of a statement for each part. */
 interface Result {
   /** The rows that were written or were already equal. */
@@ -143,8 +159,11 @@ async function writeParts(client: pg.ClientBase, parts: readonly Part[]): Promis
 
 const outsideKey = ({ columns, key }: Part): Column[] => columns.filter((column) => !key.includes(column));
 const identitiesOf = (part: Part): Column[] => outsideKey(part).filter(({ sequence }) => sequence !== null);
+/** A key may be equal, but spelled differently. */
 const updatedOf = (part: Part): string[] =>
-  outsideKey(part).flatMap((column) => (column.isGenerated || column.sequence !== null ? [] : quoted(column)));
+  [...part.key.filter(({ hasSpellings }) => hasSpellings), ...outsideKey(part)].flatMap((column) =>
+    column.isGenerated || column.sequence !== null ? [] : quoted(column),
+  );
 
 /** Compares the bytes of the values, because some types have no equality, and others take different values as equal. */
 function differs(part: Part): string {
@@ -170,7 +189,7 @@ function stepsOf(part: Part, n: number, isSame = isSameRow(part)): Record<'put' 
   const unlessMoved = (from: string, row: string) =>
     naturalKey.length === 0 ? '' : `and not exists (select from ${from} where ${hasMoved(row)})`;
   const setKey = key.map((column) => `${quoted(column)} = s.${quoted(column)}`);
-  const move = `update ${table} t set ${[...setKey, ...set].join(', ')} from put${n} s where ${hasMoved('s')} returning 1`;
+  const move = `update ${table} t set ${[...new Set([...setKey, ...set])].join(', ')} from put${n} s where ${hasMoved('s')} returning 1`;
   const writes = [
     `inserted${n} as (insert into ${table} (${inserted}) overriding system value select ${inserted} from put${n} s
                        where not exists (select from ${table} t where ${isSame}) ${unlessMoved(`${table} t`, 's')}
@@ -179,7 +198,7 @@ function stepsOf(part: Part, n: number, isSame = isSameRow(part)): Record<'put' 
   ];
   return {
     gone: [
-      `deleted${n} as (delete from ${table} t using gone${n} s where ${isSame} ${unlessMoved(`put${n} p`, 'p')} returning 1)`,
+      `deleted${n} as (delete from ${table} t using gone${n} s where ${key.length > 0 ? isDeletedRow(part) : isSame} ${unlessMoved(`put${n} p`, 'p')} returning 1)`,
     ],
     put: [
       `moved${n} as (${naturalKey.length > 0 ? move : 'select where false'})`,

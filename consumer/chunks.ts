@@ -1,0 +1,43 @@
+import { forgetChunks, joinChunks, keepChunk } from '../db/destination/chunks.ts';
+import { insertAllWaiting, readMessages } from '../db/destination/messages.ts';
+import type { Message } from '../messages/message.ts';
+import type { AttemptsContext } from './attempt.ts';
+import { type Delivery, readJoined } from './deliveries.ts';
+import { isSameVersion } from './judge.ts';
+import { supersede } from './supersede.ts';
+
+/**
+ * Stores the chunk of a delivery, if it has one. The last chunk of a row makes its message wait in the destination, and its delivery becomes
+ * the ticket. So a large row is only in memory during this call and during its attempts.
+ */
+export async function receiveChunk(delivery: Delivery, context: AttemptsContext): Promise<void> {
+  const { pool, hold, kinds, trust } = context;
+  const { raw, chunk, redelivered } = delivery;
+  if (!chunk) return;
+  const member = { messageId: chunk.messageId, cycle: 0, attempt: 0, mayHaveRun: redelivered };
+  if (!(await hold(() => keepChunk(pool, chunk)))) {
+    // It may have been the ticket of a consumer that has crashed.
+    if (redelivered) delivery.members.push(member);
+    return;
+  }
+  const body = await hold(() => joinChunks(pool, chunk));
+  const message = body && readJoined(raw, chunk, body, kinds, trust.sources);
+  if (!message) return;
+  delivery.members.push({ ...member, messageId: message.messageId, cycle: await keepVersion(message, context) });
+  await hold(() => forgetChunks(pool));
+}
+
+/** Gives the destination this version, unless it has a newer one. Resolves with the cycle that this has begun, and otherwise with 0. */
+async function keepVersion(arrived: Message, context: AttemptsContext): Promise<number> {
+  const { pool, hold } = context;
+  const { messageId, version } = arrived;
+  for (let cycle = 0; ;) {
+    const row = (await hold(() => readMessages(pool, [messageId]))).get(messageId);
+    if (!row) await hold(() => insertAllWaiting(pool, [arrived]));
+    else if ((row.version?.number ?? 0) >= (version?.number ?? 0)) return cycle;
+    else {
+      await supersede([{ named: { messageId, members: [], redelivered: false }, row, arrived }], context);
+      if (!isSameVersion(row, arrived)) cycle = row.cycle + 1;
+    }
+  }
+}

@@ -1,0 +1,38 @@
+// A row that does not fit into a delivery travels in chunks, so that no broker needs a higher `max_message_size`.
+import { claimedMessageId, fieldsOf, MAX_KEPT_BYTES, MOST_IN_LIST, parsedOf } from '../messages/body.ts';
+import type { Chunk } from '../messages/message.ts';
+import { HEADERS } from './headers.ts';
+import type { Publication } from './publisher.ts';
+
+export const CHUNK_TYPE = 'ingestion:chunk';
+const CHUNK_BYTES = 250_000;
+
+/** Splits the publication of one version. Each body has a line of JSON, followed by the bytes of the chunk. */
+export function inChunks(whole: Publication): Publication[] {
+  const { messageId, type: kind, body } = whole;
+  // A chunk takes as much of a consumer's prefetch limit as a list of the same size.
+  const headers = { ...whole.headers, [HEADERS.members]: MOST_IN_LIST };
+  return Array.from({ length: Math.ceil(body.length / CHUNK_BYTES) }, (_, n) => {
+    const start = n * CHUNK_BYTES;
+    const line = Buffer.from(`${JSON.stringify({ message_id: messageId, kind, start, size: body.length })}\n`);
+    return {
+      ...whole,
+      type: CHUNK_TYPE,
+      headers,
+      body: Buffer.concat([line, body.subarray(start, start + CHUNK_BYTES)]),
+    };
+  });
+}
+
+/** Undefined if the body is not a chunk. */
+export function readChunk(body: Buffer, version: number): Chunk | undefined {
+  const end = body.indexOf('\n') + 1;
+  const line = parsedOf(body.subarray(0, end));
+  const { kind, start, size } = fieldsOf(line);
+  const [messageId, bytes] = [claimedMessageId(line), body.subarray(end)];
+  if (messageId === undefined || typeof kind !== 'string' || !isOffset(start) || !isOffset(size)) return undefined;
+  return start + bytes.length <= size ? { messageId, version, kind, start, size, bytes } : undefined;
+}
+
+const isOffset = (value: unknown): value is number =>
+  typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= MAX_KEPT_BYTES;
