@@ -10,7 +10,9 @@ import { createVhost, installedBroker } from './harness/vhosts.ts';
 /** Copies the tables that `sql.source` creates, with a source and two consumers inside the worker. */
 export async function startCopying(entry: SourceTable, sql: { source: string; destination?: string }) {
   const [app, copy, vhost] = await Promise.all([createDatabase(), createDatabase(), createVhost(installedBroker())]);
-  onTestFinished(async () => void (await Promise.all([vhost.delete(), app.drop(), copy.drop()])));
+  onTestFinished(async () => {
+    await Promise.all([vhost.delete(), app.drop(), copy.drop()]);
+  });
   const inSource = (text: string) => queryOnce(app.url, text);
   const inDestination = (text: string) => queryOnce(copy.url, text);
   await Promise.all([inSource(sql.source), inDestination(sql.destination ?? '')]);
@@ -40,7 +42,7 @@ export async function startCopying(entry: SourceTable, sql: { source: string; de
     inDestination,
     verify: (options = {}) => verify({ ...env, ...apis }, config, options),
     /** Resolves with a function that asks its API as an operator. */
-    async startWeb() {
+    startWeb: async () => {
       const { url } = stopLater(await startWeb(config, optionsOf('web', apis)));
       const headers: Record<string, string> = { 'content-type': 'application/json' };
       const ask = async (path: string, body?: object) => {

@@ -2,8 +2,8 @@ import { pino } from 'pino';
 import Type from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
 import { planAttach } from '../../db/attached/attach.ts';
-import { countRows } from '../../db/attached/changes.ts';
-import { TableChangedError } from '../../db/attached/pages.ts';
+import { countRows, lastChange } from '../../db/attached/changes.ts';
+import { readChanges, readRows, TableChangedError } from '../../db/attached/pages.ts';
 import { createSourcePool } from '../../db/attached/pool.ts';
 import { runPlan } from '../../db/attached/steps.ts';
 import { withClient } from '../../db/pool.ts';
@@ -155,4 +155,13 @@ test('no page is published after a migration, or after another process has recor
     await change();
     await expect(publish(table)).rejects.toThrow(TableChangedError);
   }
+});
+
+test('a page ends after 8 MiB, although it begins with small rows', async () => {
+  const { pool, openUsers } = await createUsers();
+  await pool.query(`update users set text = ''; insert into users select generate_series(4, 12), repeat('x', 3 << 20)`);
+  const table = await openUsers(copy());
+  const read = { after: undefined, limit: 1_000, last: (await lastChange(pool, table)) ?? '' };
+  for (const { rows, isFull } of [await readRows(pool, table, read), await readChanges(pool, table, read)])
+    expect([rows.map(({ key }) => key).join(), isFull]).toEqual(['1,2,3,4,5,6', true]);
 });

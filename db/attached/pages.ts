@@ -247,7 +247,7 @@ export const TEXT_SETTINGS = {
  */
 const PAGE_SETTINGS = setLocally({
   ...TEXT_SETTINGS,
-  ...{ enable_seqscan: 'off', enable_bitmapscan: 'off', jit: 'off' },
+  ...{ enable_seqscan: 'off', enable_bitmapscan: 'off', enable_sort: 'off', jit: 'off' },
   ...WITHOUT_SYNC,
   ...EMPTY_PAGE,
 });

@@ -88,7 +88,7 @@ export function rowText(shape: TableShape, target: Selection, from: string, spel
   );
   const sizes = measured.map((column) => `(${pg.escapeLiteral(column.plainName)}, ${sizeOf(column)})`);
   return `lateral (
-    select case when current_setting('${ROOM}') like '-%' then '${MARKS.unread}'
+    select case when current_setting('${ROOM}')::int8 < 0 then '${MARKS.unread}'
                 ${spelling ? `when (${key}) <> (${spelling.join(', ')}) then ${successor}` : ''}
                 when ${isWanted} is not true then '${MARKS.filtered}'
                 ${sizes.length > 0 ? `when ${measured.map(sizeOf).join(' + ')} > ${MAX_ROW_BYTES} then ${tooLargeOf(`(values ${sizes.join(', ')})`)}` : ''}

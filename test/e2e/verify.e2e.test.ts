@@ -153,12 +153,10 @@ describe('attached tables', () => {
     expect(books.text).toContain('2 missing, 2 different, 2 surplus');
     expect(books.code).toBe(1);
 
-    // No source row can have this key, so no message can delete it.
     expect(await verify({ repair: true, tables: ['shop:items'] })).toMatchObject({
-      code: 1,
-      tables: [{ after_repair: { missing: 0, different: 0, surplus: 1 } }],
+      code: 0,
+      tables: [{ after_repair: { missing: 0, different: 0, surplus: 0 } }],
     });
-    await system.endput('delete from items where id = 5000000000');
     const repaired = await command('verify', '--repair');
     expect(repaired.text).toContain('shop public.notes: different in body: region = 2, code = "code 650"\n');
     expect(repaired.code).toBe(0);
