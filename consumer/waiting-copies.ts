@@ -4,7 +4,7 @@ import { hasUnfinished, readWaiting, SELECTIONS, writeAhead } from '../db/destin
 import { probeCopy } from '../db/destination/sinks/copies/write.ts';
 import { withSessionLock } from '../db/destination/pool.ts';
 import { isTableError, refusalOf } from '../db/errors.ts';
-import { isolateRefused, type Pool } from '../db/pool.ts';
+import { inTransaction, isolateRefused, type Pool } from '../db/pool.ts';
 import { contentOf } from '../messages/content.ts';
 import { type Kinds, namesOf, type Row } from '../messages/kind.ts';
 import type { Attempt, Message } from '../messages/message.ts';
@@ -148,7 +148,7 @@ async function inWorkingTables(pool: Pool, attempts: readonly Attempt[]): Promis
   const broken = new Set<unknown>();
   for (const kind of new Set(attempts.flatMap((attempt) => kindOf(attempt) ?? []))) {
     const deletes = attempts.some((attempt) => kindOf(attempt) === kind && attempt.outcome.state === 'deleted');
-    await probeCopy(pool, kind, deletes).catch((error: unknown) => {
+    await inTransaction(pool, (client) => probeCopy(client, kind, deletes)).catch((error: unknown) => {
       if (!isTableError(error)) throw error;
       broken.add(kind);
     });

@@ -2,6 +2,14 @@ import type pg from 'pg';
 import { rowsOf } from './pool.ts';
 
 /**
+ * An SQL expression that appends the schemas of extensions' comparison operators to the search path, until the transaction ends. Otherwise, keys
+ * of type `ltree` could not be compared, and `citext` would be compared as text, without its index. Only superusers can create operator classes.
+ */
+export const FINDS_OPERATORS = `set_config('search_path', concat_ws(', ', nullif(current_setting('search_path'), ''), (
+  select string_agg(distinct quote_ident(nspname), ', ') from pg_opclass o join pg_namespace n on n.oid = opcnamespace
+   where o.oid >= 16384 and opcdefault and nspname <> all (current_schemas(true)))), true)`;
+
+/**
  * PostgreSQL's default `search_path` begins with the schema that is named like the role. A role named `ingestion` would therefore create
  * its own tables in our schema, and find our `users` and `messages` before its own.
  */

@@ -9,7 +9,8 @@ import {
 } from '../../db/compare.ts';
 import { usesCopySink } from '../../db/destination/sinks/copies/parts.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
-import { type Pool, withClient } from '../../db/pool.ts';
+import { inTransaction, type Pool } from '../../db/pool.ts';
+import { FINDS_OPERATORS } from '../../db/search-path.ts';
 import { type AnyKind, hasTable, type Kinds, type TableKind } from '../../messages/kind.ts';
 import { CodedError } from '../../runtime/logger.ts';
 import type { Evidence } from './judge.ts';
@@ -75,6 +76,8 @@ export async function openComparison(given: Target & Pick<Comparison, 'pool'>, k
     ...columnOf(one.name),
     form: formOf(one, columnOf(one.name), table.is_mapped),
   }));
+  const transact: Compared['transact'] = (work) =>
+    inTransaction(pool, (client) => client.query(`select ${FINDS_OPERATORS}`).then(() => work(client)));
   const isHashed = !table.is_mapped && table.columns.every((one, n) => hasForm(one, columns[n]?.form ?? 'text'));
   return {
     ...given,
@@ -82,7 +85,7 @@ export async function openComparison(given: Target & Pick<Comparison, 'pool'>, k
     format,
     evidence,
     about: { ...about, forms: columns.map(({ form }) => form) },
-    stored: { table: name, key, columns, transact: (work) => withClient(pool, work) },
+    stored: { table: name, key, columns, transact },
     hashesRanges: evidence === 'copy' && isHashed && key.every((one, n) => one.order === table.key[n]?.order),
   };
 }

@@ -18,6 +18,7 @@ import {
   textColumns,
   textOf,
 } from './row-texts.ts';
+import { FINDS_OPERATORS } from '../search-path.ts';
 import { onSource } from './server.ts';
 import { type BadBytes, isMarked, keyText, readTexts, unmarked } from './bad-bytes.ts';
 import { asListed, isEntryOf, keyOfEntry } from './list.ts';
@@ -245,12 +246,12 @@ export const TEXT_SETTINGS = {
  * no statistics, so PostgreSQL would sort all of it for each page. Before PostgreSQL 18, a disabled plan counts as so expensive that it turns on
  * JIT compilation.
  */
-const PAGE_SETTINGS = setLocally({
+const PAGE_SETTINGS = `${FINDS_OPERATORS}, ${setLocally({
   ...TEXT_SETTINGS,
   ...{ enable_seqscan: 'off', enable_bitmapscan: 'off', enable_sort: 'off', jit: 'off' },
   ...WITHOUT_SYNC,
   ...EMPTY_PAGE,
-});
+})}`;
 
 export const withSettings = <T>(pool: Pool, work: (client: PoolClient) => Promise<T>): Promise<T> =>
   onSource(() =>
@@ -279,7 +280,9 @@ export const askBriefly = <Row extends pg.QueryResultRow>(client: Pool | pg.Clie
   onSource(async () => {
     const settings = setLocally({ lock_timeout: '200ms', row_security: 'off' });
     // The driver's types do not say that several statements have a list of results.
-    const results = (await client.query(`select ${settings}; ${text}`)) as unknown as pg.QueryResult<Row>[];
+    const results = (await client.query(
+      `select ${settings}, ${FINDS_OPERATORS}; ${text}`,
+    )) as unknown as pg.QueryResult<Row>[];
     return results.at(-1)?.rows ?? [];
   });
 

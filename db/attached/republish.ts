@@ -4,6 +4,7 @@
 // version of those rows carries that number. So it does not matter which of them reaches a consumer first, or how often.
 import { castOf, type Key } from '../compare.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
+import { FINDS_OPERATORS } from '../search-path.ts';
 import { unmarked } from './bad-bytes.ts';
 import { type Page, type Publishable, type Rerun, WAITS_BRIEFLY } from './pages.ts';
 import { onSource } from './server.ts';
@@ -54,6 +55,7 @@ export const requestRepublish = (
 ): Promise<number | undefined> =>
   onSource(() =>
     inTransaction(pool, async (client) => {
+      await client.query(`select ${FINDS_OPERATORS}`);
       const bounds = { from: await fixed(client, shape, given.from), to: await fixed(client, shape, given.to) };
       const isIdle = !(await hasRow(client, `select from ${changesOf(shape)} limit 1`, []));
       const rows = isWhole(bounds) ? undefined : await listRange(client, shape, bounds);
@@ -154,7 +156,7 @@ async function findWithin(
     select array[${lists.join(', ')}] as lists`;
   const [row] = await onSource(() =>
     inTransaction(pool, async (client) => {
-      await client.query(`select ${WAITS_BRIEFLY}`);
+      await client.query(`select ${WAITS_BRIEFLY}, ${FINDS_OPERATORS}`);
       return rowsOf<{ lists: number[][] }>(client, text, values);
     }),
   );

@@ -1,6 +1,7 @@
 import type pg from 'pg';
 import { baseTypeOf, ONE_SPELLING } from '../../../exact-text.ts';
 import { rowsOf } from '../../../pool.ts';
+import { FINDS_OPERATORS } from '../../../search-path.ts';
 import type { Statement } from '../../../together.ts';
 
 /**
@@ -79,7 +80,11 @@ const namesOf = (table: string, numbers: string, name = 'attname::text') =>
   `array(select ${name} from unnest(${numbers}) with ordinality k (attnum, place)
            join pg_attribute n on n.attrelid = ${table} and n.attnum = k.attnum order by place)`;
 
-const SETTINGS = `set_config('array_nulls', 'on', true) || set_config('xmloption', 'content', true)`;
+/** Fixes how values are read and compared, until the transaction ends. It precedes the description, whose names of types depend on it. */
+export const FIX_SETTINGS = {
+  name: 'fix_copy_settings',
+  text: `select set_config('array_nulls', 'on', true), set_config('xmloption', 'content', true), ${FINDS_OPERATORS}`,
+};
 
 /** Every change of a row in the catalog gives it another `xmin`. Types and sequences can be renamed without touching the table's rows. */
 const fingerprintOf = (id: string) => `md5(concat(
@@ -90,19 +95,19 @@ const fingerprintOf = (id: string) => `md5(concat(
   array(select concat(indexrelid, indisvalid) from pg_index where indrelid = ${id} order by indexrelid),
   array(select concat(g.oid, ' ', g.xmin) from ${withPartitions(id)} p (part) join pg_trigger g on tgrelid = part order by g.oid)))`;
 
-/** Finds one row if a description still applies to the table with this name. It fixes the same settings as `describeTables`. */
+/** Finds one row if a description still applies to the table with this name. */
 export const findUnchanged = (name: string, { fingerprint }: Table): Statement => ({
   name: 'find_unchanged_copy',
-  text: `select ${SETTINGS} from (select to_regclass($1)::oid as id offset 0) t where ${fingerprintOf('id')} = $2`,
+  text: `select from (select to_regclass($1)::oid as id offset 0) t where ${fingerprintOf('id')} = $2`,
   values: [name, fingerprint],
 });
 
-/** Resolves with one table for each name. It also fixes the settings that affect how values are read, until the transaction ends. */
+/** Resolves with one table for each name. */
 export const describeTables = (client: pg.Pool | pg.ClientBase, names: readonly string[]): Promise<Table[]> =>
   rowsOf<Table>(client, {
     name: 'describe_copies',
     text: `
-      select id::int8::float8 as id, ${SETTINGS} as settings, ${fingerprintOf('id')} as fingerprint,
+      select id::int8::float8 as id, ${fingerprintOf('id')} as fingerprint,
              (select (relkind = 'p' or (relkind = 'r' and not relhassubclass)) and not relhasrules and not relrowsecurity
                 from pg_class where oid = id)
                and not exists (select from ${withPartitions('id')} p (part) join pg_trigger on tgrelid = part

@@ -4,7 +4,7 @@ import type { AnyKind, Kinds, Row, TableKind } from '../../../../messages/kind.t
 import type { Attempt, Message } from '../../../../messages/message.ts';
 import { RowLeftOutError } from '../../../errors.ts';
 import { tableOf } from '../table.ts';
-import { type Column, describeTables, type Table } from './catalog.ts';
+import { type Column, describeTables, FIX_SETTINGS, type Table } from './catalog.ts';
 
 /** The changes of one copy, as statements see them. */
 export interface Part {
@@ -88,11 +88,13 @@ export async function partsOf(client: pg.ClientBase, attempts: readonly Attempt[
   return changes.length === 0 ? [] : partsIn(await describeTablesOf(client, changes), changes);
 }
 
-export const describeTablesOf = (client: pg.ClientBase, changes: readonly Changes[]): Promise<Table[]> =>
-  describeTables(
+export async function describeTablesOf(client: pg.ClientBase, changes: readonly Changes[]): Promise<Table[]> {
+  await client.query(FIX_SETTINGS);
+  return describeTables(
     client,
     changes.map(({ kind }) => tableOf(kind)),
   );
+}
 
 /** `tables` has one table for each entry of `changes`. */
 export const partsIn = (tables: readonly Table[], changes: readonly Changes[]): Part[] =>

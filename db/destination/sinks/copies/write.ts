@@ -7,7 +7,7 @@ import { refusalOf, RowLeftOutError } from '../../../errors.ts';
 import { hasRow, rowsOf } from '../../../pool.ts';
 import type { Plan, PlanOptions, Sink } from '../sink.ts';
 import { findTableSteps, tableOf } from '../table.ts';
-import { type Column, describeTables, findUnchanged, type Table } from './catalog.ts';
+import { type Column, describeTables, findUnchanged, FIX_SETTINGS, type Table } from './catalog.ts';
 import { refuseCascades, withNaturalKeys } from './needs.ts';
 import { copyNewRows } from './new-rows.ts';
 import type { Group } from './order.ts';
@@ -55,9 +55,11 @@ function planCopies(attempts: readonly Attempt[], options: PlanOptions): Plan {
   const known = changes.flatMap(({ kind }) => described.get(kind) ?? []);
   const areKnown = known.length === changes.length;
   return {
-    checks: areKnown ? changes.map(({ kind }, n) => findUnchanged(tableOf(kind), known[n] as Table)) : [],
+    checks: areKnown
+      ? [FIX_SETTINGS, ...changes.map(({ kind }, n) => findUnchanged(tableOf(kind), known[n] as Table))]
+      : [],
     async write(client, found) {
-      const areUnchanged = found.filter((rows) => rows === 1).length === changes.length;
+      const areUnchanged = found.slice(1).filter((rows) => rows === 1).length === changes.length;
       const tables = areUnchanged ? known : await describeTablesOf(client, changes);
       for (const [n, { kind }] of changes.entries()) described.set(kind, tables[n] as Table);
       await writeInOrder(client, partsIn(tables, changes), options);
@@ -98,8 +100,9 @@ async function writeInOrder(client: pg.ClientBase, parts: readonly Part[], optio
   }
 }
 
-/** Rejects with the database's error if it would not run the statement that writes a copy. Writes nothing, and fires no trigger. */
-export async function probeCopy(client: pg.Pool | pg.ClientBase, kind: TableKind, isFollowed = false): Promise<void> {
+/** Rejects with the database's error if it would not run the statement that writes a copy. Writes nothing, and fires no trigger. `client` must be in a transaction. */
+export async function probeCopy(client: pg.ClientBase, kind: TableKind, isFollowed = false): Promise<void> {
+  await client.query(FIX_SETTINGS);
   const [table] = (await describeTables(client, [tableOf(kind)])) as [Table];
   // The primary key of the destination stands in for that of the source.
   const primary = table.columns.filter(({ isPrimary }) => isPrimary).map(({ name }) => name);
