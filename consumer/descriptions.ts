@@ -7,6 +7,7 @@ import {
   followsSources,
   keepDescription,
   type KeptDescription,
+  keySinceOf,
   learnFrom,
   listDescriptions,
 } from '../db/destination/descriptions.ts';
@@ -56,6 +57,8 @@ interface Pending {
   since: number;
   /** When a row last asked for it. */
   neededAt: number;
+  /** The highest version of these rows. */
+  version: number;
   /** Why it could not be applied. */
   failure?: { state: 'busy' | 'refused'; reason: string };
   hasBegun?: boolean;
@@ -73,6 +76,8 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   const limit = pLimit(APPLIED_AT_ONCE);
   let kept = new Map<string, KeptDescription>();
   let applied = new Set<string>();
+  /** The descriptions of tables whose key has been replaced. */
+  let rekeyed: KeptDescription[] = [];
   const pending = new Map<string, Pending>();
   /** The bodies of large rows are not read before their attempts. */
   const ofLarge = new WeakMap<Message, ReturnType<typeof contentOfOrigin>>();
@@ -100,7 +105,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   }
 
   const pendingOf = (id: string, kind: TableKind): Pending => {
-    const one = pending.get(id) ?? { kind, since: Date.now(), neededAt: 0 };
+    const one = pending.get(id) ?? { kind, since: Date.now(), neededAt: 0, version: 0 };
     pending.set(id, one);
     return one;
   };
@@ -111,7 +116,22 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     migrates &&
     failure?.state === 'refused' &&
     kept.get(id)?.isNewest === false &&
-    [...kept.values()].some((other) => other.isNewest && creatorOf(other, kinds) === kind && applied.has(other.id));
+    [...kept.values()].some(
+      (other) =>
+        other.isNewest &&
+        creatorOf(other, kinds) === kind &&
+        applied.has(other.id) &&
+        other.keySince === kept.get(id)?.keySince,
+    );
+
+  /** Rows of an earlier key are never written, so no table has to fit them. */
+  const isOfEarlierKey = (id: string, { kind, version }: Pending): boolean =>
+    !kept.get(id)?.isNewest && version < keySinceOf(rekeyed, kind);
+  const isFenced = ({ kind, source, version }: Message): boolean =>
+    rekeyed.some(
+      (one) =>
+        one.kind === kind && one.source === source && applied.has(one.id) && version && version.number < one.keySince,
+    );
 
   function report(): void {
     const reasons = new Map<TableKind, string>();
@@ -151,6 +171,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     refreshedAt = Date.now();
     learnFrom(all, kinds);
     kept = new Map(all.map((one) => [one.id, one]));
+    rekeyed = all.filter(({ keySince }) => keySince > 0);
     // The destination may have been restored, so its answer counts, except for what has been applied since the question.
     applied = new Set([...applied].filter((id) => !before.has(id)));
     for (const one of all) {
@@ -160,7 +181,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
         pendingOf(one.id, kind).neededAt = Date.now();
     }
     for (const [id, one] of pending)
-      if (applied.has(id) || Date.now() - one.neededAt > TIMES.needed) pending.delete(id);
+      if (applied.has(id) || isOfEarlierKey(id, one) || Date.now() - one.neededAt > TIMES.needed) pending.delete(id);
       else if (kept.has(id) && (retries || !one.failure)) one.applying ??= limit(apply, id, one);
     report();
   }
@@ -169,7 +190,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   function awaitedBy(message: Message): string | undefined {
     const content = message.largeBytes === undefined ? message.content : ofLarge.get(message);
     const id = content && 'kind' in content ? content.description : undefined;
-    if (id === undefined || applied.has(id)) return undefined;
+    if (id === undefined || applied.has(id) || isFenced(message)) return undefined;
     const one = pending.get(id);
     return one && isObsolete(id, one) ? undefined : id;
   }
@@ -200,9 +221,11 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
           ofLarge.set(message, contentOfOrigin(message.kind, await readOrigin(pool, message.messageId), kinds));
         const content = ofLarge.get(message) ?? contentOf(message, kinds);
         const id = awaitedBy(message);
-        if (id === undefined || needed.has(id) || !('kind' in content) || !hasTable(content.kind)) continue;
+        if (id === undefined || !('kind' in content) || !hasTable(content.kind)) continue;
         needed.add(id);
-        pendingOf(id, content.kind).neededAt = Date.now();
+        const one = pendingOf(id, content.kind);
+        one.neededAt = Date.now();
+        one.version = Math.max(one.version, message.version.number);
       }
       for (const name of new Set(messages.map(({ kind }) => kind))) {
         const kind = kinds.get(name);

@@ -1,8 +1,15 @@
 import { type Group, joined, orderCopies } from '../db/destination/sinks/copies/order.ts';
 import { copiesAmong, usesCopySink } from '../db/destination/sinks/copies/parts.ts';
-import { hasUnfinished, readWaiting, SELECTIONS, writeAhead } from '../db/destination/sinks/copies/waiting.ts';
+import {
+  hasUnfinished,
+  readWaiting,
+  retryRefused,
+  SELECTIONS,
+  writeAhead,
+} from '../db/destination/sinks/copies/waiting.ts';
 import { probeCopy } from '../db/destination/sinks/copies/write.ts';
 import { withSessionLock } from '../db/destination/pool.ts';
+import { retireOutdatedLetters } from '../db/destination/replaced-keys.ts';
 import { isTableError, refusalOf } from '../db/errors.ts';
 import { inTransaction, isolateRefused, type Pool } from '../db/pool.ts';
 import { contentOf } from '../messages/content.ts';
@@ -75,8 +82,9 @@ export async function runWaitingCopies(context: WaitingCopiesContext, progress: 
     if (stop.aborted) return;
     const began = Date.now();
     rest = INTERVAL;
-    if (progress.settledAt() < searchedAt && began - searchedAt < LONGEST_INTERVAL) continue;
     try {
+      await retryAfterChanges(context);
+      if (progress.settledAt() < searchedAt && began - searchedAt < LONGEST_INTERVAL) continue;
       const found = (await hasUnfinished(pool, namesOfCopies(kinds)))
         ? await withSessionLock(pool, 'order-ingestion waiting copies', () => writeWaitingCopies(context, turn))
         : { written: 0, isAll: true, areDead: false };
@@ -94,12 +102,38 @@ export async function runWaitingCopies(context: WaitingCopiesContext, progress: 
 
 const namesOfCopies = (kinds: Kinds): string[] => copiesAmong(kinds).flatMap(namesOf);
 
+/** Gives the rows that a table has refused another attempt once it has followed a migration of its source. */
+async function retryAfterChanges(context: WaitingCopiesContext): Promise<void> {
+  const { pool, kinds, stop } = context;
+  const names = copiesAmong(kinds).flatMap((kind) => (kind.copying?.create ? namesOf(kind) : []));
+  while (names.length > 0 && !stop.aborted) {
+    const begun = await retryRefused(pool, names, (before) => recordBeforeNewCycle(before, context));
+    if (begun.length === 0) return;
+    await publishTickets(context, begun);
+  }
+}
+
+/** Starts the next cycle of messages. If these tickets are lost, the sweeper replaces them. */
+async function publishTickets(
+  { lanes, trust, publish }: Pick<WaitingCopiesContext, 'lanes' | 'trust' | 'publish'>,
+  begun: readonly Message[],
+): Promise<void> {
+  const due = begun.map(({ messageId: id, cycle, kind }) => ({
+    id,
+    cycle: cycle + 1,
+    attempt: 0,
+    lane: lanes.of(kind),
+  }));
+  await publish(ticketsNow(due, trust.user));
+}
+
 /** One search. Resolves with the number of rows that it wrote, whether it saw all messages, and whether those were all dead. */
 export async function writeWaitingCopies(
   context: Omit<WaitingCopiesContext, 'logger'>,
   turn = 0,
 ): Promise<{ written: number; isAll: boolean; areDead: boolean }> {
-  const { pool, kinds, lanes, trust, stop } = context;
+  const { pool, kinds, stop } = context;
+  await retireOutdatedLetters(pool);
   const selection = SELECTIONS[turn % SELECTIONS.length] ?? SELECTIONS[0];
   const { messages, isAll } = await readWaiting(pool, namesOfCopies(kinds), selection);
   let written = 0;
@@ -107,14 +141,7 @@ export async function writeWaitingCopies(
     if (stop.aborted) return;
     const begun = await writeAhead(pool, joined(groups), kinds, (before) => recordBeforeNewCycle(before, context));
     written += begun.length;
-    // If these tickets are lost, the sweeper replaces them.
-    const due = begun.map(({ messageId: id, cycle, kind }) => ({
-      id,
-      cycle: cycle + 1,
-      attempt: 0,
-      lane: lanes.of(kind),
-    }));
-    await context.publish(ticketsNow(due, trust.user));
+    await publishTickets(context, begun);
   };
   // A row that the database refuses goes on waiting, and its own next attempt reports the error.
   await isolateRefused(

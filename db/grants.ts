@@ -2,9 +2,22 @@ import type pg from 'pg';
 import { isDatabaseError } from './errors.ts';
 import { rowsOf } from './pool.ts';
 
+/** If row-level security of a table applies to the user, says which statement lifts it. */
+export async function bypassFor(client: pg.Pool | pg.ClientBase, table: string): Promise<string | undefined> {
+  const [found] = await rowsOf<{ user: string; isForced: boolean }>(
+    client,
+    `select quote_ident(current_user) as user, relforcerowsecurity as "isForced" from pg_class where oid = to_regclass($1) and row_security_active(oid)`,
+    [table],
+  );
+  if (!found) return undefined;
+  if (found.isForced) return `as an administrator, run: alter table ${table} no force row level security`;
+  return `make ${found.user} a member of the role that owns ${table}, or as an administrator, run: alter role ${found.user} bypassrls`;
+}
+
 /** If a permission is missing, says which statement an administrator has to run. `likely` is the table that the statement names. */
 export async function grantFor(error: unknown, client: pg.ClientBase, likely?: string): Promise<string | undefined> {
   if (!isDatabaseError(error, 'insufficient_privilege')) return undefined;
+  if (likely && error.routine === 'check_enable_rls') return bypassFor(client, likely);
   // The server may write its errors in another language.
   const [, type = likely && 'table', name] =
     /permission denied for (schema|table|view|sequence|function) (.+)/.exec(error.message) ?? [];

@@ -39,19 +39,23 @@ export interface Description {
   key: readonly string[];
   /** Identifies the table and these columns in the source. It stays the same if they are renamed, but not if they are replaced. */
   keyId: string;
+  /** The version at which the key was last replaced. Messages with lower versions belong to an earlier key. */
+  keySince?: number;
+  hasRowSecurity?: boolean;
   /** The names of the other columns that the config does not exclude with `except`. Missing if there are none. */
   unlisted?: readonly string[];
 }
 
 /** Returns its argument if that is a description. Otherwise, it throws a `BodyError`. */
 export function checkDescription(given: unknown): Description {
-  const { columns, key, keyId, unlisted = [] } = fieldsOf(given);
+  const { columns, key, keyId, keySince = 0, unlisted = [] } = fieldsOf(given);
   if (!isListOf(columns, isColumn) || !isListOf(unlisted, isName))
     throw new BodyError('the description of a table has invalid columns');
   const names = new Set((columns as DescribedColumn[]).map(({ name }) => name));
   if (names.size < columns.length) throw new BodyError('the description of a table has a column twice');
   if (!isListOf(key, (name) => isName(name) && names.has(name)) || key.length === 0 || !isText(keyId))
     throw new BodyError('the key in the description of a table must name some of its columns');
+  if (!Number.isSafeInteger(keySince)) throw new BodyError('keySince in the description of a table must be a version');
   return given as Description;
 }
 

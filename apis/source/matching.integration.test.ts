@@ -67,8 +67,8 @@ test('the messages of a matched table belong to its name when it is dropped, ren
     dropped: [{ table: 'public.dropped', kinds: ['dropped'] }],
     stopped: [
       { table: 'masked', reason: containing('has been renamed to public.exposed') },
-      { table: 'public.exposed', reason: containing('Rename its entry in the config') },
       { table: 'public.rekeyed', reason: containing('order-ingestion retire shop public.rekeyed') },
+      { table: 'public.exposed', reason: containing('Rename its entry in the config') },
     ],
   });
   expect(await shop.rowsOf('swapped')).toMatchObject({ 1: { message_id: id } });
@@ -77,7 +77,7 @@ test('the messages of a matched table belong to its name when it is dropped, ren
   expect(await shop.rowsOf('exposed')).toEqual({});
 
   // This is what `retire` does in the source database.
-  await shop.sql(`update ingestion.attached_tables set source = null where name = 'public.rekeyed';
+  await shop.sql(`update ingestion.attached_tables set source = null, key_shape = key_shape || '{"isReleased": true}' where name = 'public.rekeyed';
                   alter table exposed rename to masked; create table dropped (id uuid primary key)`);
   await source.run();
   expect((await shop.rowsOf('rekeyed'))[1]?.key).toEqual({ v: '1' });

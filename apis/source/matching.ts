@@ -1,8 +1,8 @@
 // Finds the tables that the patterns of a source match, and keeps up with those that are created, dropped and renamed. The messages of a
 // matched table belong to its name, as its copy does: a renamed table is a new one, and a table that takes an old name continues its messages.
 import { isDeepStrictEqual } from 'node:util';
-import { asArgument, type Attachment, type Database, lostKey, readAttachments } from '../../db/attached/attachments.ts';
-import { attachBriefly, detachBriefly, hasOtherKeyTypes, hasPublishedNothing } from '../../db/attached/by-source.ts';
+import { asArgument, type Attachment, type Database, readAttachments } from '../../db/attached/attachments.ts';
+import { attachBriefly, detachBriefly, hasPublishedNothing } from '../../db/attached/by-source.ts';
 import { releaseTable } from '../../db/attached/claims.ts';
 import { type ListedTable, listTables } from '../../db/attached/listing.ts';
 import { isLocked } from '../../db/attached/pages.ts';
@@ -105,7 +105,7 @@ export const withAdvice = (stopped: StoppedTable): StoppedTable =>
 const isMatched = (configured: ConfiguredTables, name: string): boolean =>
   Boolean(patternOf(configured, name)?.entries.length);
 
-const isNamed = ({ tables }: ConfiguredTables, name: string): boolean =>
+export const isNamed = ({ tables }: ConfiguredTables, name: string): boolean =>
   tables.some(({ table }) => identityOf(table) === identityOf(name));
 
 const holderOf = ({ listed }: Survey, attachment: Attachment | undefined): ListedTable | undefined =>
@@ -121,7 +121,7 @@ function isOverride(survey: Survey, { name, stem }: ListedTable): boolean {
 }
 
 /**
- * Detaches the matched tables that have been dropped or renamed, or that have another key while the destination has none of their rows.
+ * Detaches the matched tables that have been dropped or renamed.
  * Resolves with true if there were any. One that fails stays as it is until the next time.
  */
 async function detachOutdated(survey: Survey): Promise<boolean> {
@@ -132,9 +132,8 @@ async function detachOutdated(survey: Survey): Promise<boolean> {
     const { name, stem, key, source } = attachment;
     if (stem === undefined || !key || (source ?? system) !== system || !isMatched(survey, name)) continue;
     const holder = holderOf(survey, attachment);
-    if (holder?.name === name ? !holder.hasOtherKey : holder && isNamed(survey, holder.name)) continue;
+    if (holder && (holder.name === name || takesMessagesAlong(survey, holder.name))) continue;
     const isUnused = source === undefined || (await hasPublishedNothing(client, attachment));
-    if (holder?.name === name && !isUnused) continue;
     try {
       if (!(await detachBriefly(attaching.pool, attachment, holder?.name))) continue;
     } catch (error) {
@@ -143,14 +142,17 @@ async function detachOutdated(survey: Survey): Promise<boolean> {
     }
     if (isUnused) await releaseTable(client, attachment);
     isChanged = true;
-    const why = !holder
-      ? 'been dropped or become a partition'
-      : holder.name === name
-        ? 'another key'
-        : `been renamed to ${holder.name}`;
+    const why = holder ? `been renamed to ${holder.name}` : 'been dropped or become a partition';
     attaching.logger.warn({ table: name }, `detached ${name}, which has ${why}. Its copy is not dropped`);
   }
   return isChanged;
+}
+
+/** A table that gets a name from the config keeps its attachment, unless it takes the place of a copied table, whose messages it continues. */
+function takesMessagesAlong(survey: Survey, name: string): boolean {
+  const entries = survey.tables.filter(({ table }) => identityOf(table) === identityOf(name));
+  const isTaken = survey.attachments.some((one) => one.name === name && one.stem !== undefined);
+  return entries.some(({ kind }) => !isTaken || !kind.copying?.create);
 }
 
 async function prepareMatched(survey: Survey, table: ListedTable, targets: readonly AttachedTable[]): Promise<void> {
@@ -183,12 +185,6 @@ async function prepare(survey: Survey, table: ListedTable): Promise<void> {
       );
     throw new TableTrouble('not_attached', `${name} was attached as ${own.name}. Run: ${attach}`);
   }
-  if (previous?.source === system && (await hasOtherKey(survey, table, previous)))
-    throw new TableTrouble(
-      'unusable',
-      `${lostKey(table, previous)}. Restore it. Or, to start over with the key (${table.key.join(', ')}), drop the copy in the ` +
-        `destination or empty it and change its key, and run: order-ingestion retire ${system} ${asArgument(name)}`,
-    );
   if (own) return;
   const holder = holderOf(survey, previous);
   if (!attaching || holder || owner !== system)
@@ -206,12 +202,6 @@ async function prepare(survey: Survey, table: ListedTable): Promise<void> {
       `The source could not attach ${name}: ${reasonOf(error)}. Let an administrator run what this prints: ${attach} --dry-run`,
     );
   }
-}
-
-/** Whether the messages of a name are derived from another key than its table has now. They could then no longer be replaced or deleted. */
-async function hasOtherKey({ client }: Survey, table: ListedTable, previous: Attachment): Promise<boolean> {
-  if (!previous.key) return false;
-  return table.hasOtherKey || (table.stem === undefined && (await hasOtherKeyTypes(client, previous)));
 }
 
 /** Finds the matched tables that the source has published, and that no longer exist. */

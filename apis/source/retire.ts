@@ -1,5 +1,6 @@
 import { type Attachment, findAttachment } from '../../db/attached/attachments.ts';
 import { releaseTable } from '../../db/attached/claims.ts';
+import { describeTable } from '../../db/attached/table.ts';
 import { namespaceOf, readTargets } from '../../db/attached/targets.ts';
 import { forgetReceived, forgetTables, retireMessages } from '../../db/destination/retire.ts';
 import { createPool, type Pool } from '../../db/pool.ts';
@@ -9,6 +10,7 @@ import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { matchTables } from './matching.ts';
 import { rowMessageId } from './outgoing.ts';
+import { compareKey } from './replaced-keys.ts';
 
 export interface Retirement {
   source: string;
@@ -53,12 +55,15 @@ export async function retire(retirement: Retirement): Promise<number> {
     const retired = await findRetired(database, retirement, targets);
     // Tables can share a kind with each other and with the outbox, so only its ID says where a message comes from.
     const includes = (id: string, key: readonly string[]) =>
-      retired.some(({ attachment, slot }) => rowMessageId(namespaceOf(attachment.namespace, slot), key) === id);
+      retired.some(({ attachment: { namespace, formerNamespaces = [] }, slot }) =>
+        [namespace, ...formerNamespaces].some((one) => rowMessageId(namespaceOf(one, slot), key) === id),
+      );
     return withPool(destinationUrl, async (destination) => {
       const messages = await retireMessages(destination, { source, includes }, isDryRun);
       if (isDryRun) return messages;
-      for (const { attachment, kind } of retired) {
-        await forgetTables(destination, { source, table: attachment.name, kind });
+      for (const { attachment, kind, startsOver } of retired) {
+        // The earlier descriptions tell consumers that a copy has to be rebuilt.
+        if (!startsOver) await forgetTables(destination, { source, table: attachment.name, kind });
         if (kind === undefined && (attachment.source ?? source) === source) await releaseTable(database, attachment);
       }
       return messages;
@@ -71,6 +76,8 @@ interface RetiredTarget {
   slot: string;
   /** Undefined if the whole table is retired. */
   kind?: string;
+  /** The table stays in the config, with a new key. */
+  startsOver?: boolean;
 }
 
 async function findRetired(
@@ -89,11 +96,11 @@ async function findRetired(
         `${table} has never been attached. Write its name with the schema, such as public.invoices`,
       );
     const kept = (await readTargets(database, attachment.namespace)).targets ?? [];
-    const inUse = published.flatMap((one) =>
-      namespaces.get(one.table) === attachment.namespace ? namesOf(one.kind) : [],
-    );
-    if (inUse.length === 0) {
-      for (const slot of new Set(['', ...kept.map((one) => one.slot)])) retired.push({ attachment, slot });
+    const entries = published.filter((one) => namespaces.get(one.table) === attachment.namespace);
+    const inUse = entries.flatMap(({ kind }) => namesOf(kind));
+    const startsOver = entries.length > 0 && (await hasNewKey(database, table, entries));
+    if (inUse.length === 0 || startsOver) {
+      for (const slot of new Set(['', ...kept.map((one) => one.slot)])) retired.push({ attachment, slot, startsOver });
       continue;
     }
     const removed = kept.filter(({ kind, digest }) => digest === null && !inUse.includes(kind));
@@ -104,4 +111,13 @@ async function findRetired(
     retired.push(...removed.map(({ slot, kind }) => ({ attachment, slot, kind })));
   }
   return retired;
+}
+
+async function hasNewKey(database: Pool, table: string, entries: readonly AttachedTable[]): Promise<boolean> {
+  try {
+    return (await compareKey(database, await describeTable(database, table), entries))?.isReplaced === true;
+  } catch (error) {
+    if (error instanceof ConfigurationError) return false;
+    throw error;
+  }
 }

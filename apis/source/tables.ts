@@ -15,6 +15,7 @@ import { readDatabaseId } from '../../db/attached/targets.ts';
 import type { Guard, Permit } from './hiding/guard.ts';
 import type { Addition } from './table-state.ts';
 import { type DroppedTable, type Matching, matchTables, withAdvice } from './matching.ts';
+import { followKey } from './replaced-keys.ts';
 import { openTargets, type Target } from './targets.ts';
 import { explain, requireTriggers, type StoppedTable, TableTrouble } from './trouble.ts';
 
@@ -81,15 +82,20 @@ export async function openTables(
   for (const table of new Set(tables.map((one) => one.table))) {
     const entries = tables.filter((one) => one.table === table);
     const types = entries.map(({ kind }) => kind.name);
+    const follow = (shape: TableShape) => followKey(client, shape, entries, { ...matching, claims, guard });
     const one =
       unchanged.find(({ spelling }) => spelling === table) ??
       (await openTable(
         client,
-        { table, types, describe: describeAttached, check, command },
-        async (shape, { namespace }, definition) => {
+        { table, types, describe: describeAttached, follow, check, command },
+        async (shape, { namespace, keySince }, definition) => {
           const terms = { permit: guard.permitOf(shape.name), database, noteCopy: guard.noteCopy };
           return {
-            ...(await openTargets(client, { system, shape, definition, namespace, claims, ...terms }, entries)),
+            ...(await openTargets(
+              client,
+              { system, shape, definition, namespace, keySince, claims, ...terms },
+              entries,
+            )),
             terms,
           };
         },
@@ -131,6 +137,8 @@ interface Opening {
   /** The names of its kinds. */
   types: readonly string[];
   describe: (client: Client, table: string) => Promise<TableShape>;
+  /** Resolves with true if it has attached the table again. */
+  follow?: (shape: TableShape) => Promise<boolean>;
   /** Rejects unless the table is attached, and this source may publish it. */
   check: (shape: TableShape) => Promise<Attachment>;
   /** The command that creates its triggers if they are missing. */
@@ -141,15 +149,17 @@ type Completion = Pick<PublishedTable, 'isCurrent' | 'terms'> & { targets: reado
 /** Checks everything that publishing a table needs. `complete` says how its rows become messages. */
 export async function openTable(
   client: Client,
-  { table: given, types, describe, check, command }: Opening,
+  opening: Opening,
   complete: (shape: TableShape, attachment: Attachment, definition: Definition) => Promise<Completion>,
 ): Promise<PublishedTable | StoppedTable> {
+  const { table: given, types, describe, follow, check, command } = opening;
   let name = given;
   let attached: StoppedTable['attached'];
   try {
     const [definition = { files: {}, columns: {}, triggers: {} }] = await readDefinitions(client, [given]);
     const shape = await describe(client, given);
     name = shape.name;
+    if (await follow?.(shape)) return await openTable(client, opening, complete);
     const attachment = await check(shape).catch((error: unknown) => {
       throw error instanceof NotAttachedError ? new TableTrouble('not_attached', error.message) : error;
     });

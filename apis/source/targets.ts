@@ -50,6 +50,7 @@ interface Opening {
   shape: TableShape;
   definition: Definition;
   namespace: string;
+  keySince?: number | undefined;
   /** Whether to record the targets, and begin the snapshots that they need. Otherwise, nothing is changed. */
   claims: boolean;
   permit: Permit;
@@ -96,7 +97,7 @@ const described = new WeakMap<Database, Map<string, { from: string; result: Tabl
 async function describeTarget(
   client: Database,
   given: AttachedTable,
-  { system, shape, definition, permit }: Opening,
+  { system, shape, definition, permit, keySince }: Opening,
 ): Promise<TableDescription> {
   const namesOf = (columns: readonly Column[]) => columns.map(({ plainName }) => plainName);
   const selection = {
@@ -105,11 +106,15 @@ async function describeTarget(
     except: [...(given.except ?? []), ...waitingOf(given, permit)],
   };
   const kind = given.kind.name;
-  const from = JSON.stringify([system, shape.name, selection, definition]);
+  const from = JSON.stringify([system, shape.name, selection, definition, keySince]);
   const known = described.get(client) ?? new Map<string, { from: string; result: TableDescription }>();
   const last = known.get(kind);
   if (last?.from === from) return last.result;
-  const description = await onSource(() => readDescription(client, shape.name, selection));
+  const description = {
+    ...(await onSource(() => readDescription(client, shape.name, selection))),
+    ...(keySince !== undefined && { keySince }),
+    ...(definition.hasRowSecurity && { hasRowSecurity: true }),
+  };
   const content = { source: system, table: shape.name, kind, description };
   const result = { id: hashOf(JSON.stringify(content)).replaceAll('-', '').slice(0, 16), ...content };
   described.set(client, known.set(kind, { from, result }));

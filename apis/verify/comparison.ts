@@ -9,6 +9,7 @@ import {
 } from '../../db/compare.ts';
 import { usesCopySink } from '../../db/destination/sinks/copies/parts.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
+import { bypassFor } from '../../db/grants.ts';
 import { inTransaction, type Pool } from '../../db/pool.ts';
 import { FINDS_OPERATORS } from '../../db/search-path.ts';
 import { type AnyKind, hasTable, type Kinds, type TableKind } from '../../messages/kind.ts';
@@ -62,6 +63,8 @@ export async function openComparison(given: Target & Pick<Comparison, 'pool'>, k
 
   const name = tableOf(kind);
   const found = await describeColumns(pool, name);
+  const bypass = await bypassFor(pool, name);
+  if (bypass) throw new CodedError('VERIFY_FAILED', `row-level security could hide rows in the destination: ${bypass}`);
   const columnOf = (wanted: string): ColumnType => {
     const column = found.find((one) => one.name === wanted);
     if (column) return column;

@@ -4,7 +4,7 @@ import { looksSecret } from '../../messages/secret-names.ts';
 import { configOf, sourceNameOf, withNameConflicts } from './copy-config.ts';
 
 const table = (name: string, reason?: string): ListedTable => ({
-  ...{ name, rows: 0, key: ['id'], hasPrimaryKey: true, hasOtherKey: false, id: 1, columns: ['id'], stem: undefined },
+  ...{ name, rows: 0, key: ['id'], hasPrimaryKey: true, id: 1, columns: ['id'], stem: undefined },
   obstacle: reason === undefined ? undefined : { problem: 'unusable', reason },
 });
 

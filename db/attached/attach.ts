@@ -104,6 +104,9 @@ async function planNew(client: pg.ClientBase, given: TableShape, all: readonly A
   for (let n = 2; all.some((one) => one !== previous && one.stem === stem); n++) stem = stemOf(`${name} ${n}`);
   const table = { ...given, stem, triggers: [] };
   const register = `
+-- Releases up to 1.3.0 have recorded only the names of the previous key.
+update ingestion.attached_tables set key_shape = '{}'
+ where name = ${pg.escapeLiteral(name)} and key_shape is null and source is not null and key <> ${keyLiteral(table)};
 insert into ingestion.attached_tables (name) values (${pg.escapeLiteral(name)})
 on conflict (name) do update
   set published = null, walk_requested = true, walk = null, walked_rows = 0${hasList ? '' : ', source = null'};

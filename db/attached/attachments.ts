@@ -1,6 +1,7 @@
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { Pool } from '../pool.ts';
+import type { KeyShape } from './key-shape.ts';
 import { isRecordedKey, type RecordedKey } from './keys.ts';
 import { askSource } from './server.ts';
 import { changesOf, describeTable, OWN_TRIGGERS, stemOf, type TableShape } from './table.ts';
@@ -19,6 +20,11 @@ export interface Attachment extends RecordedKey {
   source: string | undefined;
   /** False if `attach` has not run in this database since release 1.2.0, which had no columns for these three. */
   hasColumns: boolean;
+  /** Null until a source has opened the table. Undefined if the database has no column for it. */
+  keyShape?: KeyShape | null;
+  /** The version at which its key was last replaced, and the namespaces of its earlier keys. */
+  keySince?: number;
+  formerNamespaces?: readonly string[];
 }
 
 export const exists = async (client: Database, table: string): Promise<boolean> =>
@@ -27,19 +33,30 @@ export const exists = async (client: Database, table: string): Promise<boolean> 
 export async function readAttachments(client: Database): Promise<Attachment[]> {
   if (!(await exists(client, 'ingestion.attached_tables'))) return [];
   const found = await askSource<{
-    row: Omit<Attachment, 'hasColumns'> & { key_numbers?: number[] };
+    row: Omit<Attachment, 'hasColumns'> & {
+      key_numbers?: number[];
+      key_shape?: KeyShape;
+      key_since?: number;
+      former_namespaces?: string[];
+    };
     hasColumns: boolean;
+    hasKeyShape: boolean;
   }>(
     client,
-    `select jsonb_strip_nulls(to_jsonb(t) - 'definition' - 'targets') as row, to_jsonb(t) ? 'stem' as "hasColumns"
+    `select jsonb_strip_nulls(to_jsonb(t) - 'definition' - 'targets') as row, to_jsonb(t) ? 'stem' as "hasColumns",
+            to_jsonb(t) ? 'key_shape' as "hasKeyShape"
        from ingestion.attached_tables t order by name`,
   );
   const taken = new Set(found.map(({ row }) => row.stem));
-  return found.map(({ row: { name, namespace, stem, key, key_numbers: keyNumbers, source }, hasColumns }) => ({
-    ...{ name, namespace, key, keyNumbers, source, hasColumns },
-    // Release 1.2.0 recorded neither the stem nor the key.
-    stem: stem ?? (key || taken.has(stemOf(name)) ? undefined : stemOf(name)),
-  }));
+  return found.map(
+    ({ row: { name, namespace, stem, key, key_numbers: keyNumbers, source, ...row }, hasColumns, hasKeyShape }) => ({
+      ...{ name, namespace, key, keyNumbers, source, hasColumns },
+      ...(hasKeyShape && { keyShape: row.key_shape ?? null }),
+      ...(row.key_since !== undefined && { keySince: row.key_since, formerNamespaces: row.former_namespaces ?? [] }),
+      // Release 1.2.0 recorded neither the stem nor the key.
+      stem: stem ?? (key || taken.has(stemOf(name)) ? undefined : stemOf(name)),
+    }),
+  );
 }
 
 /** Finds the attachment of a table through its triggers, which stay with it when it is renamed. */

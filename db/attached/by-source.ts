@@ -5,7 +5,8 @@ import { hasRow, type Pool, type PoolClient, withClient } from '../pool.ts';
 import { planTables } from './attach.ts';
 import { type Attachment, type Database, findHolder, readAttachments } from './attachments.ts';
 import { detachStep } from './detach.ts';
-import { askSource, onSource } from './server.ts';
+import { startOverSql } from './key-shape.ts';
+import { onSource } from './server.ts';
 import { asScript, type Step } from './steps.ts';
 import { describeTable } from './table.ts';
 import { warnOfPublications } from './warnings.ts';
@@ -34,15 +35,36 @@ export const attachBriefly = (pool: Pool, name: string): Promise<boolean> =>
   runBriefly(pool, async (client) => {
     const table = await describeTable(client, name);
     if (table.triggers.length > 0) return [];
-    const [publication] = await warnOfPublications(client);
-    if (publication !== undefined) throw new ConfigurationError(publication.replace(/\.$/, ''));
+    await refusePublications(client);
     return planTables(client, [table]);
   });
+
+/**
+ * Attaches the table that has the name of an attachment afresh, unless the attachment has changed since it was read. It takes one transaction,
+ * because a table that is only detached would stay so.
+ */
+export const attachAgainBriefly = (pool: Pool, attachment: Attachment, startsOver: boolean): Promise<boolean> =>
+  runBriefly(pool, async (client) => {
+    const { name } = attachment;
+    if (!(await isUnchanged(client, attachment))) return [];
+    await refusePublications(client);
+    const steps = await planTables(client, [{ ...(await describeTable(client, name)), triggers: [] }]);
+    const texts = [...steps.map(({ sql }) => sql), startsOver ? `${startOverSql(name)};` : ''];
+    return [{ subject: name, sql: texts.join('\n') }];
+  });
+
+async function refusePublications(client: PoolClient): Promise<void> {
+  const [publication] = await warnOfPublications(client);
+  if (publication !== undefined) throw new ConfigurationError(publication.replace(/\.$/, ''));
+}
+
+const isUnchanged = async (client: Database, attachment: Attachment): Promise<boolean> =>
+  (await readAttachments(client)).some((one) => isDeepStrictEqual(one, attachment));
 
 /** Removes an attachment, unless it has changed since it was read, or its triggers are no longer on the table `expected`. A table that has become a partition counts as gone. */
 export const detachBriefly = (pool: Pool, attachment: Attachment, expected: string | undefined): Promise<boolean> =>
   runBriefly(pool, async (client) => {
-    const isSame = (await readAttachments(client)).some((one) => isDeepStrictEqual(one, attachment));
+    const isSame = await isUnchanged(client, attachment);
     const holder = await findHolder(client, attachment);
     const name = holder?.isPartition ? undefined : holder?.name;
     return isSame && name === expected ? [detachStep(attachment, holder)] : [];
@@ -55,17 +77,3 @@ export const hasPublishedNothing = (client: Database, { namespace }: Attachment)
       namespace,
     ]),
   );
-
-/** Whether the table that now has the name of an attachment has another sort of value in a column of the key, such as UUIDs for numbers. */
-export async function hasOtherKeyTypes(client: Database, { namespace }: Attachment): Promise<boolean> {
-  const found = await askSource(client, {
-    text: `
-      select from ingestion.attached_tables a
-             join pg_attribute on attrelid = to_regclass(a.name) and attname = any (a.key::name[])
-             join pg_type present on present.oid = atttypid
-             join pg_type past on past.oid = split_part(a.definition #>> array['columns', attname::text, 'identity'], ' ', 2)::oid
-       where namespace = $1 and present.typcategory <> past.typcategory`,
-    values: [namespace],
-  });
-  return found.length > 0;
-}

@@ -67,8 +67,9 @@ export async function catchUp(client: Database, table: TableShape, attachment: A
 }
 
 /** Lets another source claim a table that has been retired. If one does, it publishes all rows. */
-export async function releaseTable(client: Database, { namespace, hasColumns }: Attachment): Promise<void> {
-  const text = `update ingestion.attached_tables set walk_requested = true${hasColumns ? ', source = null' : ''} where namespace = $1`;
+export async function releaseTable(client: Database, { namespace, hasColumns, keyShape }: Attachment): Promise<void> {
+  const ofKey = keyShape ? `, key_shape = key_shape || '{"isReleased": true}'` : '';
+  const text = `update ingestion.attached_tables set walk_requested = true${hasColumns ? ', source = null' : ''}${ofKey} where namespace = $1`;
   await askSource(client, { text, values: [namespace] });
 }
 

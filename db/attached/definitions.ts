@@ -20,9 +20,15 @@ export interface Definition {
   }>;
   /** The columns that give older rows a value without storing it: generated ones, and those that were added with a default. */
   filled?: readonly string[];
+  hasRowSecurity?: boolean;
+  /** A stamp of the fields of each composite type that its values can contain. */
+  composites?: ByName<string>;
   /** Our triggers on the table and its partitions. `altered` is the transaction that last created, enabled or disabled one. */
   triggers: ByName<{ name: string; table: string; isOnRoot: boolean; isEnabled: boolean; altered: string }>;
 }
+
+const stampOfFields = (type: string): string =>
+  `(select coalesce(string_agg(xmin::text, ' ' order by attnum), '') from pg_attribute where attrelid = ${type} and attnum > 0)`;
 
 const DEFINITIONS = `
   with recursive roots as materialized (
@@ -55,6 +61,9 @@ const DEFINITIONS = `
             from pg_attribute a where a.attrelid = root and a.attnum > 0 and not a.attisdropped) as columns,
          array(select distinct attname::text from tree join pg_attribute on attrelid = id
                 where tree.root = roots.root and (atthasmissing or attgenerated <> '') order by 1) as filled,
+         (select relrowsecurity from pg_class where oid = root) as "hasRowSecurity",
+         (select coalesce(jsonb_object_agg(typrelid, ${stampOfFields('typrelid')}), '{}') from types join pg_type t on t.oid = id
+           where types.root = roots.root and typrelid <> 0) as composites,
          (select coalesce(jsonb_object_agg(concat_ws(' ', id, tgname), jsonb_build_object(
                    'name', tgname, 'table', id::regclass::text, 'isOnRoot', id = tree.root and tgparentid = 0, 'isEnabled', tgenabled in ('O', 'A'),
                    'altered', g.xmin::text)), '{}')
@@ -154,14 +163,16 @@ export async function readAccess(
 }
 
 /**
- * SQL for whether a table still has the columns and enum labels of a definition. It is much cheaper than reading the definition again. Labels can be
- * added without a lock on the table.
+ * SQL for whether a table still has the columns, enum labels, fields and row-level security of a definition. It is much cheaper than reading the
+ * definition again. Types can change without a lock on the table.
  */
-export function hasColumnsOf(table: string, { columns }: Definition): string {
+export function hasColumnsOf(table: string, { columns, composites = {}, hasRowSecurity = false }: Definition): string {
   const literal = (value: object) => `${pg.escapeLiteral(JSON.stringify(value))}::jsonb`;
   const altered = Object.fromEntries(Object.entries(columns).map(([name, column]) => [name, column.altered]));
   const labels = Object.fromEntries(Object.values(columns).flatMap((column) => Object.entries(column.labels)));
-  const hasColumns = `
+  const hasFields = Object.entries(composites).map(([id, stamp]) => `${stampOfFields(id)} = '${stamp}' and`);
+  const hasColumns = `${hasFields.join(' ')}
+    (select relrowsecurity from pg_class where oid = ${pg.escapeLiteral(table)}::regclass) = ${String(hasRowSecurity)} and
     (select jsonb_object_agg(attname, xmin::text) from pg_attribute
       where attrelid = ${pg.escapeLiteral(table)}::regclass and attnum > 0 and not attisdropped) = ${literal(altered)}`;
   if (Object.keys(labels).length === 0) return hasColumns;

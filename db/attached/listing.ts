@@ -1,13 +1,5 @@
 import type pg from 'pg';
-import {
-  chooseKey,
-  isRecordedKey,
-  lacksKey,
-  type NumberedColumn,
-  readRecordedKeys,
-  type UniqueKey,
-  uniqueKeysOf,
-} from './keys.ts';
+import { chooseKey, lacksKey, type NumberedColumn, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
 import { askSource } from './server.ts';
 import { OWN_TRIGGERS } from './table.ts';
 
@@ -25,8 +17,6 @@ export interface ListedTable {
   key: string[];
   /** False if a unique index stands in for the primary key. */
   hasPrimaryKey: boolean;
-  /** It has been attached with a key that it no longer has, or an earlier table with its name has. */
-  hasOtherKey: boolean;
   /** The stem of our triggers. Undefined unless it is attached. */
   stem: string | undefined;
   /** Why the user of the connection cannot attach and publish it. `reason` names the table, says what to do, and has no period at its end. */
@@ -88,7 +78,6 @@ export async function listTables(client: pg.Pool | pg.ClientBase): Promise<Liste
       rows: facts.rows ?? undefined,
       key: key.map(({ plainName }) => plainName),
       hasPrimaryKey: facts.keys.some(({ isPrimary }) => isPrimary),
-      hasOtherKey: recorded?.key !== undefined && !isRecordedKey(facts.columns, key, recorded),
       stem: facts.stem ?? undefined,
       obstacle: obstacleOf(facts),
     };

@@ -29,6 +29,11 @@ alter table ingestion.attached_tables
   add column if not exists key text[],
   -- Their numbers in the catalog, which identify them after a rename.
   add column if not exists key_numbers smallint[],
+  -- The columns of the key with their types, as a source last saw them. A source compares them to notice that the key was replaced.
+  add column if not exists key_shape jsonb,
+  -- The version at which that last happened. Each key has a namespace of its own.
+  add column if not exists key_since bigint,
+  add column if not exists former_namespaces uuid[],
   -- The only source that may publish the table.
   add column if not exists source text,
   -- The kinds of its messages, each with the part that it adds to their IDs, and a hash of its columns, filter and mask.

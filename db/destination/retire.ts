@@ -13,6 +13,10 @@ export interface Retired {
 /** Messages that are looked at together. */
 const PAGE = 10_000;
 
+/** Takes a row of `messages` out of the books. Without content, it continues with the next version of its row if that is published again. */
+export const RETIRES = `state = 'deleted', version = coalesce(version, 0), content = null, died_at = null, reason = null, error_kind = null,
+  error_message = null, cause_key = null, revision = revision + 1, changed_at = now()`;
+
 const IS_FILTERED = `(state = 'deleted' and content = '${FILTERED}')`;
 
 /**
@@ -31,13 +35,10 @@ export async function retireMessages(pool: Pool, retired: Retired, isDryRun = fa
   if (isDryRun) return counts.stored + counts.deleted + counts.discarded + (await retireForgotten(pool, retired, true));
   let done = 0;
   for await (const page of pagesOf(pool, retired)) {
-    // Without content, a message continues with the next version of its row if the table is published again.
     const { rowCount } = await pool.query(
       // A repeat of a kept body would bring its message back into the books.
       `with released as (update ingestion.message_bodies set kept_cycle = null where message_id = any ($1::uuid[]) and kept_cycle is not null)
-       update ingestion.messages
-          set state = 'deleted', version = coalesce(version, 0), content = null, died_at = null, reason = null, error_kind = null,
-              error_message = null, cause_key = null, revision = revision + 1, changed_at = now()
+       update ingestion.messages set ${RETIRES}
         where message_id = any ($1::uuid[]) and (state in ('stored', 'discarded') or ${IS_FILTERED})`,
       [page.map(({ id }) => id)],
     );
@@ -72,7 +73,8 @@ export async function forgetTables(
 ): Promise<void> {
   const where = 'source = $1 and table_name = coalesce($2, table_name) and kind = coalesce($3, kind)';
   await pool.query(
-    `with described as (delete from ingestion.descriptions where ${where}) delete from ingestion.verifications where ${where}`,
+    `with described as (delete from ingestion.descriptions where ${where}), replaced as (delete from ingestion.replaced_keys where ${where})
+     delete from ingestion.verifications where ${where}`,
     [source, table, kind],
   );
 }

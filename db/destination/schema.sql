@@ -364,10 +364,15 @@ CREATE TABLE ingestion.commands (
   CONSTRAINT commands_pkey PRIMARY KEY (message_id, action, issued)
 );
 
+CREATE TABLE ingestion.created_objects (
+  schema name COLLATE "C" NOT NULL, name name COLLATE "C" NOT NULL, follows_row_security boolean NOT NULL DEFAULT true,
+  CONSTRAINT created_objects_pkey PRIMARY KEY (schema, name)
+);
+
 CREATE TABLE ingestion.descriptions (
   id text NOT NULL, source text NOT NULL, table_name text NOT NULL, kind text NOT NULL, description json NOT NULL,
   first_received_at timestamp with time zone NOT NULL DEFAULT clock_timestamp(),
-  sent_at timestamp with time zone NOT NULL, applied_to text, found_in text,
+  sent_at timestamp with time zone NOT NULL, applied_to text, found_in text, applied_at timestamp with time zone,
   CONSTRAINT descriptions_pkey PRIMARY KEY (id)
 );
 
@@ -515,6 +520,11 @@ CREATE TABLE ingestion.received_totals (
   source text NOT NULL, slot integer NOT NULL, received bigint NOT NULL, duplicates bigint NOT NULL,
   ignored bigint NOT NULL, ignored_types jsonb,
   CONSTRAINT received_totals_pkey PRIMARY KEY (source, slot)
+);
+
+CREATE TABLE ingestion.replaced_keys (
+  source text NOT NULL, kind text NOT NULL, table_name text NOT NULL, version bigint NOT NULL,
+  CONSTRAINT replaced_keys_pkey PRIMARY KEY (source, kind)
 );
 
 CREATE TABLE ingestion.retention (

@@ -4,7 +4,7 @@ import { checkDescription } from '../../../messages/description.ts';
 import { openEndput } from '../../../test/harness/databases.ts';
 import { readColumns, readDescription } from '../../describe.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
-import { applyDescription } from './apply.ts';
+import { applyDescription, inTurn } from './apply.ts';
 
 const [{ pool: source }, { pool: destination }] = [await openEndput(), await openEndput()];
 
@@ -27,7 +27,8 @@ async function open(create: string, key = ['id']) {
     describe,
     migrate: (text: string) => run(source, text),
     inDestination: (text: string) => run(destination, text),
-    apply: async (columns = key) => applyDescription(destination, table, await describe(columns)),
+    apply: async (columns = key) =>
+      inTurn(destination, table, async (client) => applyDescription(client, table, await describe(columns))),
     /** The type and the first value of a column in the destination. */
     column: async (name: string) => {
       const text = `select replace(format_type(atttypid, atttypmod), '${schema}.', '') as type, (select ${name}::text from ${table} limit 1) as value
@@ -145,8 +146,53 @@ test('a change waits for the readers of the table, and names a view that prevent
   expect(await apply()).toMatchObject({ state: 'busy' });
   await reader.query('commit');
   await inDestination('create view report as select v from t');
-  expect(await apply()).toEqual({
-    state: 'refused',
-    reason: expect.stringMatching(/view \w+\.report depends on column "v".*alter column "v" type bigint$/) as string,
-  });
+  const { reason } = (await apply()) as { reason: string };
+  expect(reason).toMatch(/view \w+\.report depends on column "v"/);
+  await inDestination(`drop view report; ${reason.split('again after: ')[1] ?? ''}`);
+  expect(await apply()).toEqual(NOTHING);
 });
+
+test.for([
+  ['an enum', `create type x as enum ('a')`, 'x'],
+  ['a domain', 'create domain x as int', 'x'],
+  ['a composite type', 'create type x as (a int)', 'x'],
+  ['a range', 'create type x as range (subtype = int)', 'x'],
+  ['a multirange', 'create type x as range (subtype = int)', 'x_multirange'],
+  ['an array type', 'create domain x as int', '_x'],
+  ['an index', 'create domain x as int', 't_pkey'],
+] as const)('a table can take the name of %s that an earlier copy has needed', async ([, create, name]) => {
+  const { schema, apply, migrate, describe, inDestination } = await open(
+    `${create}; create table t (id int primary key, v x)`,
+  );
+  await apply();
+  await migrate('alter table t drop v');
+  const [table, description] = [`${schema}.${name}`, await describe()];
+  expect(await inTurn(destination, table, (client) => applyDescription(client, table, description))).toMatchObject({
+    state: 'applied',
+  });
+  await inDestination(`insert into ${name} values (1); select v from t`);
+});
+
+test('types whose names are taken become text, and a field can take the former name of another', async () => {
+  const { apply, migrate, inDestination, column } = await open(
+    'create type pair as (a int); create table t (id int constraint k primary key, p pair)',
+  );
+  await apply();
+  await inDestination('create table mood (); create table span_multirange ()');
+  await migrate(`create type mood as enum ('a'); create type t_pkey as (a int); create type span as range (subtype = int);
+    alter table t add a mood, add b t_pkey, add c span; alter type pair rename attribute a to b; alter type pair add attribute a int`);
+  expect(await apply()).toMatchObject({ state: 'applied' });
+  await inDestination(`insert into t (id, p) values (1, '(1,2)')`);
+  for (const name of ['a', 'b', 'c']) expect(await column(name)).toMatchObject({ type: 'text' });
+});
+
+test.for([`create type t as enum ('a')`, 'create sequence t', 'create table t (id int)'])(
+  'what a user has made with "%s" is left alone, and refused with a statement that resolves it',
+  async (create) => {
+    const { schema, apply, inDestination } = await open('create table t (id int primary key)');
+    await inDestination(`create schema ${schema}; ${create}`);
+    const { reason } = (await apply()) as { reason: string };
+    await inDestination(/run: (.*?)(\. |$)/.exec(reason)?.[1] ?? '');
+    expect(await apply()).toMatchObject({ state: 'applied' });
+  },
+);

@@ -3,7 +3,7 @@ import type pg from 'pg';
 import type { DescribedColumn, Description } from '../../../messages/description.ts';
 import { hasTable, type Kinds, type TableKind } from '../../../messages/kind.ts';
 import { isTableError } from '../../errors.ts';
-import { learnFrom, readDescriptions } from '../descriptions.ts';
+import { type KeptDescription, learnFrom, readDescriptions, readHistory } from '../descriptions.ts';
 import { tableOf } from '../sinks/table.ts';
 import { readExisting } from './catalog.ts';
 import { planColumns, planTable, scriptOf } from './plan.ts';
@@ -27,11 +27,12 @@ export async function readDrift(client: pg.ClientBase, kinds: Kinds, { withCreat
   const kept = await readDescriptions(client);
   learnFrom(kept, kinds);
   const drift: Drift[] = [];
-  for (const { source, table, kind: name, description } of kept) {
+  for (const one of kept) {
+    const { source, table, kind: name, description } = one;
     const kind = kinds.get(name);
     if (kind?.name !== name || !kind.copying || !hasTable(kind)) continue;
     const compare = kind.copying.create ? (withCreated ? compareCreated : undefined) : compareTable;
-    const ofTable = await compare?.(client, tableOf(kind), description).catch((error: unknown) => {
+    const ofTable = await compare?.(client, kind, one).catch((error: unknown) => {
       // Probing the table reports a missing permission.
       if (!isTableError(error)) throw error;
       return undefined;
@@ -49,8 +50,15 @@ function compareList({ columns, copying }: TableKind, { unlisted = [] }: Descrip
   return { isStopped: false, reason };
 }
 
-async function compareCreated(client: pg.ClientBase, table: string, description: Description) {
-  const plan = planTable(description, await readExisting(client, table, description));
+async function compareCreated(
+  client: pg.ClientBase,
+  kind: TableKind,
+  kept: KeptDescription & { description: Description },
+) {
+  const [table, { description }] = [tableOf(kind), kept];
+  const history = await readHistory(client, kept, kind);
+  const plan =
+    'refusal' in history ? history : planTable(description, await readExisting(client, table, description), history);
   if ('refusal' in plan) return { isStopped: true, reason: plan.refusal };
   const script = scriptOf(plan);
   if (script === '') return undefined;
@@ -58,7 +66,8 @@ async function compareCreated(client: pg.ClientBase, table: string, description:
   return { isStopped: false, reason };
 }
 
-async function compareTable(client: pg.ClientBase, table: string, description: Description) {
+async function compareTable(client: pg.ClientBase, kind: TableKind, { description }: { description: Description }) {
+  const table = tableOf(kind);
   const existing = await readExisting(client, table, description);
   const remedy = (columns: readonly DescribedColumn[]) =>
     `Set create: true in copyOf, or run: ${scriptOf(planColumns({ ...description, columns }, existing))}`;

@@ -1,58 +1,10 @@
-import { pino } from 'pino';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { openCopies } from '../../../consumer/copies.fixture.ts';
-import { copyOf, defineConfig, type SourceTable, startConsumer, startSource } from '../../../index.ts';
-import { createDatabase, createEndput } from '../../../test/harness/databases.ts';
+import { copyOf } from '../../../index.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
-import { createVhost, installedBroker } from '../../../test/harness/vhosts.ts';
-import { planAttach } from '../../attached/attach.ts';
-import { runPlan } from '../../attached/steps.ts';
-import { createPool, rowsOf, withClient } from '../../pool.ts';
+import { rowsOf, withClient } from '../../pool.ts';
 import { readDrift } from './drift.ts';
-
-const logger = pino({ level: 'silent' });
-
-/** Creates and attaches a table `t`. Its consumers and sources run in this process. */
-async function open(create: string) {
-  const [application, copies, vhost] = await Promise.all([
-    createDatabase(),
-    createEndput(),
-    createVhost(installedBroker()),
-  ]);
-  const source = createPool(application.url, { name: 'test', logger });
-  const destination = createPool(copies.url, { name: 'test', logger });
-  const running: { stop(): Promise<unknown> }[] = [];
-  const stop = () => Promise.all(running.splice(0).map((one) => one.stop()));
-  onTestFinished(async () => {
-    await stop();
-    await Promise.all([source.end(), destination.end()]);
-    await Promise.all([application.drop(), copies.drop(), vhost.delete()]);
-  });
-  await source.query(create);
-  await withClient(source, async (client) => runPlan(client, await planAttach(client, ['t'])));
-  const env = { DESTINATION_DATABASE_URL: copies.url, ATTEMPT_LOG_URL: copies.url, RABBITMQ_URL: vhost.url };
-  const configOf = (tables: Record<string, SourceTable>) =>
-    defineConfig({ sources: { app: { url: application.url, tables } } });
-  return {
-    ...{ source, destination, stop, configOf },
-    async startConsumer(tables: Record<string, SourceTable>) {
-      running.push(await startConsumer(configOf(tables), { env, logger }));
-    },
-    async startSource(tables: Record<string, SourceTable>) {
-      running.push(await startSource(configOf(tables), 'app', { env: { ...env, HTTP_PORT: '0' }, logger }));
-    },
-    /** Waits until the copy has the values of the source in all of the source's columns. */
-    async isCopied(table = 't') {
-      const { rows, fields } = await source.query(`select * from ${table} order by 1`);
-      const text = `select ${fields.map(({ name }) => name).join()} from ${table} order by 1`;
-      await eventually(async () => expect(await rowsOf(destination, text)).toEqual(rows));
-    },
-  };
-}
-
-const created = (table: string): Record<string, SourceTable> => ({
-  [table]: { kind: copyOf({ create: true }), deletes: 'follow' },
-});
+import { created, open } from './follow.fixture.ts';
 
 test('a copy follows the migrations of its table, and only publishes all rows again if they have changed', async () => {
   const copy =

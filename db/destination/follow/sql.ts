@@ -4,7 +4,7 @@ import type { Collation, DataType, Named } from '../../../messages/description.t
 import { type Addition, builtInName, isString, isTime, withoutDomains } from './types.ts';
 
 export const quote = (name: string): string => pg.escapeIdentifier(name);
-const literal = (text: string): string => pg.escapeLiteral(text).trim();
+export const literal = (text: string): string => pg.escapeLiteral(text).trim();
 
 export const nameSql = ({ schema, name }: Named): string => `${quote(schema)}.${quote(name)}`;
 

@@ -110,6 +110,28 @@ export function widen(have: DataType, want: DataType): DataType {
   return precision <= 1000 ? builtIn('numeric', precision, scale) : builtIn('numeric');
 }
 
+/** Whether no key of one type can be a key of the other, as with numbers and UUIDs. */
+export const areUnrelated = (a: DataType, b: DataType): boolean => widen(a, b) === TEXT && !isString(a) && !isString(b);
+
+/** Appends a suffix to a name, and shortens the name to stay within PostgreSQL's 63 bytes. */
+export function withSuffix(name: string, suffix: string): string {
+  const { read } = new TextEncoder().encodeInto(name, new Uint8Array(63 - suffix.length));
+  return name.slice(0, read) + suffix;
+}
+
+/** Returns `name`, with a number if it is among the `taken` ones. */
+export function freeName(name: string, taken: readonly string[]): string {
+  let free = name;
+  for (let n = 2; taken.includes(free); n++) free = withSuffix(name, `_${n}`);
+  return free;
+}
+
+/** The names that PostgreSQL needs for a new type. A range comes with a multirange. */
+export function namesNeededBy({ is, schema, name }: Exclude<DataType, { is: 'array' }>): Named[] {
+  const multirange = name.includes('range') ? name.replace('range', 'multirange') : withSuffix(name, '_multirange');
+  return (is === 'range' ? [name, multirange] : [name]).map((one) => ({ schema, name: one }));
+}
+
 /** A label or a field that a type of the destination lacks. */
 export type Addition = { type: Named } & (
   { label: string; place?: { side: 'before' | 'after'; label: string } } | { field: string; of: DataType }
@@ -122,7 +144,16 @@ export function additions(haveType: DataType, wantType: DataType): Addition[] {
   if (have.is === 'composite' && want.is === 'composite')
     return want.fields.flatMap(({ name, type }, n) => {
       const field = have.fields[n];
-      return field ? additions(field.type, type) : { type: have, field: name, of: type };
+      if (field) return additions(field.type, type);
+      // A field that the source has renamed still has its old name here.
+      return {
+        type: have,
+        field: freeName(
+          name,
+          have.fields.map((one) => one.name),
+        ),
+        of: type,
+      };
     });
   if (have.is !== 'enum' || want.is !== 'enum') return [];
   const firstShared = want.labels.find((label) => have.labels.includes(label));

@@ -32,6 +32,8 @@ export interface Table {
   actsOnUpdateOf: string[];
   /** Whether COPY does the same as an insert, and no trigger runs before an insert finds that its row exists. */
   isPlain: boolean;
+  /** Whether row-level security applies to the consumer, and the table has no policy for it. */
+  isClosed: boolean;
   /** The columns of each unique index that applies to all rows, and is checked at once. */
   uniqueKeys: string[][];
   /** Changes whenever the rest of this description may have. */
@@ -86,8 +88,11 @@ export const FIX_SETTINGS = {
   text: `select set_config('array_nulls', 'on', true), set_config('xmloption', 'content', true), ${FINDS_OPERATORS}`,
 };
 
+const isClosed = (id: string) => `(row_security_active(${id}) and not exists (
+  select from pg_policy, unnest(polroles) role where polrelid = ${id} and polcmd <> 'r' and (role = 0 or pg_has_role(role, 'usage'))))`;
+
 /** Every change of a row in the catalog gives it another `xmin`. Types and sequences can be renamed without touching the table's rows. */
-const fingerprintOf = (id: string) => `md5(concat(
+const fingerprintOf = (id: string) => `md5(concat(row_security_active(${id}), ${isClosed(id)},
   (select array[oid::text, xmin::text] from pg_class where oid = ${id}),
   array(select concat(xmin, format_type(atttypid, atttypmod), (select xmin from pg_type where oid = atttypid),
                       case when attidentity = 'a' then pg_get_serial_sequence(attrelid::regclass::text, attname) end)
@@ -107,8 +112,8 @@ export const describeTables = (client: pg.Pool | pg.ClientBase, names: readonly 
   rowsOf<Table>(client, {
     name: 'describe_copies',
     text: `
-      select id::int8::float8 as id, ${fingerprintOf('id')} as fingerprint,
-             (select (relkind = 'p' or (relkind = 'r' and not relhassubclass)) and not relhasrules and not relrowsecurity
+      select id::int8::float8 as id, ${fingerprintOf('id')} as fingerprint, ${isClosed('id')} as "isClosed",
+             (select (relkind = 'p' or (relkind = 'r' and not relhassubclass)) and not relhasrules and not row_security_active(id)
                 from pg_class where oid = id)
                and not exists (select from ${withPartitions('id')} p (part) join pg_trigger on tgrelid = part
                                 where not tgisinternal and tgtype & 6 = 6) as "isPlain",

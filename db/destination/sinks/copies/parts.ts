@@ -3,6 +3,7 @@ import { fieldsOf } from '../../../../messages/body.ts';
 import type { AnyKind, Kinds, Row, TableKind } from '../../../../messages/kind.ts';
 import type { Attempt, Message } from '../../../../messages/message.ts';
 import { RowLeftOutError } from '../../../errors.ts';
+import { withoutOutdated } from '../../replaced-keys.ts';
 import { tableOf } from '../table.ts';
 import { type Column, describeTables, FIX_SETTINGS, type Table } from './catalog.ts';
 
@@ -84,12 +85,12 @@ function hasNames(fields: object, names: readonly string[]): boolean {
 
 /** Groups the changes of copies like `changesOf`, and describes their tables. */
 export async function partsOf(client: pg.ClientBase, attempts: readonly Attempt[]): Promise<Part[]> {
-  const changes = changesOf(attempts);
+  const changes = changesOf(await withoutOutdated(client, attempts));
   return changes.length === 0 ? [] : partsIn(await describeTablesOf(client, changes), changes);
 }
 
 export async function describeTablesOf(client: pg.ClientBase, changes: readonly Changes[]): Promise<Table[]> {
-  await client.query(FIX_SETTINGS);
+  await client.query(FIX_SETTINGS.text);
   return describeTables(
     client,
     changes.map(({ kind }) => tableOf(kind)),
@@ -186,8 +187,9 @@ export function withChanges(parts: readonly Part[]): { text: string; values: str
 export const rowsIn = (part: Part, attempts: readonly Attempt[]): Row[] =>
   attempts.map((attempt) => withNamesOf(part, rowOf(attempt) ?? {}));
 
+/** A column that was dropped since may have had the new name. */
 const withNamesOf = ({ renamed }: Part, row: Row): Row =>
-  renamed ? Object.fromEntries(Object.entries(row).map(([name, value]) => [renamed.get(name) ?? name, value])) : row;
+  renamed ? { ...row, ...Object.fromEntries([...renamed].map(([from, to]) => [to, row[from] ?? null])) } : row;
 
 const SUCCESSOR: Column = { ...MISSING, name: 'ingestion.successor' };
 const successorOf = ({ outcome }: Attempt) => (outcome.state === 'deleted' ? outcome.deletion.successor : undefined);

@@ -1,7 +1,7 @@
 import { MAX_BODY_BYTES } from '../../../../messages/body.ts';
 import type { Kinds } from '../../../../messages/kind.ts';
 import type { KeptMessage } from '../../../../messages/message.ts';
-import { hasRow, inTransaction, type Pool, rowsOf } from '../../../pool.ts';
+import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../../pool.ts';
 import { lookAgain } from '../../line/arrivals.ts';
 import {
   BEGINS_CYCLE,
@@ -84,11 +84,47 @@ export const writeAhead = (
     const ids = new Set(messages.map(({ messageId }) => messageId));
     const current = attempts.filter(({ message }) => ids.has(message.messageId));
     await writeCopies(client, current, { kinds, together: { parked } });
-    await client.query(
-      `update ingestion.messages m set ${BEGINS_CYCLE}, revision = m.revision + 1, changed_at = now() where message_id = any ($1::uuid[])`,
-      [[...ids]],
-    );
-    if (messages.some(({ placement }) => placement)) await lookAgain(client, [...ids]);
+    await beginCycles(client, messages);
     await beforeCommit(messages);
     return messages;
   });
+
+async function beginCycles(client: PoolClient, messages: readonly KeptMessage[]): Promise<void> {
+  const ids = messages.map(({ messageId }) => messageId);
+  await client.query(
+    `update ingestion.messages m set ${BEGINS_CYCLE}, revision = m.revision + 1, changed_at = now() where message_id = any ($1::uuid[])`,
+    [ids],
+  );
+  if (messages.some(({ placement }) => placement)) await lookAgain(client, ids);
+}
+
+/** A row that was refused just before a change may only be recorded as dead after it. So those of the next seconds follow once these have passed. */
+const REFUSED_BEFORE_CHANGE = `
+  select message_id
+    from (select kind, max(applied_at) as at from ingestion.descriptions where kind = any ($1) and applied_at is not null group by kind) d,
+         lateral (select message_id from ingestion.messages
+                   where kind = d.kind and state = 'dead' and reason = 'refused_by_endput'
+                     and died_at < case when now() > at + interval '30 s' then at + interval '30 s' else at end offset 0) m
+   limit 200`;
+
+/** Begins a new cycle for some of the dead letters that their table refused before it last followed its source. Otherwise like `writeAhead`. */
+export async function retryRefused(
+  pool: Pool,
+  kinds: readonly string[],
+  beforeCommit: (messages: readonly KeptMessage[]) => Promise<void>,
+): Promise<KeptMessage[]> {
+  if (!(await hasRow(pool, REFUSED_BEFORE_CHANGE, [kinds]))) return [];
+  return inTransaction(pool, async (client) => {
+    const rows = await rowsOf<MessageColumns>(client, {
+      text: `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)}
+              where m.message_id = any (array(${REFUSED_BEFORE_CHANGE})) and m.state = 'dead' for update of m skip locked`,
+      values: [kinds],
+      rowMode: 'array',
+    });
+    const messageOf = messageReader();
+    const messages = rows.map((row) => messageOf(...row));
+    await beginCycles(client, messages);
+    await beforeCommit(messages);
+    return messages;
+  });
+}

@@ -5,6 +5,7 @@ import type { Attempt } from '../../../../messages/message.ts';
 import { CodedError } from '../../../../runtime/logger.ts';
 import { refusalOf, RowLeftOutError } from '../../../errors.ts';
 import { hasRow, rowsOf } from '../../../pool.ts';
+import { findFences, withoutOutdated } from '../../replaced-keys.ts';
 import type { Plan, PlanOptions, Sink } from '../sink.ts';
 import { findTableSteps, tableOf } from '../table.ts';
 import { type Column, describeTables, findUnchanged, FIX_SETTINGS, type Table } from './catalog.ts';
@@ -51,6 +52,19 @@ export const copySink: Sink<TableKind> = {
 const described = new WeakMap<TableKind, Table>();
 
 function planCopies(attempts: readonly Attempt[], options: PlanOptions): Plan {
+  const plan = planCurrent(attempts, options);
+  const fences = findFences(attempts);
+  if (!fences) return plan;
+  return {
+    checks: [fences, ...plan.checks],
+    write: async (client, [fenced, ...found]) =>
+      fenced === 0
+        ? plan.write(client, found)
+        : planCurrent(await withoutOutdated(client, attempts, { settled: true }), options).write(client, []),
+  };
+}
+
+function planCurrent(attempts: readonly Attempt[], options: PlanOptions): Plan {
   const changes = changesOf(attempts);
   const known = changes.flatMap(({ kind }) => described.get(kind) ?? []);
   const areKnown = known.length === changes.length;
@@ -82,6 +96,7 @@ export async function writeCopies(
 async function writeInOrder(client: pg.ClientBase, parts: readonly Part[], options: PlanOptions): Promise<void> {
   const { kinds, together, mayCopy } = options;
   if (parts.length === 0) return;
+  for (const { kind, table } of parts) await refuseClosed(client, kind, table);
   // Parents are stored before their children, and deleted after them.
   const statements = together
     ? [await withNaturalKeys(client, parts, kinds)]
@@ -102,8 +117,9 @@ async function writeInOrder(client: pg.ClientBase, parts: readonly Part[], optio
 
 /** Rejects with the database's error if it would not run the statement that writes a copy. Writes nothing, and fires no trigger. `client` must be in a transaction. */
 export async function probeCopy(client: pg.ClientBase, kind: TableKind, isFollowed = false): Promise<void> {
-  await client.query(FIX_SETTINGS);
+  await client.query(FIX_SETTINGS.text);
   const [table] = (await describeTables(client, [tableOf(kind)])) as [Table];
+  await refuseClosed(client, kind, table);
   // The primary key of the destination stands in for that of the source.
   const primary = table.columns.filter(({ isPrimary }) => isPrimary).map(({ name }) => name);
   const part = emptyPart(kind, table, primary);
@@ -126,6 +142,11 @@ export async function rejectsKey(client: pg.ClientBase, attempt: Attempt): Promi
     if (refusalOf(error) === undefined) throw error;
     return !(error instanceof RowLeftOutError);
   }
+}
+
+/** Row-level security would make deletions miss their rows without an error. This makes PostgreSQL report the missing permission instead. */
+async function refuseClosed(client: pg.ClientBase, kind: TableKind, { isClosed }: Table): Promise<void> {
+  if (isClosed) await client.query(`set local row_security to off; select from ${tableOf(kind)} limit 0`);
 }
 
 /** The result of a statement for each part. */

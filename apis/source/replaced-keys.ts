@@ -1,0 +1,157 @@
+// Notices that the key of a table was replaced. Copies with `create` start over by themselves, and other kinds wait for an operator.
+import { isDeepStrictEqual } from 'node:util';
+import {
+  asArgument,
+  type Attachment,
+  attachmentOf,
+  type Database,
+  findHolder,
+  lostKey,
+  readAttachments,
+} from '../../db/attached/attachments.ts';
+import { attachAgainBriefly, hasPublishedNothing } from '../../db/attached/by-source.ts';
+import { keepKeyShape, type KeyShape, readKeyColumns } from '../../db/attached/key-shape.ts';
+import { isRecordedKey } from '../../db/attached/keys.ts';
+import { isLocked } from '../../db/attached/pages.ts';
+import { askSource } from '../../db/attached/server.ts';
+import type { TableShape } from '../../db/attached/table.ts';
+import { areUnrelated, isString } from '../../db/destination/follow/types.ts';
+import { tableOf } from '../../db/destination/sinks/table.ts';
+import { hasTable } from '../../messages/kind.ts';
+import type { AttachedTable } from '../../messages/source-table.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { reasonOf } from '../../runtime/logger.ts';
+import { type Guard, hasChanged } from './hiding/guard.ts';
+import { isNamed, type Matching } from './matching.ts';
+import { concernsTable, TableTrouble } from './trouble.ts';
+
+type Guarded = Matching & { guard: Guard };
+type KeyColumns = NonNullable<KeyShape['columns']>;
+
+/** Compares the key of a table with the one under which its name was published. Resolves with undefined if it was never attached. */
+export async function compareKey(client: Database, shape: TableShape, entries: readonly AttachedTable[]) {
+  const all = await readAttachments(client);
+  const own = attachmentOf(all, shape);
+  const attachment = own ?? all.find(({ name }) => name === shape.name);
+  if (!attachment?.key) return undefined;
+  const { key, keyShape } = attachment;
+  const columns = await readKeyColumns(client, shape);
+  const known = keyShape?.columns?.map(({ name }) => name) ?? key;
+  // Every message contains the key, whatever the config hides.
+  const exposed = columns.flatMap(({ name }) =>
+    !known.includes(name) && entries.some((one) => mayHide(one, name)) ? name : [],
+  );
+  const isAutomatic = exposed.length === 0 && entries.every(({ kind }) => kind.copying?.create);
+  const hasListedKey = isRecordedKey(shape.columns, shape.key, own ?? { key, keyNumbers: undefined });
+  // An attached table that takes the name of another one brings its own message IDs to that one's copy.
+  const displaced = all.find((one) => one !== attachment && one.name === shape.name && one.stem !== undefined);
+  const isReplaced =
+    (!!displaced && isAutomatic) ||
+    (!hasListedKey && (!!own || !keyShape)) ||
+    (!!keyShape && !isSameKey(keyShape.columns ?? [], columns, isAutomatic));
+  return { attachment, displaced, columns, exposed, isAutomatic, isReplaced, isListed: !!own && hasListedKey };
+}
+
+const mayHide = ({ columns, except, map }: AttachedTable, name: string): boolean =>
+  map !== undefined || except?.includes(name) === true || columns?.includes(name) === false;
+
+/** A column that has taken the name of another one in the same table may or may not have its values. With `isStrict`, it counts as another key. */
+function isSameKey(before: KeyColumns, now: KeyColumns, isStrict: boolean): boolean {
+  const isSame = (old: KeyColumns[number], n: number): boolean => {
+    const column = now[n];
+    if (!column || areUnrelated(old.type, column.type)) return false;
+    if (old.id === column.id) return true;
+    const isSameTable = parseInt(old.id, 10) === parseInt(column.id, 10);
+    return old.name === column.name && isString(old.type) === isString(column.type) && !(isStrict && isSameTable);
+  };
+  return before.length === now.length && before.every(isSame);
+}
+
+/**
+ * Lets a table start over if its key was replaced, and attaches one that has taken the place of a copied table. Resolves with true if the table
+ * has new triggers, and has to be described again. Rejects with a `TableTrouble` if an operator has to act.
+ */
+export async function followKey(
+  client: Database,
+  shape: TableShape,
+  entries: readonly AttachedTable[],
+  matching: Guarded,
+): Promise<boolean> {
+  const { system, claims } = matching;
+  const found = await compareKey(client, shape, entries);
+  if (!found || (found.attachment.source ?? system) !== system) return false;
+  const { attachment, displaced, columns, exposed, isAutomatic, isReplaced, isListed } = found;
+  const { name, stem, source, keyShape } = attachment;
+  if (!isListed) {
+    const holder = await findHolder(client, attachment);
+    // An operator has detached the table, or the attachment has moved on to another entry of the config.
+    if (stem === undefined || name !== shape.name || (holder && holder.name !== name && isNamed(matching, holder.name)))
+      return false;
+  }
+  const isReleased = keyShape ? keyShape.isReleased : source === undefined;
+  if (
+    isReplaced &&
+    !isAutomatic &&
+    !isReleased &&
+    (exposed.length > 0 || !(await hasPublishedNothing(client, attachment)))
+  )
+    throw new TableTrouble('unusable', adviceOf(shape, entries, system, attachment, exposed));
+  if (!isListed) return (isReplaced || isAutomatic) && attachAgain(matching, attachment, isReplaced);
+  if (isReplaced && !claims)
+    throw new TableTrouble(
+      'not_attached',
+      `${name} has a new key. Start its source, which then publishes all rows again`,
+    );
+  if (!claims || keyShape === undefined || (!isReplaced && isDeepStrictEqual(keyShape, { columns }))) return false;
+  // The rebuild retires the messages of the other table, so that has to start over, too.
+  if (isReplaced && displaced) await keepKeyShape(client, displaced, {}, false);
+  await keepKeyShape(client, attachment, { columns }, isReplaced);
+  if (isReplaced)
+    matching.attaching?.logger.warn(
+      { table: name },
+      `all rows of ${name} will be published again, because it has a new key`,
+    );
+  return false;
+}
+
+async function attachAgain({ attaching, guard }: Guarded, attachment: Attachment, startsOver: boolean): Promise<true> {
+  const { name } = attachment;
+  const commands = ['detach', 'attach'].map((verb) => `order-ingestion ${verb} DATABASE_URL ${asArgument(name)}`);
+  const trouble = (why: string) =>
+    new TableTrouble(
+      'not_attached',
+      `${name} or its key was replaced, so it has to be attached again${why}. As its owner, run: ${commands.join(' && ')}`,
+    );
+  if (!attaching) throw trouble(', which a running source does unless MIGRATE is off');
+  // The guard only looks for hidden values in a table that is not attached yet.
+  if ((await askSource(attaching.pool, `select where ${guard.permitOf(name).isCurrent}`)).length === 0)
+    throw hasChanged(name);
+  try {
+    if (await attachAgainBriefly(attaching.pool, attachment, startsOver))
+      attaching.logger.info({ table: name }, `attached ${name} again`);
+    return true;
+  } catch (error) {
+    if (isLocked(error) || !(concernsTable(error) || error instanceof ConfigurationError)) throw error;
+    throw trouble(`, which has failed (${reasonOf(error)})`);
+  }
+}
+
+function adviceOf(
+  shape: TableShape,
+  entries: readonly AttachedTable[],
+  system: string,
+  attachment: Attachment,
+  exposed: readonly string[],
+): string {
+  const steps = entries.flatMap(({ kind }) => {
+    if (!kind.copying || !hasTable(kind)) return `remove what kind ${kind.name} has stored`;
+    return kind.copying.create ? [] : `empty ${tableOf(kind)} in the destination and give it that key`;
+  });
+  const { key } = attachment;
+  return (
+    `${lostKey(shape, { ...attachment, key: attachment.keyShape?.columns?.map(({ name }) => name) ?? key })}. Restore it. ` +
+    `Or, to start over with the key (${shape.key.map(({ name, type }) => `${name} ${type}`).join(', ')})` +
+    (exposed.length > 0 ? `, which publishes ${exposed.join(', ')} despite columns, except and map` : '') +
+    `, ${['let the consumers catch up', ...steps].join(', ')}, and run: order-ingestion retire ${system} ${asArgument(shape.name)}`
+  );
+}
