@@ -14,6 +14,7 @@ const SLOW = [
   'test/{erasure,large-rows,overview,prefix,retention,stale-rows}.integration.test.ts',
   'apis/{source/trouble,web/balance/balance,web/dead-letters/worker,web/totals/totals}.integration.test.ts',
   '{consumer/connections,consumer/descriptions,consumer/line/pump,consumer/other-kinds,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
+  'db/destination/follow/{keys,types}.integration.test.ts',
   // They try long random sequences.
   '{apis/web/any-request,db/attached/attached,test/search-index}.integration.test.ts',
 ];

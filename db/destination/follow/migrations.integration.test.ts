@@ -56,6 +56,9 @@ test('without create, drift names what the copy lacks, and statements that add i
   expect(ofList?.reason).toContain('not copied: extra.');
   await copy.destination.query(ofTable?.reason.split('or run: ')[1] ?? '');
   expect(await drift()).toEqual([ofList]);
+  await copy.destination.query('drop table t; drop type mood');
+  await copy.destination.query((await drift())[0]?.reason.split('or run: ')[1] ?? '');
+  expect(await drift()).toEqual([ofList]);
 });
 
 test('messages with the previous name of a key still change their rows', async () => {
