@@ -36,12 +36,7 @@ export async function compareKey(client: Database, shape: TableShape, entries: r
   if (!attachment?.key) return undefined;
   const { key, keyShape } = attachment;
   const columns = await readKeyColumns(client, shape);
-  const known = keyShape?.columns?.map(({ name }) => name) ?? key;
-  // Every message contains the key, whatever the config hides.
-  const exposed = columns.flatMap(({ name }) =>
-    !known.includes(name) && entries.some((one) => mayHide(one, name)) ? name : [],
-  );
-  const isAutomatic = exposed.length === 0 && entries.every(({ kind }) => kind.copying?.create);
+  const isAutomatic = entries.every(({ kind }) => kind.copying?.create);
   const hasListedKey = isRecordedKey(shape.columns, shape.key, own ?? { key, keyNumbers: undefined });
   // An attached table that takes the name of another one brings its own message IDs to that one's copy.
   const displaced = all.find((one) => one !== attachment && one.name === shape.name && one.stem !== undefined);
@@ -49,11 +44,8 @@ export async function compareKey(client: Database, shape: TableShape, entries: r
     (!!displaced && isAutomatic) ||
     (!hasListedKey && (!!own || !keyShape)) ||
     (!!keyShape && !isSameKey(keyShape.columns ?? [], columns, isAutomatic));
-  return { attachment, displaced, columns, exposed, isAutomatic, isReplaced, isListed: !!own && hasListedKey };
+  return { attachment, displaced, columns, isAutomatic, isReplaced, isListed: !!own && hasListedKey };
 }
-
-const mayHide = ({ columns, except, map }: AttachedTable, name: string): boolean =>
-  map !== undefined || except?.includes(name) === true || columns?.includes(name) === false;
 
 /** A column that has taken the name of another one in the same table may or may not have its values. With `isStrict`, it counts as another key. */
 function isSameKey(before: KeyColumns, now: KeyColumns, isStrict: boolean): boolean {
@@ -80,7 +72,7 @@ export async function followKey(
   const { system, claims } = matching;
   const found = await compareKey(client, shape, entries);
   if (!found || (found.attachment.source ?? system) !== system) return false;
-  const { attachment, displaced, columns, exposed, isAutomatic, isReplaced, isListed } = found;
+  const { attachment, displaced, columns, isAutomatic, isReplaced, isListed } = found;
   const { name, stem, source, keyShape } = attachment;
   if (!isListed) {
     const holder = await findHolder(client, attachment);
@@ -89,13 +81,8 @@ export async function followKey(
       return false;
   }
   const isReleased = keyShape ? keyShape.isReleased : source === undefined;
-  if (
-    isReplaced &&
-    !isAutomatic &&
-    !isReleased &&
-    (exposed.length > 0 || !(await hasPublishedNothing(client, attachment)))
-  )
-    throw new TableTrouble('unusable', adviceOf(shape, entries, system, attachment, exposed));
+  if (isReplaced && !isAutomatic && !isReleased && !(await hasPublishedNothing(client, attachment)))
+    throw new TableTrouble('unusable', adviceOf(shape, entries, system, attachment));
   if (!isListed) return (isReplaced || isAutomatic) && attachAgain(matching, attachment, isReplaced);
   if (isReplaced && !claims)
     throw new TableTrouble(
@@ -141,7 +128,6 @@ function adviceOf(
   entries: readonly AttachedTable[],
   system: string,
   attachment: Attachment,
-  exposed: readonly string[],
 ): string {
   const steps = entries.flatMap(({ kind }) => {
     if (!kind.copying || !hasTable(kind)) return `remove what kind ${kind.name} has stored`;
@@ -151,7 +137,6 @@ function adviceOf(
   return (
     `${lostKey(shape, { ...attachment, key: attachment.keyShape?.columns?.map(({ name }) => name) ?? key })}. Restore it. ` +
     `Or, to start over with the key (${shape.key.map(({ name, type }) => `${name} ${type}`).join(', ')})` +
-    (exposed.length > 0 ? `, which publishes ${exposed.join(', ')} despite columns, except and map` : '') +
     `, ${['let the consumers catch up', ...steps].join(', ')}, and run: order-ingestion retire ${system} ${asArgument(shape.name)}`
   );
 }

@@ -115,18 +115,19 @@ test('the advice works for handlers and for copies without create', async () => 
   expect(seen).toHaveLength(9);
 });
 
-test('a hidden column does not become the key without an operator', async () => {
-  const tables = { t: { kind: copyOf({ create: true, columns: ['v'] }) } };
-  const copy = await open(TABLE);
-  await copy.startConsumer(tables);
-  await copy.startSource(tables);
-  await copy.isBalanced(tables, 3);
-  await copy.source.query(rekey('a'));
-  const advice = await copy.adviceAfter('which publishes a despite');
-  await expect(copy.destination.query('select a from t')).rejects.toThrow('does not exist');
-  await copy.runCommands(advice, tables);
-  await copy.isBalanced(tables, 3);
-});
+test.for<NonNullable<Parameters<typeof copyOf>[0]>>([{ columns: ['v'] }, { map: (row) => ({ ...row, a: '0' }) }])(
+  'a column that %o hides does not become the key',
+  async (options) => {
+    const tables = { t: { kind: copyOf({ create: true, ...options }) } };
+    const copy = await open(TABLE);
+    await copy.startConsumer(tables);
+    await copy.startSource(tables);
+    await copy.isBalanced(tables, 3);
+    await copy.source.query(rekey('a'));
+    await copy.adviceAfter('has become part of the key');
+    expect(await rowsOf(copy.destination, `select from ingestion.messages where row_key ~ '"a"'`)).toEqual([]);
+  },
+);
 
 test('the advice works with MIGRATE=off, for a restored source, for a foreign key, and for a dropped copy', async () => {
   const tables = created('t');
