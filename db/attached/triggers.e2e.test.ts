@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { rowsOf } from '../pool.ts';
+import { planDetach } from './detach.ts';
 import { createApplication, useServer } from './guest.fixture.ts';
+import { runPlan } from './steps.ts';
 
 useServer();
 
@@ -42,6 +44,20 @@ test('the owner can create a partition, and attach one that has our triggers', a
     create table made partition of t for values in (1); alter table t attach partition loaded for values in (2);
     alter table t attach partition nested for values in (3); insert into t values (1), (2), (3)`);
   expect(await take('t')).toEqual(['1: 1', '2: 1', '3: 1']);
+});
+
+test('a partition that is created while its table is detached keeps no trigger', async () => {
+  const { app, clerk, attach, untilWaiting } = await createApplication(
+    'create table t (id int primary key) partition by list (id)',
+  );
+  await attach('t');
+  const steps = await planDetach(clerk, ['t']);
+  await app.query('begin; create table made partition of t default');
+  const detaching = runPlan(clerk, steps);
+  await untilWaiting('t');
+  await app.query('commit');
+  await detaching;
+  expect(await rowsOf(app, 'select tgname from pg_trigger')).toEqual([]);
 });
 
 test.each([

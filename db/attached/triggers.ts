@@ -282,8 +282,22 @@ function dropSql(stem: Stem, functions: readonly string[], table: Holder | undef
   if (!table) return drop;
   if (!table.isPartitioned) return drop + giveWay(table.name, true);
   // Writers lock the table before its partitions. In the opposite order, we would hardly ever get all of them.
-  return ifPermitted(`lock table only ${table.name};`) + giveWay(table.name, true) + drop;
+  return (
+    ifPermitted(`lock table only ${table.name};`) + giveWay(table.name, true) + NOTE_FUNCTIONS + drop + REFUSE_ORPHANS
+  );
 }
+
+/** DROP finds the triggers before it has their locks. A partition that is created in between would keep triggers that make each write fail. */
+const REFUSE_ORPHANS = `do $$
+begin
+  if exists (select from pg_trigger where tgname ~ '^ingestion_' and not exists (select from pg_proc where oid = tgfoid)
+                and tgfoid = any (current_setting('ingestion.functions')::oid[])) then
+    raise lock_not_available using message = 'the table has just got another partition. Try again';
+  end if;
+end
+$$;
+`;
+const NOTE_FUNCTIONS = `select set_config('ingestion.functions', array(select oid from pg_proc where proname ~ '^note_')::text, true) is null;`;
 
 /** Release 1.2.0 noted changed keys with a fifth trigger. */
 export const hasMoveTrigger = (table: TableShape): string =>
