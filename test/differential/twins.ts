@@ -1,0 +1,115 @@
+// Two equal databases of an application. One of them is copied by a source, a consumer and a web process that run in the test worker.
+import pg from 'pg';
+import { pino } from 'pino';
+import { expect, onTestFinished } from 'vitest';
+import { copyOf, defineConfig, startConsumer, startSource, startWeb } from '../../index.ts';
+import { freePorts } from '../../local/services/ports.ts';
+import { createClosers } from '../../runtime/lifecycle.ts';
+import { createDatabase } from '../harness/databases.ts';
+import { privatePostgres } from '../harness/private-services.ts';
+import { OPERATOR, PASSWORD, SIGNING_SECRET } from '../harness/secret.ts';
+import { createVhost, drain, installedBroker, withChannel } from '../harness/vhosts.ts';
+
+/** The application, the source and the administrator are different roles, as the manual recommends. */
+const ROLES = `set role postgres; create role app login password '${PASSWORD}'; create role copier login password '${PASSWORD}'`;
+const GRANTS = `alter default privileges grant select, trigger on tables to copier; alter default privileges grant usage on schemas to copier`;
+
+/** What the application sees of a statement. Which row causes an error can depend on their physical order, so quoted values are left out. */
+const outcomeOf = (client: pg.Client, text: string): Promise<object> =>
+  client.query({ text, types: { getTypeParser: () => String } }).then(
+    (results) =>
+      [results]
+        .flat()
+        .map(({ command, rowCount, rows }) => [command, rowCount, rows.map((row) => JSON.stringify(row)).sort()]),
+    (error: unknown) => {
+      if (!(error instanceof pg.DatabaseError)) throw error;
+      return { code: error.code, message: error.message.replace(/: ".*/s, '') };
+    },
+  );
+
+/** `note` gets each statement, and the warnings of the services. Everything is removed after the test. */
+export async function createTwins(note: (line: string) => void) {
+  const logger = pino(
+    { level: 'warn', base: null, timestamp: false },
+    { write: (line) => note(`-- ${line.slice(0, 700).trim()}`) },
+  );
+  const closers = createClosers(logger);
+  onTestFinished(() => closers.closeAll());
+  const [server, vhost, destination, [port = 0]] = await Promise.all([
+    privatePostgres([], ['postgres']),
+    createVhost(installedBroker()),
+    createDatabase(),
+    freePorts(1),
+  ]);
+  closers.push('stores', async () => void (await Promise.all([server.remove(), vhost.delete(), destination.drop()])));
+  const urlOf = (database: string, username: string) => Object.assign(new URL(server.url(database)), { username }).href;
+  async function connect(connectionString: string) {
+    const client = new pg.Client({ connectionString });
+    await client.connect();
+    closers.push('client', () => client.end());
+    return client;
+  }
+  const admin = await connect(server.url('postgres'));
+  await admin.query(ROLES);
+  for (const name of ['plain', 'attached']) await admin.query(`create database ${name} owner app`);
+  await admin.query('grant create on database attached to copier');
+  const [plain, attached] = await Promise.all([connect(urlOf('plain', 'app')), connect(urlOf('attached', 'app'))]);
+  await attached.query(GRANTS);
+
+  const copy = () => ({
+    kind: copyOf({ create: true, record: 'failures', except: ['password'] }),
+    deletes: 'follow' as const,
+  });
+  const tables = { 'public.*': copy(), 'archive.*': copy() };
+  const allow: string[] = [];
+  const config = () =>
+    defineConfig({
+      sources: { app: { url: urlOf('attached', 'copier'), port, newSecrets: 'wait', allow: [...allow], tables } },
+    });
+  const env = {
+    RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl,
+    ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: destination.url },
+    ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password, RETRY_TRANSPORT: 'ttl' },
+    ...{ CONSUMER_HTTP_PORT: '0', WEB_HTTP_PORT: '0', SOURCE_API_URLS: `app=http://127.0.0.1:${port}` },
+  };
+  const consumer = await startConsumer(config(), { env, logger });
+  closers.push('consumer', () => consumer.stop());
+  const web = await startWeb(config(), { env, logger });
+  closers.push('web process', () => web.stop());
+  await withChannel(vhost.url, async (channel) => {
+    await channel.assertQueue('tap');
+    await channel.bindQueue('tap', 'orders', 'lane_copies');
+  });
+  let source: Awaited<ReturnType<typeof startSource>> | undefined;
+  closers.push('source', async () => source?.stop());
+
+  return {
+    ...{ plain, attached, web, destination: await connect(destination.url) },
+    /** Runs a statement in both databases, expects the same outcome, and resolves with whether it has succeeded. */
+    async run(text: string): Promise<boolean> {
+      const [expected, actual] = await Promise.all([outcomeOf(plain, text), outcomeOf(attached, text)]);
+      note(`${text.replaceAll(/\s+/g, ' ')};${'message' in expected ? ` -- fails: ${String(expected.message)}` : ''}`);
+      expect(actual, text).toEqual(expected);
+      return Array.isArray(expected);
+    },
+    /** Without `bypassrls`, tables with row-level security stop. */
+    async setSource({ isRunning, seesAllRows }: { isRunning: boolean; seesAllRows: boolean }) {
+      note(`-- source: ${JSON.stringify({ isRunning, seesAllRows })}`);
+      await admin.query(`alter role copier ${seesAllRows ? '' : 'no'}bypassrls`);
+      if (!isRunning) await source?.stop();
+      source = isRunning ? (source ?? (await startSource(config(), 'app', { env, logger }))) : undefined;
+    },
+    /** The texts for the option `allow` that the reasons of stopped tables quote. */
+    async readDoubts(): Promise<string[]> {
+      const state = await (await fetch(`http://127.0.0.1:${port}/v0/process`)).text();
+      return [...state.matchAll(/add '([\w.]+ from .+?)' to the option allow/g)].flatMap(([, all = '']) =>
+        all.split("', '"),
+      );
+    },
+    /** Takes effect when the source is started again. */
+    allow: (text: string) => allow.push(text),
+    /** The bodies that have reached the broker since the last call. */
+    takePublished: async () => (await drain(vhost.url, 'tap')).map(({ content }) => content.toString()),
+  };
+}
+export type Twins = Awaited<ReturnType<typeof createTwins>>;
