@@ -133,7 +133,7 @@ async function detachOutdated(survey: Survey): Promise<boolean> {
     if (stem === undefined || !key || (source ?? system) !== system || !isMatched(survey, name)) continue;
     const holder = holderOf(survey, attachment);
     if (holder && (holder.name === name || takesMessagesAlong(survey, holder.name))) continue;
-    const isUnused = source === undefined || (await hasPublishedNothing(client, attachment));
+    const isUnused = source === undefined || (await leavesNothing(survey, attachment));
     try {
       if (!(await detachBriefly(attaching.pool, attachment, holder?.name))) continue;
     } catch (error) {
@@ -147,6 +147,18 @@ async function detachOutdated(survey: Survey): Promise<boolean> {
   }
   return isChanged;
 }
+
+/** Whether the books can forget a table that is gone. The copy of an empty one may still have rows, for example those of a dropped partition. */
+async function leavesNothing(survey: Survey, attachment: Attachment): Promise<boolean> {
+  return !staysAsCopy(survey, attachment.name) && hasPublishedNothing(survey.client, attachment);
+}
+
+const matchedKindsOf = (survey: Survey, table: string) =>
+  tablesOf(survey, [table]).flatMap(({ kind, pattern }) => (pattern === undefined ? [] : kind));
+
+/** The suffix shows that another table has taken its name, and with it its kind. */
+const staysAsCopy = (survey: Survey, table: string): boolean =>
+  matchedKindsOf(survey, table).every(({ copying }) => copying) && !/~[\da-f]{8}$/.test(table);
 
 /** A table that gets a name from the config keeps its attachment, unless it takes the place of a copied table, whose messages it continues. */
 function takesMessagesAlong(survey: Survey, name: string): boolean {
@@ -206,7 +218,7 @@ async function prepare(survey: Survey, table: ListedTable): Promise<void> {
 
 /** Finds the matched tables that the source has published, and that no longer exist. */
 async function findGone(survey: Survey): Promise<(DroppedTable | StoppedTable)[]> {
-  const { system, listed, attachments, client } = survey;
+  const { system, listed, attachments } = survey;
   const names = new Set(listed.map(({ name }) => name));
   const gone: (DroppedTable | StoppedTable)[] = [];
   for (const attachment of attachments) {
@@ -214,11 +226,8 @@ async function findGone(survey: Survey): Promise<(DroppedTable | StoppedTable)[]
     if (source !== system || names.has(table) || !isMatched(survey, table)) continue;
     // A table that the config names exactly takes its messages along.
     const holder = holderOf(survey, attachment);
-    if ((holder && isNamed(survey, holder.name)) || (await hasPublishedNothing(client, attachment))) continue;
-    const kinds = tablesOf(survey, [table]).flatMap(({ kind, pattern }) => (pattern === undefined ? [] : kind));
-    // The suffix shows that another table has taken its name, and with it its kind.
-    if (kinds.every(({ copying }) => copying) && !/~[\da-f]{8}$/.test(table))
-      gone.push({ table, kinds: kinds.map(({ name }) => name) });
+    if ((holder && isNamed(survey, holder.name)) || (await leavesNothing(survey, attachment))) continue;
+    if (staysAsCopy(survey, table)) gone.push({ table, kinds: matchedKindsOf(survey, table).map(({ name }) => name) });
     else
       gone.push({
         ...{ table, problem: 'unusable' },

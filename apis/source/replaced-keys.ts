@@ -43,18 +43,22 @@ export async function compareKey(client: Database, shape: TableShape, entries: r
   const isReplaced =
     (!!displaced && isAutomatic) ||
     (!hasListedKey && (!!own || !keyShape)) ||
-    (!!keyShape && !isSameKey(keyShape.columns ?? [], columns, isAutomatic));
+    (!!keyShape && !isSameKey(keyShape, columns, isAutomatic));
   return { attachment, displaced, columns, isAutomatic, isReplaced, isListed: !!own && hasListedKey };
 }
 
 /** A column that has taken the name of another one in the same table may or may not have its values. With `isStrict`, it counts as another key. */
-function isSameKey(before: KeyColumns, now: KeyColumns, isStrict: boolean): boolean {
+function isSameKey({ columns: before = [], wasRenamed }: KeyShape, now: KeyColumns, isStrict: boolean): boolean {
   const isSame = (old: KeyColumns[number], n: number): boolean => {
     const column = now[n];
     if (!column || areUnrelated(old.type, column.type)) return false;
     if (old.id === column.id) return true;
     const isSameTable = parseInt(old.id, 10) === parseInt(column.id, 10);
-    return old.name === column.name && isString(old.type) === isString(column.type) && !(isStrict && isSameTable);
+    return (
+      old.name === column.name &&
+      isString(old.type) === isString(column.type) &&
+      !(isStrict && (isSameTable || wasRenamed))
+    );
   };
   return before.length === now.length && before.every(isSame);
 }
@@ -89,10 +93,13 @@ export async function followKey(
       'not_attached',
       `${name} has a new key. Start its source, which then publishes all rows again`,
     );
-  if (!claims || keyShape === undefined || (!isReplaced && isDeepStrictEqual(keyShape, { columns }))) return false;
+  const wasRenamed =
+    !isReplaced && (keyShape?.wasRenamed ?? keyShape?.columns?.some((one, n) => one.name !== columns[n]?.name));
+  const now: KeyShape = { columns, ...(wasRenamed && { wasRenamed }) };
+  if (!claims || keyShape === undefined || (!isReplaced && isDeepStrictEqual(keyShape, now))) return false;
   // The rebuild retires the messages of the other table, so that has to start over, too.
   if (isReplaced && displaced) await keepKeyShape(client, displaced, {}, false);
-  await keepKeyShape(client, attachment, { columns }, isReplaced);
+  await keepKeyShape(client, attachment, now, isReplaced);
   if (isReplaced)
     matching.attaching?.logger.warn(
       { table: name },

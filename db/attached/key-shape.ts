@@ -12,6 +12,8 @@ export interface KeyShape {
   columns?: readonly (Field & { id: string })[];
   /** The table may start over without an operator, for example because its messages have been retired. */
   isReleased?: true;
+  /** A column of the key has been renamed. A copy can only follow that with a description of the same table, which it may have missed. */
+  wasRenamed?: true;
 }
 
 export async function readKeyColumns(client: Database, { name, key }: TableShape) {

@@ -37,9 +37,7 @@ export const readTables = (client: pg.ClientBase): Promise<Table[]> =>
 
 /** Reads the rows of a table as sorted texts. A copy may have wider types, so built-in ones are cast to those of the `columns`. */
 export async function readRows(client: pg.ClientBase, table: string, columns: readonly Column[]): Promise<string[]> {
-  const values = columns.map(({ name, type, isBuiltIn }) =>
-    isBuiltIn ? `${name}::text::${type}::text` : `${name}::text`,
-  );
+  const values = columns.map(({ name, type, isBuiltIn }) => (isBuiltIn ? `${name}::${type}::text` : `${name}::text`));
   const rows = await rowsOf<{ text: string }>(client, `select row(${values.join()})::text as text from ${table}`);
   return rows.map(({ text }) => text).sort();
 }

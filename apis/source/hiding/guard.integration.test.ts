@@ -57,6 +57,11 @@ const CASES: Record<string, Case> = {
     `insert into parts values (2, '', 'SECRET'); alter table parts detach partition part`,
     'part',
   ],
+  detached_reused: [
+    { ...NONE, 'part*': EXCEPT.t },
+    `insert into parts values (2, '', 'SECRET'); alter table parts detach partition part; ${REUSE.replaceAll(' t ', ' part ')}`,
+    'part',
+  ],
 
   added: [EXCEPT, 'alter table t add bio text, add ssn_checked_at date; alter table t rename note to remark'],
   widened: [EXCEPT, 'alter table t drop note, add bio text'],

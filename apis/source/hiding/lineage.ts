@@ -45,13 +45,23 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
       before.tables.find((one) => one.name === name);
     const earlier =
       !old && attached?.epoch === catalog.epoch ? attached.tables.find((one) => one.id === id) : undefined;
+    // The inventory has no columns for a partition. Once it is detached, it is compared with its former parent, whose numbers may differ.
+    const parent = found.isPartition
+      ? undefined
+      : old?.ancestors?.map((one) => byId.get(one)).find((one) => one?.columns.length);
+    const wasPartition = parent !== undefined && old?.columns.length === 0;
     const table: KnownTable = {
       ...old,
       id,
       name,
       stem,
       ancestors,
-      ...traceColumns(found, old ?? earlier, Boolean(same ?? earlier), tracing),
+      ...traceColumns(
+        found,
+        wasPartition ? parent : (old ?? earlier),
+        !wasPartition && Boolean(same ?? earlier),
+        tracing,
+      ),
     };
     if (old?.name !== name || (old.ancestors?.length && ancestors.length === 0)) {
       table.addedAt = found.isPartition ? undefined : now;
