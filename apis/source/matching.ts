@@ -206,7 +206,8 @@ async function prepare(survey: Survey, table: ListedTable): Promise<void> {
         (owner === system ? '' : ` --source ${system}`),
     );
   try {
-    if (await attachBriefly(attaching.pool, name)) attaching.logger.info({ table: name }, `attached ${name}`);
+    if (await attachBriefly(attaching.pool, name, previous?.source))
+      attaching.logger.info({ table: name }, `attached ${name}`);
   } catch (error) {
     if (isLocked(error) || !(concernsTable(error) || error instanceof ConfigurationError)) throw error;
     throw new TableTrouble(

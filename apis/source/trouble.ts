@@ -1,5 +1,6 @@
 import type pg from 'pg';
 import { type Definition, missingTriggers, readAccess } from '../../db/attached/definitions.ts';
+import { hasPolicy } from '../../db/attached/listing.ts';
 import { OUTBOX } from '../../db/attached/outbox.ts';
 import { FilterError, isLocked, TableChangedError } from '../../db/attached/pages.ts';
 import type { TableShape } from '../../db/attached/table.ts';
@@ -75,12 +76,8 @@ export async function explain(client: Pool | pg.ClientBase, table: string, error
   const cause = reasonOf(error instanceof Error && error.cause ? error.cause : error);
   if (!isDatabaseError(error, 'insufficient_privilege'))
     return stopped('failed', `Publishing ${table} fails: ${cause}. Correct this in the source database`);
-  const { user, mayRead, hasPolicy } = await readAccess(client, table);
-  if (mayRead && hasPolicy)
-    return stopped(
-      'policy',
-      `Row-level security could hide rows of ${table} from user ${user}. Run: alter role ${user} bypassrls, or alter table ${table} disable row level security`,
-    );
+  const { user, mayRead, hasPolicy: isRestricted } = await readAccess(client, table);
+  if (mayRead && isRestricted) return stopped('policy', hasPolicy(table, user));
   const grants =
     mayRead || table === OUTBOX || /schema ingestion/.test(cause)
       ? `grant usage on schema ingestion to ${user}; grant select, insert, update, delete on all tables in schema ingestion to ${user}; ` +

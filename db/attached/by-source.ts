@@ -1,5 +1,6 @@
 // A running source attaches and detaches the tables that its patterns match. It hardly waits for a lock, and tries again later instead.
 import { isDeepStrictEqual } from 'node:util';
+import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { hasRow, type Pool, type PoolClient, withClient } from '../pool.ts';
 import { planTables } from './attach.ts';
@@ -30,13 +31,19 @@ export const runBriefly = (pool: Pool, plan: (client: PoolClient) => Promise<Ste
     }),
   );
 
-/** Attaches a table, unless it has our triggers. Rejects with an error for which `isLocked` is true if the table is busy. */
-export const attachBriefly = (pool: Pool, name: string): Promise<boolean> =>
+/**
+ * Attaches a table, unless it has our triggers. Its name stays with the `source` whose books count its earlier messages. Rejects with an error for
+ * which `isLocked` is true if the table is busy.
+ */
+export const attachBriefly = (pool: Pool, name: string, source: string | undefined): Promise<boolean> =>
   runBriefly(pool, async (client) => {
     const table = await describeTable(client, name);
     if (table.triggers.length > 0) return [];
     await refusePublications(client);
-    return planTables(client, [table]);
+    const steps = await planTables(client, [table]);
+    if (source === undefined) return steps;
+    const claim = `update ingestion.attached_tables set source = ${pg.escapeLiteral(source)} where name = ${pg.escapeLiteral(name)};`;
+    return steps.map((step) => (step === steps.at(-1) ? { ...step, sql: step.sql + claim } : step));
   });
 
 /**
@@ -61,7 +68,10 @@ async function refusePublications(client: PoolClient): Promise<void> {
 const isUnchanged = async (client: Database, attachment: Attachment): Promise<boolean> =>
   (await readAttachments(client)).some((one) => isDeepStrictEqual(one, attachment));
 
-/** Removes an attachment, unless it has changed since it was read, or its triggers are no longer on the table `expected`. A table that has become a partition counts as gone. */
+/**
+ * Removes an attachment, unless it has changed since it was read, or its triggers are no longer on the table `expected`. A table that has become
+ * a partition counts as gone.
+ */
 export const detachBriefly = (pool: Pool, attachment: Attachment, expected: string | undefined): Promise<boolean> =>
   runBriefly(pool, async (client) => {
     const isSame = await isUnchanged(client, attachment);

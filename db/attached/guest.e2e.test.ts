@@ -1,5 +1,6 @@
 import pg from 'pg';
 import { expect, test } from 'vitest';
+import { PASSWORD } from '../../test/harness/secret.ts';
 import { planAttach, planGrants } from './attach.ts';
 import { planDetach, warnOfWaitingChanges } from './detach.ts';
 import { createApplication, useServer } from './guest.fixture.ts';
@@ -262,4 +263,19 @@ test('a renamed table keeps its namespace and its changes, even if a new table t
   expect(await namespaces()).toMatchObject({ 'archive.u': namespace });
   await app.query('insert into t values (4); insert into archive.u values (5)');
   expect([await take('t'), await take('archive.u')]).toEqual([['4: 1'], ['5: 1']]);
+});
+
+test('both remedies for row-level security let the source read the table, and a new role leaves the policies in force', async () => {
+  const { admin, app, as } = await createApplication(
+    'create table t (id int primary key); insert into t values (1); alter table t enable row level security, force row level security',
+  );
+  const [table] = await listTables(app);
+  const [, alter = '', create = ''] = /run: (.*?)\. .*: (.*)/.exec(table?.obstacle?.reason ?? '') ?? [];
+  await admin.query(create.replace('PASSWORD', PASSWORD));
+  const copier = await as('copier');
+  expect(await listTables(copier)).toMatchObject([{ obstacle: undefined }]);
+  expect([(await copier.query('table t')).rowCount, (await app.query('table t')).rowCount]).toEqual([1, 0]);
+  await admin.query(alter);
+  expect(await listTables(app)).toMatchObject([{ obstacle: undefined }]);
+  await admin.query('alter role app nobypassrls');
 });

@@ -110,4 +110,5 @@ export const hasHeirs = (table: string): string =>
   `Other tables inherit from ${table}, and neither its primary key nor its triggers cover their rows. Attach those tables instead`;
 
 export const hasPolicy = (table: string, user: string): string =>
-  `Row-level security could hide rows of ${table} from user ${user}. Run: alter role ${user} bypassrls, or alter table ${table} disable row level security`;
+  `Row-level security could hide rows of ${table} from user ${user}. If only the source uses this role, run: alter role ${user} bypassrls. ` +
+  `That lifts all policies for the role, so otherwise give the source a new one: create role copier login bypassrls in role ${user} password 'PASSWORD'`;

@@ -39,7 +39,7 @@ const TIMES = {
   /** The pause between two searches for dead letters that a newer source can heal. */
   healing: 5 * 60_000,
 };
-const REST = 20;
+const REST = 50;
 /** The most rows in a request to a source. */
 const AT_ONCE = 1_000;
 
