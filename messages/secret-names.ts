@@ -1,7 +1,7 @@
 // Guesses what a column or a table contains from its name.
 
 const SECRET =
-  /(^|_)((passw(or)?d|pwd|passphrase|secret|token|salt|t?otp|credential|(api|private|secret|access|encryption|signing)_?key|(backup|recovery)_code)s?)(_(hash|hashed|digest|encrypted|enc|ciphertext|pem))?$/;
+  /(^|_)((passw(or)?d|pwd?|jwt|cvv|cvc|(credit_?)?card_?number|(t?otp|mfa)_?seed|(access|refresh|auth|api|session|client)(token|secret)|passphrase|secret|token|salt|t?otp|credential|(api|private|secret|access|encryption|signing|session)_?key|(backup|recovery)_code)s?)(_?(hash|hashed|digest|encrypted|enc|ciphertext|pem))?$/;
 
 /** The words with which migrations name a second version of something. */
 const VERSION = /^(old|new|tmp|temp|legacy|prev|previous|orig|original|backup|bak|copy|v?\d*)$/;

@@ -117,7 +117,7 @@ async function attachAgain({ attaching, guard }: Guarded, attachment: Attachment
       `${name} or its key was replaced, so it has to be attached again${why}. As its owner, run: ${commands.join(' && ')}`,
     );
   if (!attaching) throw trouble(', which a running source does unless MIGRATE is off');
-  // The guard only looks for hidden values in a table that is not attached yet.
+  // The guard has to see a replaced table before it is attached, or it would not look for hidden values in it.
   if ((await askSource(attaching.pool, `select where ${guard.permitOf(name).isCurrent}`)).length === 0)
     throw hasChanged(name);
   try {

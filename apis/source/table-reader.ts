@@ -21,8 +21,12 @@ export function createTableReader(
   { pool, pageSize }: Pick<SourceContext, 'pool' | 'pageSize'>,
   { retry, logger }: Reading,
 ) {
-  async function readPage({ shape }: PublishedTable, read: (limit: number) => Promise<Page>): Promise<PageWithReruns> {
+  async function readPage(
+    { shape, terms }: PublishedTable,
+    read: (limit: number) => Promise<Page>,
+  ): Promise<PageWithReruns> {
     const page = await retry(() => read(pageSize));
+    terms?.checkPage(shape, page);
     return { ...page, rerunsOfRows: await retry(() => findReruns(pool, shape, page)) };
   }
 
@@ -89,7 +93,7 @@ export function createTableReader(
         break;
       }
       const read = (from: typeof after) =>
-        readPage(table, (limit) => readRows(pool, { ...now, targets }, { after: from, limit }));
+        readPage(now, (limit) => readRows(pool, { ...now, targets }, { after: from, limit }));
       const page = await (ahead?.of === now ? ahead.page : read(after));
       if (page.rows.length > 0) {
         after = [...(page.rows.at(-1)?.key ?? [])];

@@ -30,7 +30,7 @@ export interface PublishedTable extends Publishable {
   /** It was read before the shape, so a migration in between counts as a change the next time. */
   definition: Definition;
   /** The terms under which it was opened. Undefined for the table of a plugin. */
-  terms?: { permit: Permit; database: string; noteCopy: Guard['noteCopy'] };
+  terms?: { permit: Permit; database: string } & Pick<Guard, 'noteCopy' | 'checkPage'>;
 }
 
 /** The tables of a source. Trouble with one of them does not affect the others. */
@@ -89,7 +89,12 @@ export async function openTables(
         client,
         { table, types, describe: describeAttached, follow, check, command },
         async (shape, { namespace, keySince }, definition) => {
-          const terms = { permit: guard.permitOf(shape.name), database, noteCopy: guard.noteCopy };
+          const terms = {
+            permit: guard.permitOf(shape.name),
+            database,
+            noteCopy: guard.noteCopy,
+            checkPage: guard.checkPage,
+          };
           return {
             ...(await openTargets(
               client,

@@ -184,7 +184,9 @@ export function watchTables(options: Options) {
       const { tables, isOutboxOpen } = await open();
       const now = tables.find(({ shape }) => shape.name === table);
       // If the table is stopped now, or has changed, that explains the error. So does a lock that has ended.
-      const isSame = used ? isDeepStrictEqual(now?.definition, used.definition) : isOutboxOpen;
+      const isSame = used
+        ? isDeepStrictEqual([now?.definition, now?.terms?.permit], [used.definition, used.terms?.permit])
+        : isOutboxOpen;
       if (!isSame || isLocked(error)) return;
       const stopped = await explain(pool, table, error);
       failures.set(table, { stopped, step, retryAt: performance.now() + TIMES.retry });

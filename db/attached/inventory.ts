@@ -38,6 +38,14 @@ export interface KnownColumn extends History<ColumnOrigin> {
   isWatched?: boolean | undefined;
   /** A table that had a hidden column of this name when it appeared. */
   hiddenIn?: string | undefined;
+  /** The column from which it has inherited `isSecret`. */
+  secretOf?: string | undefined;
+  /** It is newer than its table, or its type is. */
+  isAdded?: boolean | undefined;
+  /** It has yet to be compared with what other tables withhold: at once, or when it gets values. */
+  sample?: 'due' | 'awaited' | undefined;
+  /** The other tables whose withheld values were found in it. */
+  copiedFrom?: string[] | undefined;
 }
 
 export interface KnownTable extends History<TableOrigin> {
@@ -73,7 +81,7 @@ export interface CatalogTable extends KnownTable {
   /** The search path finds it without its schema. */
   isVisible: boolean;
   /** `inputs` are the names from which a generated column is computed. */
-  columns: (KnownColumn & { inputs: string[] })[];
+  columns: (KnownColumn & { inputs: string[]; isEmpty?: boolean })[];
 }
 
 export interface Catalog {

@@ -153,8 +153,11 @@ function rangeOf({ shape, targets }: Publishable, conditions: string[], limit: n
      order by ${order}`;
 }
 
-const comparedKey = (shape: TableShape, operator: string, key: readonly string[] | null | undefined): string[] =>
-  key ? [`(${orderOf(shape)}) ${operator} (${keyValues(shape, key)})`] : [];
+export const comparedKey = (
+  shape: TableShape,
+  operator: string,
+  key: readonly string[] | null | undefined,
+): string[] => (key ? [`(${orderOf(shape)}) ${operator} (${keyValues(shape, key)})`] : []);
 
 /** Reads all rows in the order of their keys. */
 export function readRows(pool: Pool, table: Publishable, { after, limit }: Read): Promise<Page> {

@@ -14,6 +14,8 @@ export interface Clearance {
   waiting: { name: string; reason: string }[];
   /** The columns that must not have the values of hidden ones. */
   watched: { column: KnownColumn; hidden: KnownColumn[] }[];
+  /** The columns whose first values have to be sampled before they are published. */
+  awaited: KnownColumn[];
 }
 
 const toAllow = (what: string) => `add '${what}' to the option allow of the source. Then restart the source`;
@@ -25,6 +27,9 @@ const OF_TABLES: Record<TableOrigin['how'], (from: string, to: string) => string
   similar: (from, to) => `${to} looks like a copy of ${from}`,
   copied: (from, to) => `${to} has values of ${from}`,
 };
+
+export const waitsAsSecret = ({ name, isSecret = false }: KnownTable, rules: Rules): boolean =>
+  isSecret && rules.holdsSecrets && !rules.of(name).isExact && !rules.allows(name);
 
 /** Returns why a table as a whole waits for a decision, if it does. */
 export function doubtOfTable(table: KnownTable, rules: Rules): string | undefined {
@@ -47,7 +52,7 @@ export function doubtOfTable(table: KnownTable, rules: Rules): string | undefine
         : `${entry} it an entry of its own`;
     return `${OF_TABLES[origin.how](origin.name, name)}, so what the config has hidden of ${origin.name} could be published. ${remedy}. Or, to publish it, ${toAllow(what)}`;
   }
-  if (!table.isSecret || !rules.holdsSecrets || isExact || rules.allows(name)) return undefined;
+  if (!waitsAsSecret(table, rules)) return undefined;
   return `${name} is new, and its name suggests secrets. Leave it out with '${name}': [] in the config. Or, to publish it, ${toAllow(name)}`;
 }
 
@@ -64,14 +69,27 @@ export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<st
   const clearances = new Map<string, Clearance>();
   const doubts = new Set<string>();
   for (const view of viewsOf(rules, table)) {
-    const clearance: Clearance = { waiting: [], watched: [] };
+    const clearance: Clearance = { waiting: [], watched: [], awaited: [] };
     const comparable = table.columns.filter(
-      (one) => view.hides(one.name) && !one.isKey && !'BE'.includes(one.category ?? 'S'),
+      (one) =>
+        (view.hides(one.name) || waits({ table, column: one, view, rules })) &&
+        !one.isKey &&
+        !'BE'.includes(one.category ?? 'S'),
     );
     for (const column of table.columns) {
       const doubtOf = (origin: ColumnOrigin) => doubtOfColumn({ table, column, view, rules }, origin);
       for (const doubt of column.origins?.flatMap((origin) => doubtOf(origin) ?? []) ?? []) doubts.add(doubt);
       const reason = whyWaiting({ table, column, view, rules });
+      if (reason === undefined && !view.hides(column.name)) {
+        if (column.sample) clearance.awaited.push(column);
+        for (const from of column.copiedFrom ?? []) {
+          const what = `${table.name}.${column.name} from ${from}`;
+          if (!view.target.columns && !rules.allows(what))
+            doubts.add(
+              `Column ${column.name} of ${table.name} has values that ${from} does not publish. Hide ${column.name}, too. Or, to publish it, ${toAllow(what)}`,
+            );
+        }
+      }
       // Every message has the key. And without an inventory, the next start would take the column for one that has been published.
       if (reason !== undefined && (column.isKey || !canKeep)) doubts.add(reason);
       else if (reason !== undefined) clearance.waiting.push({ name: column.name, reason });
@@ -82,7 +100,12 @@ export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<st
     }
     clearances.set(view.target.kind.name, clearance);
   }
-  return doubts.size > 0 ? new TableTrouble('column', [...doubts].join('. ')) : clearances;
+  if (doubts.size === 0) return clearances;
+  for (const { pattern, columns, except = [] } of rules.of(table.name).targets)
+    for (const name of pattern === undefined && !columns ? except : [])
+      if (!table.columns.some((one) => one.name === name))
+        doubts.add(`In either case, remove ${name} from except, because the table has no such column`);
+  return new TableTrouble('column', [...doubts].join('. '));
 }
 
 interface Place {
@@ -123,16 +146,27 @@ function doubtOfColumn({ table, column, view, rules }: Place, { name: from, how 
   )
     return undefined;
   if (listed && how === 'replaced' && !view.conceals(from)) return undefined;
-  const isReused = table.columns.some((one) => one.name === from);
-  if (!view.hides(from) && !(how === 'renamed' && map && (isReused || view.mayMap(from)))) return undefined;
-  const hides = view.hides(from) ? 'the config hides' : 'map may hide';
+  const other = table.columns.find((one) => one.name === from);
+  const hides = [
+    view.hides(from) && 'the config hides',
+    how === 'copied' && (!other || waits({ table, column: other, view, rules })) && 'has been withheld',
+    how === 'renamed' && map && (other !== undefined || view.mayMap(from)) && 'map may hide',
+  ].find(Boolean);
+  if (!hides) return undefined;
   return unlessAllowed(
     `from ${from}`,
     `, which ${hides}, ${OF_COLUMNS[how]} ${name}. Hide ${name}, too. Or, to publish it,`,
   );
 }
 
-function whyWaiting({ table, column: { name, isSecret, hiddenIn, isKey }, view, rules }: Place): string | undefined {
+export const waits = (place: Place): boolean => whyWaiting(place) !== undefined;
+
+function whyWaiting({
+  table,
+  column: { name, isSecret, secretOf = name, hiddenIn, isKey },
+  view,
+  rules,
+}: Place): string | undefined {
   const what = `${table.name}.${name}`;
   if (hiddenIn === undefined && !(isSecret && rules.holdsSecrets)) return undefined;
   if (view.target.columns || view.hides(name) || rules.allows(what)) return undefined;
@@ -143,7 +177,9 @@ function whyWaiting({ table, column: { name, isSecret, hiddenIn, isKey }, view, 
     )
   )
     return undefined;
-  const why = hiddenIn === undefined ? 'its name suggests a secret' : `the config hides such a column of ${hiddenIn}`;
+  const whose = secretOf === name ? 'its' : `it may have the values of ${secretOf}, whose`;
+  const why =
+    hiddenIn === undefined ? `${whose} name suggests a secret` : `the config hides such a column of ${hiddenIn}`;
   const remedy = isKey ? `It is part of the key, so leave the table out with '${table.name}': []` : 'Name it in except';
   return `Column ${name} of ${table.name} is new, and ${why}. ${remedy}. Or, to publish it, ${toAllow(what)}`;
 }

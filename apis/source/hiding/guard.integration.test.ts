@@ -29,6 +29,9 @@ const REUSE = 'alter table t rename ssn to number; alter table t add ssn text';
 const SWAP = 'alter table t rename ssn to x; alter table t rename note to ssn; alter table t rename x to note';
 const TABLE_SWAP = 'alter table t rename to x; alter table open rename to t; alter table x rename to open';
 const backup = (columns: string) => `create table b as select ${columns} from t; alter table b add primary key (id)`;
+const filled = (select: string, type = 'text') =>
+  `create table b (n serial primary key, q ${type}); insert into b (q) select ${select}`;
+const AS_JSON = `alter table t alter ssn type jsonb using jsonb_build_object('value', ssn)`;
 const ATTACH = 'alter table parts attach partition t for values in (1)';
 
 /** The entries, the migration, and the table that has to stop. Each case has a schema of its own. */
@@ -50,6 +53,12 @@ const CASES: Record<string, Case> = {
   backup_rows: [WHERE, backup('id, ssn'), 'b'],
   backup_alias: [MAP, backup('id, ssn as x'), 'b'],
   backup_dropped: [NONE, `${backup('*')}; drop table t`, 'b'],
+  json_left_out: [NONE, `${AS_JSON}; ${filled('ssn from t', 'jsonb')}`, 'b'],
+  json_field: [EXCEPT, `${AS_JSON}; ${filled(`ssn ->> 'value' from t`)}`, 'b'],
+  json_row: [EXCEPT, filled('to_jsonb(t) from t', 'jsonb'), 'b'],
+  as_array: [EXCEPT, filled('array[ssn] from t', 'text[]'), 'b'],
+  as_bytes: [EXCEPT, filled('ssn::bytea from t', 'bytea'), 'b'],
+  hidden_rows: [WHERE, filled('ssn from t'), 'b'],
   table_swap: [{ ...NONE, open: copy() }, TABLE_SWAP, 'open'],
   attached: [NONE, ATTACH, 'parts'],
   detached: [
@@ -64,6 +73,17 @@ const CASES: Record<string, Case> = {
   ],
 
   added: [EXCEPT, 'alter table t add bio text, add ssn_checked_at date; alter table t rename note to remark'],
+  dropped: [{ 't*': EXCEPT.t }, 'alter table t add nick text, drop ssn'],
+  status: [NONE, `update t set note = 'completed'; ${filled('note from t')}`],
+  keyless: [NONE, `alter table t drop id; update t set note = 'In a log'; ${filled('note from t')}`],
+  shared: [
+    WHERE,
+    `update t set note = 'In both rows'; insert into t select 2, note, '', false from t; ${filled('note from t')}`,
+  ],
+  generic: [
+    { ...EXCEPT, 'u*': [] },
+    'create table u (id int primary key, created date, key text, value text); create table b (like u including all, run int)',
+  ],
   widened: [EXCEPT, 'alter table t drop note, add bio text'],
   renamed_map: [MAP, 'alter table t rename note to remark'],
   retyped: [
@@ -182,6 +202,43 @@ test('a hidden table stays hidden in other schemas, and under another source', a
   expect((await open({}, 'next')).stopped).toMatchObject([{ table: 'b.u' }]);
 });
 
+test('allowing the values of one table does not allow those of another', async () => {
+  const { open, sql } = await createCases({ a: [EXCEPT, ''], b: [EXCEPT, ''] });
+  await sql('alter table b.t drop note');
+  await open();
+  await sql(`create table a.c (like a.t including all); insert into a.c select id, ssn, '' from b.t`);
+  expect((await open({ allow: ['a.c from a.t'] })).stopped[0]?.reason).toContain('a.c has values of b.t');
+});
+
+test('a dropped hidden column only casts doubt on added columns with values, and the remedy is complete', async () => {
+  const { open, sql } = await createCases({ a: [{ ...EXCEPT, u: copy({ except: ['pin'] }) }, ''] });
+  await open();
+  for (const step of [
+    `create table a.u (id text primary key, name text, pin text); insert into a.u values ('1', 'Ana', '1234')`,
+    'alter table a.u add nick text, add x text; update a.u set x = reverse(pin)',
+    'alter table a.u drop pin',
+  ])
+    await sql(step).then(() => open());
+  const reason = (await open()).stopped[0]?.reason ?? '';
+  expect(reason.match(/moved to \w+|remove pin from except/g)).toEqual(['moved to x', 'remove pin from except']);
+});
+
+test('columns wait under the name of a secret, and so do their successors', async () => {
+  const { open, sql } = await createCases({ a: [EXCEPT, ''] });
+  const waiting = async () => (await open({ newSecrets: 'wait' })).added?.filter(({ waits }) => waits) ?? [];
+  await waiting();
+  const names = ['accesstoken', 'pw_hash', 'otp_seed', 'session_key', 'card_number', 'jwt'];
+  await sql(`alter table a.t rename note to client_secret;
+             alter table a.t ${names.map((name) => `add ${name} text`).join()}, add g text generated always as (left(jwt, 3)) stored`);
+  expect((await waiting()).map(({ column }) => column)).toEqual(['client_secret', ...names, 'g']);
+  await sql('alter table a.t rename jwt to x');
+  const waits = expect.stringContaining('may have the values of jwt') as string;
+  expect((await waiting()).slice(-2)).toMatchObject([
+    { column: 'x', waits },
+    { column: 'g', waits },
+  ]);
+});
+
 const USERS = `create table users (id int primary key, ssn text); insert into users values (1, 'SECRET-1')`;
 
 test('a table stops for good when a row shows a hidden value in a new column', async () => {
@@ -197,6 +254,40 @@ test('a table stops for good when a row shows a hidden value in a new column', a
   const next = await shop.start({ tables, isContinuous: false });
   await next.run();
   expect(JSON.stringify((await next.state()).stopped)).toContain('has been copied to extra');
+  expect(JSON.stringify(await shop.published())).not.toContain('SECRET');
+});
+
+test('new tables and columns that are filled later stop only if they get hidden or waiting values', async () => {
+  const older = ['apps', 'teams'].map(
+    (name) => `create table ${name} (id int primary key); insert into ${name} values (1)`,
+  );
+  const shop = await createAttached([USERS, ...older].join(';'), {});
+  const tables = { 'public.*': copy(), users: copy({ except: ['ssn'] }) };
+  const source = await shop.start({ tables, isContinuous: false, decisions: { newSecrets: 'wait' } });
+  await shop.sql(`alter table apps add api_token text default 'SECRET-token'`);
+  await source.run();
+  await shop.sql(`
+    alter table apps add auth text; alter table teams add x text default ''; alter table users add bytes bytea;
+    ${['of_hidden', 'of_waiting', 'plain'].map((name) => `create table ${name} (id int primary key, q text)`).join(';')}`);
+  expect(await source.run()).toMatchObject({ state: 'finished' });
+  await shop.sql(`insert into plain values (1, 'Nothing to hide')`);
+  expect(await source.run()).toMatchObject({ state: 'finished' });
+  expect((await shop.rowsOf('plain'))[1]?.data?.q).toBe('Nothing to hide');
+  await shop.sql(`
+    update apps set auth = api_token; update teams set x = (select ssn from users); update users set bytes = ssn::bytea;
+    insert into of_hidden select id, ssn from users; insert into of_waiting select id, api_token from apps`);
+  await source.run();
+  expect(
+    JSON.stringify((await source.state()).stopped)
+      .match(/(?<=add 'public.)[^']+/g)
+      ?.sort(),
+  ).toEqual([
+    'apps.auth from api_token',
+    'of_hidden from public.users',
+    'of_waiting from public.apps',
+    'teams.x from public.users',
+    'users.bytes from ssn',
+  ]);
   expect(JSON.stringify(await shop.published())).not.toContain('SECRET');
 });
 

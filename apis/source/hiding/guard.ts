@@ -1,7 +1,7 @@
 // The config hides data by name, and migrations change names. This keeps hidden data from being published under another one.
 import { isDeepStrictEqual } from 'node:util';
 import type { Database } from '../../../db/attached/attachments.ts';
-import { findCommonValue } from '../../../db/attached/copied-values.ts';
+import { SAMPLE, SHORTEST } from '../../../db/attached/copied-values.ts';
 import {
   type Inventory,
   isAsCataloged,
@@ -12,14 +12,15 @@ import {
   readPublishedNames,
   readReleasedInventory,
 } from '../../../db/attached/inventory.ts';
-import { askBriefly } from '../../../db/attached/pages.ts';
-import { isDatabaseError } from '../../../db/errors.ts';
+import { comparedKey, type Page, TableChangedError } from '../../../db/attached/pages.ts';
+import type { TableShape } from '../../../db/attached/table.ts';
 import type { ConfiguredTables } from '../../../messages/source-table.ts';
 import { type Addition, REPORTED_FOR } from '../table-state.ts';
 import { concernsTable, TableTrouble } from '../trouble.ts';
 import { clear, type Clearance, doubtOfTable, findUnknownEntries, mayBeMeant } from './doubts.ts';
 import { trace } from './lineage.ts';
-import { createRules, isCovered, type Rules, viewsOf } from './rules.ts';
+import { createRules } from './rules.ts';
+import { compareSamples, type FirstValues, markEmptyColumns } from './samples.ts';
 
 /** The permission to publish a table as the guard has seen it. */
 export interface Permit {
@@ -36,6 +37,8 @@ export interface Guard {
   permitOf: (table: string) => Permit;
   /** Notes that a row has shown a hidden value in another column, which stops the table when it is opened again. */
   noteCopy: (table: string, columns: { to: number; from: number }) => void;
+  /** Throws if a page has the first values of a new column. They are sampled when the table is opened again. */
+  checkPage: (shape: TableShape, page: Page) => void;
   added: Addition[];
 }
 
@@ -49,6 +52,7 @@ interface Memory {
   /** Only while the database cannot keep it. */
   inventory?: Inventory | undefined;
   copies: { id: number; to: number; from: string }[];
+  firstValues: FirstValues[];
 }
 const memories = new WeakMap<Database, Memory>();
 
@@ -62,13 +66,13 @@ export const guardHidden = (client: Database, config: Guarding): Promise<Guard> 
     const refuse = () => {
       throw error;
     };
-    return { admit: refuse, permitOf: refuse, noteCopy: refuse, added: [] };
+    return { admit: refuse, permitOf: refuse, noteCopy: refuse, checkPage: refuse, added: [] };
   });
 
 /** Brings the inventory up to date, and judges each table by it. Only a source that `claims` its tables stores the inventory. */
 async function survey(client: Database, config: Guarding): Promise<Guard> {
   const { system, claims } = config;
-  const memory = memories.get(client) ?? { copies: [] };
+  const memory = memories.get(client) ?? { copies: [], firstValues: [] };
   if (claims) memories.set(client, memory);
   const { canKeep, own, attached } = await readInventories(client, system);
   const catalog = await readCatalog(client, own ?? memory.inventory);
@@ -76,13 +80,15 @@ async function survey(client: Database, config: Guarding): Promise<Guard> {
   const rules = createRules(config, catalog);
   const before = previous ??
     attached ?? { ...catalog, tables: catalog.tables.map(({ id, name }) => ({ id, name, columns: [] })) };
+  await markEmptyColumns(client, catalog, before, rules);
   const traced = trace(catalog, { rules, before, attached, now: previous && new Date().toISOString() });
   const copies = [...memory.copies];
   for (const { id, to, from } of copies) {
     const column = traced.tables.find((one) => one.id === id)?.columns.find(({ number }) => number === to);
     if (column) (column.origins ??= []).push({ name: from, how: 'copied' });
   }
-  const failures = await sampleNewTables(client, traced, rules);
+  const firstValues = [...memory.firstValues];
+  const failures = await compareSamples(client, traced, rules, firstValues);
   // This drops what is undefined, as storing does.
   const inventory = JSON.parse(JSON.stringify(traced)) as Inventory;
   if (claims) {
@@ -90,6 +96,7 @@ async function survey(client: Database, config: Guarding): Promise<Guard> {
       return survey(client, config);
     memory.inventory = canKeep ? undefined : inventory;
     memory.copies = memory.copies.filter((one) => !copies.includes(one));
+    memory.firstValues = memory.firstValues.filter((one) => !firstValues.includes(one));
   }
 
   const unknown = findUnknownEntries(config, inventory, rules);
@@ -126,39 +133,31 @@ async function survey(client: Database, config: Guarding): Promise<Guard> {
       const { id = 0, columns = [] } = tables.get(name)?.table ?? {};
       for (const one of columns) if (one.number === from) memory.copies.push({ id, to, from: one.name });
     },
+    checkPage(shape, { byTarget }) {
+      const { table, cleared } = admit(shape.name);
+      const awaited = new Set(cleared instanceof Map ? [...cleared.values()].flatMap((one) => one.awaited) : []);
+      if (awaited.size === 0) return;
+      const rows = byTarget.flat().map(({ key, text }) => ({ key, filled: filledIn(text) }));
+      const found = [...awaited].flatMap(({ name, number }) => {
+        const first = rows.filter(({ filled }) => filled.includes(name)).slice(0, SAMPLE.sought);
+        const where = first.flatMap(({ key }) => comparedKey(shape, '=', key)).join(' or ');
+        return where ? { id: table.id, number, where } : [];
+      });
+      memory.firstValues.push(...found);
+      if (found.length > 0)
+        throw new TableChangedError(`New columns of ${shape.name} are being checked for hidden values. Wait a moment`);
+    },
     added: [...tables.values()].flatMap(({ table, cleared }) =>
       additionsOf(table, cleared instanceof Map ? [...cleared.values()] : []),
     ),
   };
 }
 
-/** Looks for hidden values in the tables that a pattern is about to attach. Resolves with the errors of those that could not be read. */
-async function sampleNewTables(client: Database, { tables }: Inventory, rules: Rules): Promise<Map<string, unknown>> {
-  const failures = new Map<string, unknown>();
-  const textsOf = (table: KnownTable, isHidden: boolean) => {
-    const views = viewsOf(rules, table);
-    const columns = table.columns.filter(
-      ({ name, category }) =>
-        category === 'S' && views.some((view) => (isHidden ? view.conceals(name) : !view.hides(name))),
-    );
-    return { name: table.name, columns };
-  };
-  for (const table of tables) {
-    if (!table.isLater || table.stem || table.origins?.length || !table.columns.some(({ isKey }) => isKey)) continue;
-    const shown = textsOf(table, false);
-    for (const other of shown.columns.length > 0 ? tables.filter((one) => one.hides) : []) {
-      const [hidden, origin] = [textsOf(other, true), { name: other.name, how: 'copied' as const }];
-      if (hidden.columns.length === 0 || isCovered(rules, table, origin)) continue;
-      try {
-        if ((await askBriefly(client, findCommonValue(shown, hidden))).length > 0) (table.origins ??= []).push(origin);
-      } catch (error) {
-        if (!concernsTable(error)) throw error;
-        if (!isDatabaseError(error, 'insufficient_privilege')) failures.set(table.name, error);
-      }
-    }
-  }
-  return failures;
-}
+/** The columns of a row whose values are long enough to be compared. */
+const filledIn = (text: unknown): string[] =>
+  Object.entries(typeof text === 'string' ? (JSON.parse(text) as object) : {}).flatMap(([name, value]) =>
+    (typeof value === 'string' ? value : JSON.stringify(value)).length >= SHORTEST.contained ? name : [],
+  );
 
 function additionsOf({ name: table, addedAt, columns }: KnownTable, clearances: readonly Clearance[]): Addition[] {
   const isRecent = (time: string | undefined): time is string =>

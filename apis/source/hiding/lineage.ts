@@ -73,6 +73,11 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
       table.isSecret = rules.holdsSecrets && !found.isPartition && looksSecret(plainNameOf(name));
       for (const column of table.columns) column.isSecret = isSecret(column, rules);
     }
+    if (table.isLater && (!old || (!same && !stem)))
+      for (const column of table.columns) if (holdsAnything(column)) column.sample = 'due';
+    for (const { number, inputs } of found.columns)
+      for (const column of inputs.length > 0 ? table.columns.filter((one) => one.number === number) : [])
+        for (const input of table.columns) if (inputs.includes(input.name)) inheritSecret(column, input, name, rules);
     return { found, old, isSame: same !== undefined, table };
   });
 
@@ -94,6 +99,7 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
       // A new partition repeats the names of its parent, which are not new.
       if (how === 'attached') continue;
       column.isSecret ||= model?.isSecret;
+      column.secretOf ??= model?.secretOf;
       column.hiddenIn ??= model?.hiddenIn;
     }
   };
@@ -136,7 +142,7 @@ const distinct = <Origin extends { name: string }>(all: readonly Origin[]): Orig
   all.filter(({ name }, n) => all.findIndex((one) => one.name === name) === n);
 
 /** Texts, bytes, JSON, arrays and composite types can hold any value. */
-const holdsAnything = ({ category = 'S' }: KnownColumn): boolean => 'SUAC'.includes(category);
+export const holdsAnything = ({ category = 'S' }: KnownColumn): boolean => 'SUAC'.includes(category);
 
 const canHold = (column: KnownColumn, other: KnownColumn): boolean =>
   holdsAnything(column) || column.category === other.category;
@@ -146,6 +152,12 @@ const isSecret = (column: KnownColumn, rules: Rules): boolean =>
   rules.holdsSecrets &&
   looksSecret(column.name) &&
   (holdsAnything(column) || (column.category === 'N' && !column.name.endsWith('s')));
+
+function inheritSecret(heir: KnownColumn, from: KnownColumn, table: string, rules: Rules): void {
+  if (!from.isSecret || rules.allows(`${table}.${from.name}`)) return;
+  heir.isSecret = true;
+  heir.secretOf ??= from.secretOf ?? from.name;
+}
 
 export const hasOwnName = ({ name, ownNames = [name] }: KnownColumn): boolean => ownNames.includes(name);
 
@@ -157,26 +169,28 @@ function traceColumns(
 ): Pick<KnownTable, 'columns' | 'formerNames'> {
   const before = old?.columns ?? [];
   const usedNames = new Set([...(old?.formerNames ?? []), ...before.map(({ name }) => name)]);
-  const pairs = found.columns.map(({ inputs, ...column }) => ({
-    ...{ column, inputs },
+  const pairs = found.columns.map(({ inputs, isEmpty, ...column }) => ({
+    ...{ column, inputs, isEmpty },
     was: before.find((one) => (hasSameNumbers ? one.number === column.number : one.name === column.name)),
   }));
   const dropped = before.filter((one) => !pairs.some(({ was }) => was === one));
   const hadKey = before.some(({ isKey }) => isKey);
 
-  const columns = pairs.map(({ column: current, inputs, was }, place) => {
+  const columns = pairs.map(({ column: current, inputs, isEmpty, was }, place) => {
     const column: KnownColumn = { ...was, ...current };
     const { name } = column;
     const origins = (was?.origins ?? []).filter((one) => one.name === name || !['key', 'filter'].includes(one.how));
     const note = (how: ColumnOrigin['how'], others: readonly KnownColumn[]) => {
       for (const other of others) {
         origins.push(...[other, ...(other.origins ?? [])].map((one) => ({ name: one.name, how })));
-        if (how !== 'replaced') column.isSecret ||= other.isSecret && !rules.allows(`${found.name}.${other.name}`);
+        inheritSecret(column, other, found.name, rules);
       }
     };
     if (!was && before.length > 0) {
       const namesake = before.find((one) => baseNameOf(one.name) === baseNameOf(name) && canHold(one, column));
       column.addedAt = now;
+      column.isAdded = true;
+      if (holdsAnything(column)) column.sample = 'due';
       column.isSecret = namesake ? namesake.isSecret : isSecret(column, rules);
       column.hiddenIn = namesake?.hiddenIn;
     }
@@ -187,9 +201,12 @@ function traceColumns(
         before.filter((one) => baseNameOf(one.name) === baseNameOf(name) && canHold(column, one)),
       );
     }
-    if (was && was.name !== name) note('renamed', [was]);
-    if (was?.category !== undefined && was.category !== column.category) column.isWatched = true;
-    if (column.isWatched)
+    if (was && was.name !== name) {
+      column.isSecret = !looksSecret(was.name) && isSecret(column, rules);
+      note('renamed', [was]);
+    }
+    if (was?.category !== undefined && was.category !== column.category) column.isWatched = column.isAdded = true;
+    if (column.isWatched && column.isAdded && !isEmpty)
       note(
         'replaced',
         dropped.filter((one) => canHold(column, one)),
@@ -225,8 +242,8 @@ function traceColumns(
   };
 }
 
-/** Fewer columns than this are often part of another table by chance. */
-const DISTINCTIVE = 4;
+/** Fewer columns than this, apart from keys and times, are often part of another table by chance. */
+const DISTINCTIVE = 3;
 
 /** Whether a new table looks like a copy of one that hides something, or of some of its columns. */
 function resembles(table: KnownTable, model: KnownTable, rules: Rules): boolean {
@@ -244,7 +261,8 @@ function resembles(table: KnownTable, model: KnownTable, rules: Rules): boolean 
   return (
     own === other ||
     (common.length > 1 && table.columns.every((one) => one.isKey || twinOf(one))) ||
-    (isWhole && (common.length >= DISTINCTIVE || own.includes(other)))
+    (isWhole &&
+      (common.filter((one) => !one.isKey && one.category !== 'D').length >= DISTINCTIVE || own.includes(other)))
   );
 }
 
@@ -279,16 +297,18 @@ function pruned(table: KnownTable, rules: Rules): KnownTable {
   const isOpen = origins.length > 0 || views.length === 0;
   const matters = ({ name, how }: ColumnOrigin) =>
     isOpen ||
+    how === 'copied' ||
     views.some((view) =>
       how === 'filter' ? view.filtersBy(name) : view.hides(name) || (how === 'renamed' && view.target.map),
     );
+  const withholds = hides || origins.length > 0 || table.columns.some((one) => one.isSecret || one.hiddenIn);
   const columns = table.columns.map((column) => {
     const kept = column.origins?.filter(matters);
     return {
       ...column,
       origins: kept?.length ? kept : undefined,
       isSecret: column.isSecret || undefined,
-      isWatched: (column.isWatched && (hides || origins.length > 0)) || undefined,
+      isWatched: (column.isWatched && withholds) || undefined,
       addedAt: views.length > 0 ? column.addedAt : undefined,
     };
   });
