@@ -36,7 +36,7 @@ import { checkExpiry, checkPrefix, checkTables } from './tables.ts';
 const TIMEOUT = 30_000;
 
 /** The most connections that each process opens to its databases, see docs/operations.md. */
-const OPENED = { consumer: 5, web: 25, attemptLog: 5, source: 10 };
+const OPENED = { consumer: 5, web: 26, attemptLog: 5, source: 10 };
 
 /** PostgreSQL 13 is the first version with `gen_random_uuid`. */
 const OLDEST = { destination: OLDEST_DESTINATION, others: 13 };

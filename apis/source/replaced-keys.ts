@@ -10,8 +10,8 @@ import {
   readAttachments,
 } from '../../db/attached/attachments.ts';
 import { attachAgainBriefly, hasPublishedNothing } from '../../db/attached/by-source.ts';
-import { keepKeyShape, type KeyShape, readKeyColumns } from '../../db/attached/key-shape.ts';
-import { isRecordedKey } from '../../db/attached/keys.ts';
+import { keepKeyShape, readKeyColumns } from '../../db/attached/key-shape.ts';
+import { isRecordedKey, type KeyShape } from '../../db/attached/keys.ts';
 import { isLocked } from '../../db/attached/pages.ts';
 import { askSource } from '../../db/attached/server.ts';
 import type { TableShape } from '../../db/attached/table.ts';

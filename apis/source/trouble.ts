@@ -3,6 +3,7 @@ import { type Definition, missingTriggers, readAccess } from '../../db/attached/
 import { hasPolicy } from '../../db/attached/listing.ts';
 import { OUTBOX } from '../../db/attached/outbox.ts';
 import { FilterError, isLocked, TableChangedError } from '../../db/attached/pages.ts';
+import { isCanceled } from '../../db/attached/server.ts';
 import type { TableShape } from '../../db/attached/table.ts';
 import { isDatabaseError } from '../../db/errors.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -58,7 +59,7 @@ export const concernsTable = (error: unknown): boolean =>
   isLocked(error) ||
   error instanceof FilterError ||
   error instanceof TableChangedError ||
-  (error instanceof Error && isDatabaseError(error.cause, 'query_canceled'));
+  isCanceled(error);
 
 /** Says what an error means for a table. Rethrows errors that do not concern the table, such as outages. */
 export async function explain(client: Pool | pg.ClientBase, table: string, error: unknown): Promise<StoppedTable> {

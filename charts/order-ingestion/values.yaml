@@ -42,7 +42,7 @@ consumer:
   enabled: true
   resources:
     requests: { cpu: 500m, memory: 256Mi }
-    limits: { memory: 512Mi }
+    limits: { memory: 1Gi }
   autoscaling:
     enabled: true # With false, `replicas` consumers run.
     minReplicas: 1

@@ -1,8 +1,7 @@
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { Pool } from '../pool.ts';
-import type { KeyShape } from './key-shape.ts';
-import { isRecordedKey, type RecordedKey } from './keys.ts';
+import { isRecordedKey, type KeyShape, type RecordedKey } from './keys.ts';
 import { askSource } from './server.ts';
 import { changesOf, describeTable, OWN_TRIGGERS, stemOf, type TableShape } from './table.ts';
 import type { Holder } from './triggers.ts';

@@ -54,14 +54,16 @@ export interface Part {
   where?: string | undefined;
   /** Even its ordinary values count, except inside of JSON. */
   isSecret?: boolean;
+  /** Searching it has taken too long, so only as many rows are read as for a sample. */
+  isSlow?: boolean;
 }
 
-function textsOf({ name, columns, where = 'true' }: Part): string {
+function textsOf({ name, columns, where = 'true', isSlow }: Part): string {
   const texts = columns.map((one) => {
     const isNested = one.category === 'A' || one.category === 'C';
     return `case when ${isSmall(one)} then ${isNested ? `to_json(t.${pg.escapeIdentifier(one.name)})::text` : textOf(one)} end`;
   });
-  return `select whole from (select array[${texts.join(', ')}] as texts from ${name} t where ${where} limit ${SAMPLE.searched}) r, unnest(texts) whole
+  return `select whole from (select array[${texts.join(', ')}] as texts from ${name} t where ${where} limit ${isSlow ? SAMPLE.sought : SAMPLE.searched}) r, unnest(texts) whole
            where length(whole) >= ${SHORTEST.contained}`;
 }
 

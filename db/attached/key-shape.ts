@@ -1,20 +1,10 @@
 // Message IDs are derived from the key. So a table whose key is replaced starts over, with a new namespace and a snapshot.
 import pg from 'pg';
-import type { Field } from '../../messages/description.ts';
 import { readColumns } from '../describe.ts';
 import type { Attachment, Database } from './attachments.ts';
+import type { KeyShape } from './keys.ts';
 import { askSource, onSource } from './server.ts';
 import type { TableShape } from './table.ts';
-
-/** The value of `ingestion.attached_tables.key_shape`. */
-export interface KeyShape {
-  /** Each ID consists of the OID of the table and the number of the column. Missing if the key is known to be gone. */
-  columns?: readonly (Field & { id: string })[];
-  /** The table may start over without an operator, for example because its messages have been retired. */
-  isReleased?: true;
-  /** A column of the key has been renamed. A copy can only follow that with a description of the same table, which it may have missed. */
-  wasRenamed?: true;
-}
 
 export async function readKeyColumns(client: Database, { name, key }: TableShape) {
   const all = await onSource(() => readColumns(client, name));

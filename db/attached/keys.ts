@@ -1,5 +1,6 @@
 // The key of a source table is its primary key, or a unique index that can stand in for one.
 import type pg from 'pg';
+import type { Field } from '../../messages/description.ts';
 import { askSource } from './server.ts';
 
 /** A column by its number in the catalog, and its name without quotes. */
@@ -37,6 +38,16 @@ export interface RecordedKey {
   key: readonly string[] | undefined;
   /** They identify a column that has been renamed. */
   keyNumbers: readonly number[] | undefined;
+}
+
+/** The value of `ingestion.attached_tables.key_shape`. */
+export interface KeyShape {
+  /** Each ID consists of the OID of the table and the number of the column. Missing if the key is known to be gone. */
+  columns?: readonly (Field & { id: string })[];
+  /** The table may start over without an operator, for example because its messages have been retired. */
+  isReleased?: true;
+  /** A column of the key has been renamed. A copy can only follow that with a description of the same table, which it may have missed. */
+  wasRenamed?: true;
 }
 
 /** Returns a function that finds the key on record for a table, by the stem of its triggers or else by its name. */

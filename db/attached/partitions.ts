@@ -1,10 +1,12 @@
 // Partitions come and go with their rows, and no trigger fires for that. These checks notice when a table needs a snapshot because of it.
 import pg from 'pg';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { isDatabaseError } from '../errors.ts';
 import type { Pool } from '../pool.ts';
 import type { Definition } from './definitions.ts';
 import { isEntryOf, keyOfEntry } from './list.ts';
 import { askBriefly, type Entries, isLocked } from './pages.ts';
+import { isCanceled } from './server.ts';
 import { changesOf, keyNames, type TableShape } from './table.ts';
 
 /** Resolves with why the rows of a table may have changed since the definition `before`, or with undefined if its list has all changes. */
@@ -42,15 +44,14 @@ async function mayHaveUnlistedRows(pool: Pool, shape: TableShape, ids: readonly 
     if (used.length === 0) return false;
     const found = await askBriefly(
       pool,
-      `set local statement_timeout = '2s';
+      `set local statement_timeout = ${responseTimeout(2_000)};
        select from ${shape.name} t where (${used.map(({ bounds }) => `(${bounds})`).join(' or ')})
           and (select sum(c.rows) from ${list} c where ${isEntryOf(shape, key)}) is distinct from 1
         union all select from ${list} group by ${keyNames(shape).join(', ')} having sum(rows) < 0 limit 1`,
     );
     return found.length > 0;
   } catch (error) {
-    const isSlow = error instanceof Error && isDatabaseError(error.cause, 'query_canceled');
-    if (isSlow || isLocked(error) || isDatabaseError(error)) return true;
+    if (isCanceled(error) || isLocked(error) || isDatabaseError(error)) return true;
     throw error;
   }
 }

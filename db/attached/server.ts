@@ -18,6 +18,10 @@ export class SourceUnavailableError extends Error {
   override readonly name = 'SourceUnavailableError';
 }
 
+/** Whether a statement was canceled, usually because of `statement_timeout`. */
+export const isCanceled = (error: unknown): boolean =>
+  error instanceof Error && isDatabaseError(error.cause, 'query_canceled');
+
 export async function onSource<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();

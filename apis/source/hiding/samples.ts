@@ -3,8 +3,10 @@ import type { Database } from '../../../db/attached/attachments.ts';
 import { findAmong, findAnyValue, type Part, sampleOf } from '../../../db/attached/copied-values.ts';
 import type { Catalog, Inventory, KnownColumn, KnownTable } from '../../../db/attached/inventory.ts';
 import { askBriefly } from '../../../db/attached/pages.ts';
+import { isCanceled } from '../../../db/attached/server.ts';
 import { isDatabaseError } from '../../../db/errors.ts';
 import { baseNameOf, looksSecret } from '../../../messages/secret-names.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { concernsTable } from '../trouble.ts';
 import { waits, waitsAsSecret } from './doubts.ts';
 import { holdsAnything } from './lineage.ts';
@@ -16,6 +18,10 @@ export interface FirstValues {
   number: number;
   where: string;
 }
+
+/** No function in a filter may write. A slow statement has to fail before its server counts as unavailable, which would stop all tables. */
+const limited = (text: string) =>
+  `set transaction read only; set local statement_timeout = ${responseTimeout(3_000)}; ${text}`;
 
 const hasKey = ({ columns }: KnownTable) => columns.some(({ isKey }) => isKey);
 
@@ -63,9 +69,8 @@ export async function compareSamples(
   const failures = new Map<string, unknown>();
   const divided = tables.map((table) => divide(table, rules));
   const hiding = divided.filter(({ withheld }) => withheld.length > 0);
-  // No function in a filter may write.
   const ask = async (text: string) =>
-    (await askBriefly<{ hash: string }>(client, `set transaction read only; ${text}`)).map(({ hash }) => hash);
+    (await askBriefly<{ hash: string }>(client, limited(text))).map(({ hash }) => hash);
   const failing = (affected: readonly { table: KnownTable }[]) => (error: unknown) => {
     if (!concernsTable(error)) throw error;
     for (const { table } of affected) failures.set(table.name, error);
@@ -73,8 +78,10 @@ export async function compareSamples(
   };
   const search = (part: Part, hashes: string[]): Promise<string[]> =>
     ask(findAmong(part, hashes)).catch((error: unknown) => {
+      if (isCanceled(error) && !part.isSlow) return search({ ...part, isSlow: true }, hashes);
       // A filter that fails may hide any row.
-      if (isDatabaseError(error) && part.where) return search({ ...part, where: undefined }, hashes);
+      if ((isDatabaseError(error) || isCanceled(error)) && part.where)
+        return search({ ...part, where: undefined }, hashes);
       if (isDatabaseError(error, 'insufficient_privilege')) return [];
       throw error;
     });
@@ -126,7 +133,7 @@ export async function markEmptyColumns(client: Database, catalog: Catalog, befor
     for (const column of columns)
       if (!old.columns.some(({ number, isAdded }) => number === column.number && !isAdded))
         try {
-          column.isEmpty = (await askBriefly(client, findAnyValue(name, column))).length === 0;
+          column.isEmpty = (await askBriefly(client, limited(findAnyValue(name, column)))).length === 0;
         } catch (error) {
           if (!concernsTable(error)) throw error;
         }
