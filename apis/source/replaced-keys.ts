@@ -15,8 +15,9 @@ import { isRecordedKey, type KeyShape } from '../../db/attached/keys.ts';
 import { isLocked } from '../../db/attached/pages.ts';
 import { askSource } from '../../db/attached/server.ts';
 import type { TableShape } from '../../db/attached/table.ts';
-import { areUnrelated, isString } from '../../db/destination/follow/types.ts';
+import { areUnrelated, isString, partsOf } from '../../db/destination/follow/types.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
+import type { DataType } from '../../messages/description.ts';
 import { hasTable } from '../../messages/kind.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
@@ -48,10 +49,17 @@ export async function compareKey(client: Database, shape: TableShape, entries: r
 }
 
 /** A column that has taken the name of another one in the same table may or may not have its values. With `isStrict`, it counts as another key. */
-function isSameKey({ columns: before = [], wasRenamed }: KeyShape, now: KeyColumns, isStrict: boolean): boolean {
+function isSameKey(
+  { columns: before = [], wasRenamed, wasRetyped }: KeyShape,
+  now: KeyColumns,
+  isStrict: boolean,
+): boolean {
   const isSame = (old: KeyColumns[number], n: number): boolean => {
     const column = now[n];
     if (!column || areUnrelated(old.type, column.type)) return false;
+    // Converting the copy would give its rows keys that the deletions of their messages no longer match.
+    const becomesString = !isString(old.type) && isString(column.type);
+    if (isStrict && ((wasRetyped && becomesString) || countFields(old.type) !== countFields(column.type))) return false;
     if (old.id === column.id) return true;
     const isSameTable = parseInt(old.id, 10) === parseInt(column.id, 10);
     return (
@@ -61,6 +69,21 @@ function isSameKey({ columns: before = [], wasRenamed }: KeyShape, now: KeyColum
     );
   };
   return before.length === now.length && before.every(isSame);
+}
+
+const countFields = (type: DataType): number =>
+  partsOf(type).flatMap((one) => ('fields' in one ? one.fields : [])).length;
+
+/** Returns the shape of a key that has stayed the same, with the changes that it has been through. */
+function continued({ columns: before = [], wasRenamed, wasRetyped }: KeyShape, columns: KeyColumns): KeyShape {
+  const baseOf = ({ type }: KeyColumns[number]) => partsOf(type).filter(({ is }) => is === 'base');
+  const differs = (of: (column: KeyColumns[number]) => unknown) =>
+    before.length > 0 && !isDeepStrictEqual(before.map(of), columns.map(of));
+  return {
+    columns,
+    ...((wasRenamed ?? differs(({ name }) => name)) && { wasRenamed: true }),
+    ...((wasRetyped ?? differs(baseOf)) && { wasRetyped: true }),
+  };
 }
 
 /**
@@ -93,9 +116,7 @@ export async function followKey(
       'not_attached',
       `${name} has a new key. Start its source, which then publishes all rows again`,
     );
-  const wasRenamed =
-    !isReplaced && (keyShape?.wasRenamed ?? keyShape?.columns?.some((one, n) => one.name !== columns[n]?.name));
-  const now: KeyShape = { columns, ...(wasRenamed && { wasRenamed }) };
+  const now = isReplaced ? { columns } : continued(keyShape ?? {}, columns);
   if (!claims || keyShape === undefined || (!isReplaced && isDeepStrictEqual(keyShape, now))) return false;
   // The rebuild retires the messages of the other table, so that has to start over, too.
   if (isReplaced && displaced) await keepKeyShape(client, displaced, {}, false);

@@ -48,6 +48,8 @@ export interface KeyShape {
   isReleased?: true;
   /** A column of the key has been renamed. A copy can only follow that with a description of the same table, which it may have missed. */
   wasRenamed?: true;
+  /** A column of the key has got another type. A copy may have kept a wider one, which spells the key differently. */
+  wasRetyped?: true;
 }
 
 /** Returns a function that finds the key on record for a table, by the stem of its triggers or else by its name. */

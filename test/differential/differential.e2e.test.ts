@@ -77,7 +77,7 @@ async function untilCopied(twins: Twins): Promise<void> {
     await twins.setSource({ isRunning: false, seesAllRows: true });
     for (const doubt of doubts) {
       answered.add(doubt);
-      const [, table = '', name = ''] = /^(\w+\.\w+)\.(\w+) /.exec(doubt) ?? [];
+      const [, table = '', name = ''] = /^(\w+\.\w+)\.(\w+)/.exec(doubt) ?? [];
       if (isSecret({ name })) await twins.run(`alter table ${table} drop if exists ${name}`);
       else twins.allow(doubt);
     }

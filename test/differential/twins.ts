@@ -99,12 +99,12 @@ export async function createTwins(note: (line: string) => void) {
       if (!isRunning) await source?.stop();
       source = isRunning ? (source ?? (await startSource(config(), 'app', { env, logger }))) : undefined;
     },
-    /** The texts for the option `allow` that the reasons of stopped tables quote. */
+    /** The texts for the option `allow` with which the source asks about values that may have moved. */
     async readDoubts(): Promise<string[]> {
       const state = await (await fetch(`http://127.0.0.1:${port}/v0/process`)).text();
-      return [...state.matchAll(/add '([\w.]+ from .+?)' to the option allow/g)].flatMap(([, all = '']) =>
-        all.split("', '"),
-      );
+      return [
+        ...state.matchAll(/(?:may have the values of .*?add '|add '(?=[\w.]+ from ))(.+?)' to the option allow/g),
+      ].flatMap(([, all = '']) => all.split("', '"));
     },
     /** Takes effect when the source is started again. */
     allow: (text: string) => allow.push(text),

@@ -72,6 +72,23 @@ test.for([
   await copy.isBalanced(tables, 4);
 });
 
+test.for([
+  ['pair', `('(1)'), ('(2)')`, 'select', 'alter type pair add attribute b int'],
+  ['numeric(4, 2)', '(1), (2)', 'alter table t alter id type int', 'alter table t alter id type text'],
+] as const)(
+  'a deletion is not lost if converting the copy would change its key of type %s',
+  async ([type, keys, first, second]) => {
+    const copy = await start(
+      created('t'),
+      `create type pair as (a int); create table t (id ${type} primary key, v serial); insert into t values ${keys}`,
+    );
+    await copy.source.query(`${first}; update t set v = v + 10`);
+    await eventually(async () => expect(await rowsOf(copy.destination, 'select from t where v > 10')).toHaveLength(2));
+    await copy.source.query(`delete from t where v = 11; ${second}`);
+    await copy.isCopied();
+  },
+);
+
 test('dead and waiting messages of a key that was replaced while nothing ran leave the books', async () => {
   const tables = created('t');
   const copy = await start(tables);
