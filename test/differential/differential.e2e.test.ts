@@ -42,6 +42,8 @@ test(
       const bodies = await twins.takePublished();
       expect(bodies.filter((body) => body.includes(SECRET))).toEqual([]);
       published += bodies.length;
+      // `untilCopied` may have dropped some of them, and the next statements must only depend on the seed.
+      for (const { name } of tables) await twins.run(`alter table ${name} drop if exists api_token`);
     }
     expect(published).toBeGreaterThan(0);
   },

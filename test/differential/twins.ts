@@ -41,7 +41,9 @@ export async function createTwins(note: (line: string) => void) {
     createDatabase(),
     freePorts(1),
   ]);
-  closers.push('stores', async () => void (await Promise.all([server.remove(), vhost.delete(), destination.drop()])));
+  closers.push('stores', async () => {
+    await Promise.all([server.remove(), vhost.delete(), destination.drop()]);
+  });
   const urlOf = (database: string, username: string) => Object.assign(new URL(server.url(database)), { username }).href;
   async function connect(connectionString: string) {
     const client = new pg.Client({ connectionString });
