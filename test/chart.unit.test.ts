@@ -368,7 +368,10 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     await cp(new URL('chart-values-1.1.0.yaml', import.meta.url), join(chart, 'values.yaml'));
     for (const by of ['queue', 'cpu']) {
       const values = { ...EVERYTHING, 'consumer.autoscaling.by': by, 'monitoring.enabled': true };
-      expect(await renderChart(chart, values)).toEqual(await render(values));
+      // This is the only default that has changed.
+      expect(await renderChart(chart, { ...values, 'consumer.resources.limits.memory': '1Gi' })).toEqual(
+        await render(values),
+      );
     }
   });
 
