@@ -88,17 +88,18 @@ export class KeyChangedError extends ConfigurationError {}
 
 /** Rejects with a `KeyChangedError` if the list contains the values of other columns than the key. */
 export async function requireSameKey(client: Database, table: TableShape, attachment: Attachment): Promise<void> {
-  // The key comes before the column `n`. Counting this way includes columns that were dropped with their type.
-  const listed = await askSource(client, {
-    text: `select from pg_attribute, generate_series(2, attnum) where attrelid = to_regclass($1) and attname = 'n'`,
-    values: [changesOf(table)],
-  });
   // Release 1.2.0 did not record the key, and only accepted primary keys.
   const isSame = attachment.key
     ? isRecordedKey(table.columns, table.key, attachment)
-    : table.hasPrimaryKey && listed.length === table.key.length;
+    : table.hasPrimaryKey && (await countKeyColumns(client, table)) === table.key.length;
   if (!isSame)
     throw new KeyChangedError(`${lostKey(table, attachment)}. Restore it, or detach the table and attach it again`);
+}
+
+/** In a list, the key comes before the column `n`. Counting this way includes columns that were dropped with their type. */
+async function countKeyColumns(client: Database, table: TableShape): Promise<number> {
+  const text = `select attnum - 1 as count from pg_attribute where attrelid = to_regclass($1) and attname = 'n'`;
+  return (await askSource<{ count: number }>(client, { text, values: [changesOf(table)] }))[0]?.count ?? 0;
 }
 
 export const lostKey = ({ name }: Pick<TableShape, 'name'>, { key }: RecordedKey): string =>
