@@ -47,7 +47,7 @@ const ROWS = forEach(
   ([type, keys]) => `insert into % select k::${type}, v from unnest('{${keys}}'::text[]) with ordinality u (k, v)`,
 );
 
-test('a copy ends up equal by itself, and its books balance, however keys change their spelling', async () => {
+test('a copy ends up equal without an operator, and its books balance, however keys change their spelling', async () => {
   const { inSource, inDestination, expectEqual, verify, startWeb } = await startCopying(
     { kind: copyOf({ create: true }), deletes: 'follow' },
     { source: `${TABLES}; ${ROWS}` },

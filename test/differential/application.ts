@@ -204,7 +204,7 @@ const CUSTOM_TYPES: Record<string, Move> = {
       : `alter type pair add attribute a${n} text`,
   ],
   'narrow the domain': ({ n }) => [`alter domain positive add check (value <> ${n - 100})`],
-  // These fail while a table of the application uses the type, and must not fail because of ours.
+  // These fail while a table of the application uses the type, and must not fail because of our lists.
   'drop a type': ({ pick }) => [
     pick([
       'drop extension ltree; create extension ltree schema extensions',

@@ -1,4 +1,4 @@
-// What the random application knows about its own database.
+// Reads the tables and rows of the random application and of its copy.
 import type pg from 'pg';
 import { rowsOf } from '../../db/pool.ts';
 

@@ -14,7 +14,7 @@ import { createVhost, drain, installedBroker, withChannel } from '../harness/vho
 const ROLES = `set role postgres; create role app login password '${PASSWORD}'; create role copier login password '${PASSWORD}'`;
 const GRANTS = `alter default privileges grant select, trigger on tables to copier; alter default privileges grant usage on schemas to copier`;
 
-/** What the application sees of a statement. Which row causes an error can depend on their physical order, so quoted values are left out. */
+/** Resolves with the result or the error of a statement. Quoted values are left out, because they depend on the physical order of rows. */
 const outcomeOf = (client: pg.Client, text: string): Promise<object> =>
   client.query({ text, types: { getTypeParser: () => String } }).then(
     (results) =>
