@@ -72,16 +72,16 @@ COPY --chmod=755 demo ./demo
 COPY --chmod=755 kinds ./kinds
 # Before release 1.1.0, users added their code to consumer/main.ts and messages/kinds.ts, which import these folders.
 COPY --chmod=755 apis ./apis
+COPY --chmod=755 config ./config
 COPY --chmod=755 consumer ./consumer
 COPY --chmod=755 db ./db
 COPY --chmod=755 doctor ./doctor
 COPY --chmod=755 local ./local
 COPY --chmod=755 messages ./messages
-COPY --chmod=755 orders ./orders
-COPY --chmod=755 queues ./queues
+COPY --chmod=755 plugins ./plugins
 COPY --chmod=755 rabbitmq ./rabbitmq
 COPY --chmod=755 runtime ./runtime
-COPY --chmod=755 webhooks ./webhooks
+COPY --chmod=755 tables ./tables
 
 # What `docker build` builds by default.
 FROM order-ingestion

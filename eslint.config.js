@@ -64,7 +64,7 @@ const checker = restrictImports(
 );
 // The pages are plain JavaScript for browsers, with their own type check. They show untrusted text, so nothing may turn text
 // into markup.
-const PAGE = '{apis,orders}/pages/browser/**/*.js';
+const PAGE = '{apis,plugins/orders}/pages/browser/**/*.js';
 const asMarkup = ['innerHTML', 'outerHTML', 'insertAdjacentHTML', 'write', 'createContextualFragment'];
 const page = {
   files: [PAGE],

@@ -4,12 +4,17 @@ import type { VerifyOptions, VerifyReport } from './apis/verify/command.ts';
 import type { RepublishOptions, RepublishReport } from './apis/verify/republish.ts';
 import { type Config, environmentOf, environmentOfSource } from './config/define.ts';
 import { configFor, environmentFor, environmentForSource, type StartOptions } from './config/start-options.ts';
-import type { StoreSteps } from './db/migrate-stores.ts';
+import type { StoreSteps } from './plugins/preset/migrate.ts';
 import type { Finding } from './doctor/finding.ts';
 import type { Kinds } from './messages/kind.ts';
-import type { DeadLettersOptions, ImportOptions, ImportPreview, ImportReport } from './queues/dead-letters/options.ts';
-import { adaptKinds } from './released/kind.ts';
-import { originOf } from './released/source.ts';
+import type {
+  DeadLettersOptions,
+  ImportOptions,
+  ImportPreview,
+  ImportReport,
+} from './plugins/queues/dead-letters/options.ts';
+import { adaptKinds } from './plugins/preset/kind.ts';
+import { originOf } from './plugins/preset/source.ts';
 import type { ConsumerHandle, HostUser, Running } from './runtime/embedded.ts';
 import type { Address, Service } from './runtime/lifecycle.ts';
 import { refuseInBundle, requireFilesInBundle } from './runtime/package-files.ts';
@@ -17,10 +22,10 @@ import { refuseInBundle, requireFilesInBundle } from './runtime/package-files.ts
 export { default as Type, type Static } from 'typebox';
 export { type Channel, type ChannelOptions, slack, webhook, type WebhookChannelOptions } from './messages/channels.ts';
 export type { Config, ConfigDefinition, Program, Source } from './config/define.ts';
-export { defineConfig } from './released/config.ts';
+export { defineConfig } from './plugins/preset/config.ts';
 export type { SourceTable } from './messages/source-table.ts';
 export { InvalidMessageError, RetryLater, TransientError, Unavailable } from './messages/failure.ts';
-export { copyOf, defineKind, type HttpEntrance, kindsOf } from './released/kind.ts';
+export { copyOf, defineKind, type HttpEntrance, kindsOf } from './plugins/preset/kind.ts';
 export {
   type GroupKey,
   type Handler,
@@ -42,8 +47,8 @@ export type { Store, StoreClient, StoreContext } from './messages/store.ts';
 export type { Listener } from './messages/listener.ts';
 export type { Attempt, Message } from './messages/message.ts';
 export type { Finding, RepublishOptions, RepublishReport, StoreSteps, VerifyOptions, VerifyReport };
-export { order, orderRow } from './orders/kind.ts';
-export type { Order, OrderMessage } from './orders/message.ts';
+export { order, orderRow } from './plugins/orders/kind.ts';
+export type { Order, OrderMessage } from './plugins/orders/message.ts';
 export type { FollowUpOptions, Send } from './messages/send.ts';
 export {
   type AttemptContext,
@@ -54,12 +59,12 @@ export {
   type Row,
   type Step,
 } from './messages/steps.ts';
-export { deadLettersOf } from './queues/dead-letters/kind.ts';
+export { deadLettersOf } from './plugins/queues/dead-letters/kind.ts';
 export type { DeadLettersOptions, ImportOptions, ImportPreview, ImportReport };
 export type { PublisherOptions } from './rabbitmq/app-publisher.ts';
-export { createPublisher, type Publisher } from './released/publisher.ts';
+export { createPublisher, type Publisher } from './plugins/preset/publisher.ts';
 export { ConfigurationError } from './runtime/configuration.ts';
-export type { Webhook } from './webhooks/hook.ts';
+export type { Webhook } from './plugins/webhooks/hook.ts';
 
 export type { HostLogger } from './runtime/logger.ts';
 export type { Running, StartOptions };
@@ -200,13 +205,13 @@ export async function logs(env: NodeJS.ProcessEnv): Promise<void> {
 
 /** Lists the migrations that the databases in the settings lack. Changes nothing. */
 export async function planMigrations(env: NodeJS.ProcessEnv, config: Config): Promise<StoreSteps[]> {
-  const { planMigrations: plan } = await import('./db/migrate-stores.ts');
+  const { planMigrations: plan } = await import('./plugins/preset/migrate.ts');
   return plan(await forMigrations(env, config));
 }
 
 /** Runs these migrations, as `order-ingestion migrate` does. Waits while another process migrates. Resolves with what was done. */
 export async function migrate(env: NodeJS.ProcessEnv, config: Config): Promise<StoreSteps[]> {
-  const { runMigrations } = await import('./db/migrate-stores.ts');
+  const { runMigrations } = await import('./plugins/preset/migrate.ts');
   return runMigrations(await forMigrations(env, config));
 }
 
@@ -222,7 +227,7 @@ async function forMigrations(env: NodeJS.ProcessEnv, config: Config) {
  * code of `order-ingestion balance`: 0 if the books balance, 1 if not, 2 while messages are in progress, 3 if nobody answers.
  */
 export async function balance(env: NodeJS.ProcessEnv, url?: string): Promise<{ code: number; text: string }> {
-  return (await import('./apis/web/balance/balance-cli.ts')).askBalance(env, url);
+  return (await import('./cli/desk/balance.ts')).askBalance(env, url);
 }
 
 /** Compares the rows of source tables with the destination, as `order-ingestion verify` does. */
@@ -245,7 +250,7 @@ export async function importQueue(
   config: Config,
   options: ImportOptions,
 ): Promise<ImportReport> {
-  return (await import('./queues/dead-letters/import.ts')).importQueue(
+  return (await import('./plugins/queues/dead-letters/import.ts')).importQueue(
     environmentOf(config, env),
     config.kinds,
     options,
@@ -258,7 +263,7 @@ export async function previewImport(
   config: Config,
   options: ImportOptions,
 ): Promise<ImportPreview> {
-  return (await import('./queues/dead-letters/preview.ts')).previewImport(
+  return (await import('./plugins/queues/dead-letters/preview.ts')).previewImport(
     environmentOf(config, env),
     config.kinds,
     options,
@@ -267,7 +272,7 @@ export async function previewImport(
 
 /** Runs a command of `order-ingestion desk-user`, such as `['list']`, and prints the result. Resolves with the exit code. */
 export async function deskUser(env: NodeJS.ProcessEnv, args: string[]): Promise<number> {
-  return (await import('./apis/web/login/desk-user.ts')).runDeskUser(env, args);
+  return (await import('./apis/web/access/desk-user.ts')).runDeskUser(env, args);
 }
 
 /** Creates a project in a folder, or adds what is missing there. Resolves with a text that says what was done. */

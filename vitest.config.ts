@@ -3,20 +3,20 @@ import { MIN_TIMEOUT_VARIABLE } from './runtime/response-timeout.ts';
 import { AT_ONCE } from './test/harness/at-once.ts';
 
 const ANYWHERE =
-  '{runtime,messages,config,orders,queues,webhooks,demo,released,testing,rabbitmq,db,consumer,apis,kafka-relay,doctor,cli,local,build,bench,examples,test}/**/*';
+  '{runtime,messages,config,tables,plugins,demo,testing,rabbitmq,db,consumer,apis,kafka-relay,doctor,cli,local,build,bench,examples,test}/**/*';
 const CHECKER = 'test/faults/checker/**';
 /** These integration tests run with the end-to-end tests, because they would take most of the time of `make test`. */
 const SLOW = [
-  // They start processes or servers of their own.
+  // They start their own processes or servers.
   '{test/releases,examples/checkout}/*.integration.test.ts',
   'test/e2e/*.broker.test.ts',
   // They mostly wait for periodic work or for a timeout.
   'test/{erasure,large-rows,overview,prefix,retention,stale-rows}.integration.test.ts',
-  'apis/{source/trouble,web/balance/balance,web/dead-letters/worker,web/totals/totals}.integration.test.ts',
-  '{consumer/connections,consumer/descriptions,consumer/line/pump,consumer/other-kinds,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
-  'db/destination/follow/{keys,types}.integration.test.ts',
+  'apis/web/{balance/balance,dead-letters/worker,totals/totals}.integration.test.ts',
+  '{consumer/connections,consumer/descriptions,consumer/scheduler/pump,consumer/other-kinds,db/attempt-log/attempt-log,doctor/published}.integration.test.ts',
+  'tables/{read/problems,schema/keys,schema/types}.integration.test.ts',
   // They try long random sequences.
-  '{apis/web/any-request,db/attached/attached,test/search-index}.integration.test.ts',
+  '{apis/web/any-request,tables/capture/attached,test/search-index}.integration.test.ts',
 ];
 
 const SERVERS = { globalSetup: ['test/harness/global-setup.ts'], env: { [MIN_TIMEOUT_VARIABLE]: '30000' } };

@@ -6,7 +6,7 @@ import { Redis } from 'ioredis';
 import { DATA_FOLDER_VARIABLE, endProcesses, findLeftovers, type ServiceProcess } from '../local/services/process.ts';
 import { startPostgres } from '../local/services/postgres.ts';
 import { startRabbitmq } from '../local/services/servers.ts';
-import { startRedis } from '../orders/local/redis.ts';
+import { startRedis } from '../plugins/orders/local/redis.ts';
 import { type OurServer, type Program, startProgram, startServer } from '../local/services/node-program.ts';
 import { freePorts } from '../local/services/ports.ts';
 import { newPassword, withoutSettings } from '../local/settings.ts';

@@ -11,12 +11,12 @@ export const DIST = join(ROOT, 'dist');
 const ENTRY_POINTS = {
   index: 'index.ts',
   testing: 'testing/index.ts',
-  webhooks: 'webhooks/index.ts',
+  webhooks: 'plugins/webhooks/index.ts',
   cli: 'cli/main.ts',
 };
 
 /** Folders with files that the programs read, such as SQL and pages. */
-const WITH_ASSETS = ['apis', 'db', 'orders'];
+const WITH_ASSETS = ['apis', 'db', 'plugins', 'tables'];
 
 /** What `order-ingestion init` copies into a new project. */
 const EXAMPLE = ['ingestion.config.ts', 'kinds/reading.ts', 'kinds/reading.sql'].map(

@@ -18,7 +18,7 @@ export async function buildTypes(): Promise<string[]> {
   // Types are not inferred from the processes, which import everything else.
   const getSourceFile: typeof disk.getSourceFile = (path, version) =>
     PROCESS.test(relative(ROOT, path)) ? ts.createSourceFile(path, '', version) : disk.getSourceFile(path, version);
-  const files = new Set(['index', 'testing/index', 'webhooks/index']);
+  const files = new Set(['index', 'testing/index', 'plugins/webhooks/index']);
   const rootNames = [...files].map((file) => join(ROOT, `${file}.ts`));
   const program = ts.createProgram({ rootNames, options, host: { ...disk, getSourceFile } });
   // Files that are added to a set during the iteration are visited too.
@@ -44,5 +44,5 @@ export async function buildTypes(): Promise<string[]> {
 }
 
 /** The files of the processes, except those with the options and the reports of `verify` and `republish`. */
-const PROCESS = /^(?!apis\/verify\/(command|republish|result)\.ts)(apis|consumer|kafka-relay|local|cli)\//;
+const PROCESS = /^(?!apis\/verify\/(command|republish)\.ts)(apis|consumer|kafka-relay|local|cli)\//;
 const IMPORT = /((?:from|import|declare module) ?\(?['"])(\.\.?\/[^'"]+)\.ts(?=['"])/g;

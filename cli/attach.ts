@@ -25,12 +25,12 @@ export const attach = new Command('attach')
   .action(async (url: string, given: string[], options: AttachOptions) => {
     const [plans, { asScript, runPlan }, warnings, { SOURCE_NAME }, { ConfigurationError }, { tablesToAttach }] =
       await Promise.all([
-        import('../db/attached/attach.ts'),
-        import('../db/attached/steps.ts'),
-        import('../db/attached/warnings.ts'),
+        import('../tables/capture/attach.ts'),
+        import('../tables/capture/steps.ts'),
+        import('../tables/capture/warnings.ts'),
         import('../config/define.ts'),
         import('../runtime/configuration.ts'),
-        import('../db/attached/patterns.ts'),
+        import('../tables/capture/patterns.ts'),
       ]);
     const { dryRun, source, allowPublications } = options;
     if (source !== undefined && !SOURCE_NAME.test(source))
@@ -79,9 +79,9 @@ After the last table, run detach without tables to remove ingestion.send and the
   )
   .action(async (url: string, given: string[], { dryRun = false }: { dryRun?: boolean }) => {
     const [{ planDetach, warnOfWaitingChanges }, { tablesToDetach }, { asScript, runPlan }] = await Promise.all([
-      import('../db/attached/detach.ts'),
-      import('../db/attached/patterns.ts'),
-      import('../db/attached/steps.ts'),
+      import('../tables/capture/detach.ts'),
+      import('../tables/capture/patterns.ts'),
+      import('../tables/capture/steps.ts'),
     ]);
     await onDatabase(url, async (client) => {
       const tables = await tablesToDetach(client, given);

@@ -10,7 +10,7 @@ export const balance = new Command('balance')
   )
   .action(async ({ url }: { url?: string }) => {
     const [{ askBalance }, { settingsFor }, { plain }] = await Promise.all([
-      import('../apis/web/balance/balance-cli.ts'),
+      import('./desk/balance.ts'),
       import('./desk/terminal.ts'),
       import('./desk/text.ts'),
     ]);

@@ -7,7 +7,7 @@ export const consumer = new Command('consumer')
   .action(async ({ lanes }: { lanes?: string }) => {
     const { env, config } = await openProjectForProcess();
     if (lanes !== undefined) env.LANES = lanes;
-    const program = (await import('../released/clone.ts')).findOwnConsumer();
+    const program = (await import('../plugins/preset/clone.ts')).findOwnConsumer();
     if (program === undefined) return (await import('../index.ts')).runConsumer(env, config);
 
     // The program reads its settings from the environment. The quarantine repeats this command, so it runs the program, too.

@@ -7,12 +7,12 @@ export const deskUser = new Command('desk-user')
   .allowUnknownOption()
   .action(async (args: string[]) => {
     loadProjectSettings();
-    const { runDeskUser } = await import('../apis/web/login/desk-user.ts');
+    const { runDeskUser } = await import('../apis/web/access/desk-user.ts');
     process.exitCode = await runDeskUser(process.env, args);
   });
 
 /** For `start`, which shows how to log in. */
 export const firstLogin = new Command('first-login').option('--token').action(async (options: { token?: boolean }) => {
-  const { printFirstLogin } = await import('../apis/web/login/first-operator.ts');
+  const { printFirstLogin } = await import('../apis/web/access/first-operator.ts');
   process.exitCode = await printFirstLogin(process.env, options);
 });

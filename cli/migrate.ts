@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import type { StoreSteps } from '../db/migrate-stores.ts';
+import type { StoreSteps } from '../plugins/preset/migrate.ts';
 import { openProject } from './project.ts';
 
 export const migrate = new Command('migrate')
@@ -14,7 +14,7 @@ wait for each other. If a migration fails, its changes are undone and the exit c
   .action(async ({ dryRun = false }: { dryRun?: boolean }) => {
     const { env, config } = await openProject();
     const [{ planMigrations, runMigrations }, { createLogger }] = await Promise.all([
-      import('../db/migrate-stores.ts'),
+      import('../plugins/preset/migrate.ts'),
       import('../runtime/logger.ts'),
     ]);
     const options = {

@@ -11,7 +11,7 @@ export async function openProject(
 ): Promise<{ config: Config; env: NodeJS.ProcessEnv }> {
   // Loaded here, so that --help answers at once.
   const [{ loadConfig }, { environmentOf }] = await Promise.all([
-    import('../config/load.ts'),
+    import('../plugins/preset/load.ts'),
     import('../config/define.ts'),
   ]);
   loadProjectSettings(isLauncher, { isQuiet });

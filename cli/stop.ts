@@ -5,6 +5,9 @@ export const stop = new Command('stop')
   .description('stops the system that start runs, from another terminal; keeps the data')
   .action(async () => {
     loadProjectSettings(true);
-    const [{ loadConfig }, launcher] = await Promise.all([import('../config/load.ts'), import('../local/start.ts')]);
+    const [{ loadConfig }, launcher] = await Promise.all([
+      import('../plugins/preset/load.ts'),
+      import('../local/start.ts'),
+    ]);
     await launcher.stop(process.env, loadConfig);
   });

@@ -1,10 +1,10 @@
 import { Command, Option } from 'commander';
 import { loadProjectSettings } from '../config/project-settings.ts';
-import type { ApiToken } from '../db/destination/api-tokens.ts';
+import type { ApiToken } from '../db/destination/access/api-tokens.ts';
 
 function load() {
   loadProjectSettings();
-  return import('../apis/web/login/token-command.ts');
+  return import('../apis/web/access/token-command.ts');
 }
 
 export const token = new Command('token').description('manages the API tokens of programs');

@@ -1,6 +1,6 @@
 import { Command } from 'commander';
 import type { VerifyOptions, VerifyReport } from '../apis/verify/command.ts';
-import { type Difference, differencesIn, summaryOf } from '../apis/verify/result.ts';
+import { type Difference, differencesIn, summaryOf } from '../tables/verify/result.ts';
 import { createProgress } from '../runtime/progress.ts';
 import { openProject } from './project.ts';
 

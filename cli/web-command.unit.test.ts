@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import { serveRequests } from '../apis/web/client.fixture.ts';
+import { serveRequests } from './desk/client.fixture.ts';
 import { buildPrograms } from '../build/build.ts';
 import { nodeProgram } from '../local/services/node-program.ts';
 import { withoutSettings } from '../local/settings.ts';

@@ -1,9 +1,9 @@
 import Type from 'typebox';
 import { expect, test } from 'vitest';
 import { defineKind } from '../messages/kind.ts';
-import { order } from '../orders/kind.ts';
-import { defineConfig } from '../released/config.ts';
-import { copyOf } from '../released/kind.ts';
+import { order } from '../plugins/orders/kind.ts';
+import { defineConfig } from '../plugins/preset/config.ts';
+import { copyOf } from '../plugins/preset/kind.ts';
 import { environmentOf, environmentOfSource } from './define.ts';
 
 const kind = (name: string, path?: string) =>

@@ -1,7 +1,7 @@
 import type { Static, TObject, TProperties } from 'typebox';
 import type { Kinds } from '../messages/kind.ts';
 import { settingsOfPlugins } from '../messages/plugin.ts';
-import { FORMER_CORE_SETTINGS } from '../released/settings.ts';
+import { FORMER_CORE_SETTINGS } from './released-settings.ts';
 import { suggest } from '../runtime/options.ts';
 import { namesOf, type RELEASED_NAMES } from '../runtime/released-names.ts';
 import * as groups from '../runtime/settings.ts';

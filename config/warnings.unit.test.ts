@@ -2,9 +2,9 @@ import Type from 'typebox';
 import { expect, test } from 'vitest';
 import demonstration from '../ingestion.config.ts';
 import { defineKind } from '../messages/kind.ts';
-import { order } from '../orders/kind.ts';
+import { order } from '../plugins/orders/kind.ts';
 import { copyOf } from '../messages/source-table.ts';
-import { defineConfig } from '../released/config.ts';
+import { defineConfig } from '../plugins/preset/config.ts';
 
 /** Options may have any form, as in a program in JavaScript. */
 const note = (options: object = {}) =>

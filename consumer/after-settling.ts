@@ -7,7 +7,7 @@ import { deadLetter } from '../rabbitmq/publications.ts';
 import type { Publication, Publish } from '../rabbitmq/publisher.ts';
 import { ticketsFor, type RetryTransport } from '../rabbitmq/tickets.ts';
 import type { Trust } from './deliveries.ts';
-import { bellsFor } from './line/bells.ts';
+import { bellsFor } from './scheduler/wake-ups.ts';
 
 export interface PublishContext extends RecordContext {
   lanes: Lanes;

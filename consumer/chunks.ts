@@ -1,5 +1,5 @@
-import { forgetChunks, joinChunks, keepChunk } from '../db/destination/chunks.ts';
-import { insertAllWaiting, readMessages } from '../db/destination/messages.ts';
+import { forgetChunks, joinChunks, keepChunk } from '../tables/copy/chunks.ts';
+import { insertAllWaiting, readMessages } from '../db/destination/messages/messages.ts';
 import type { Message } from '../messages/message.ts';
 import type { AttemptsContext } from './attempt.ts';
 import { type Delivery, readJoined } from './deliveries.ts';

@@ -2,7 +2,7 @@
 // attempts they are running, and that they have survived the loss of a connection. Fast attempts end before they would be claimed.
 import { randomUUID } from 'node:crypto';
 import pLimit from 'p-limit';
-import { claimOf, deleteClaims, readClaims, writeClaims } from '../db/destination/claims.ts';
+import { claimOf, deleteClaims, readClaims, writeClaims } from '../db/destination/messages/claims.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Message } from '../messages/message.ts';
 import { inTime, pause, shareReading } from '../runtime/abort.ts';

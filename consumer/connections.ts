@@ -12,13 +12,13 @@ import { follow } from '../runtime/abort.ts';
 import { type Closers, createClosers } from '../runtime/lifecycle.ts';
 import { type Broker, openBroker } from './broker.ts';
 import { longestInFlight, prefetchOf } from './configuration.ts';
-import { openIntakes } from './intake/intake.ts';
+import { openIntakes } from './scheduler/intake.ts';
 import { publishContextOf, type SharedContext } from './lane.ts';
 import type { Connections } from './link.ts';
 import { DestinationOutageError, type OutageHold } from './outage/hold.ts';
 import type { PipelineContext } from './pipeline.ts';
-import { runSweeper } from './sweeper.ts';
-import { type CopyProgress, runWaitingCopies } from './waiting-copies.ts';
+import { runSweeper } from './tasks/sweeper.ts';
+import { type CopyProgress, runWaitingCopies } from './tasks/waiting-copies.ts';
 
 /** Milliseconds from the timeout of a handler until its attempt is normally settled. */
 const TIME_TO_SETTLE = 5_000;

@@ -2,9 +2,9 @@ import { randomUUID } from 'node:crypto';
 import pg from 'pg';
 import { pino } from 'pino';
 import { onTestFinished } from 'vitest';
-import { messageOfRow, rowMessageId } from '../apis/source/outgoing.ts';
+import { messageOfRow, rowMessageId } from '../tables/read/outgoing.ts';
 import { toPublications } from '../apis/source/publications.ts';
-import { describeTable } from '../db/attached/table.ts';
+import { describeTable } from '../tables/capture/table.ts';
 import { createDestinationPool } from '../db/destination/pool.ts';
 import { textOf } from '../db/exact-text.ts';
 import { rowsOf } from '../db/pool.ts';
@@ -14,7 +14,7 @@ import { copyOf } from '../messages/source-table.ts';
 import type { Publication } from '../rabbitmq/publisher.ts';
 import { createDatabase, createEndput, queryOnce } from '../test/harness/databases.ts';
 import { createFakeBroker, MAX_ATTEMPTS, TRUST } from '../test/harness/fake-broker.ts';
-import { writeWaitingCopies } from './waiting-copies.ts';
+import { writeWaitingCopies } from './tasks/waiting-copies.ts';
 
 const FORMATS = `set timezone to 'UTC'; set datestyle to 'ISO'; set intervalstyle to 'postgres'; set bytea_output to 'hex'; set extra_float_digits to 1`;
 

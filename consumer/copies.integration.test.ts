@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { settle } from '../db/destination/settle.ts';
+import { settle } from '../db/destination/messages/settle.ts';
 import { FEWEST_COPIED } from '../db/destination/sinks/copy-rows.ts';
 import { isDatabaseError } from '../db/errors.ts';
 import { rowsOf } from '../db/pool.ts';
@@ -9,7 +9,7 @@ import { deliveryOf } from '../test/harness/deliveries.ts';
 import { TRUST } from '../test/harness/fake-broker.ts';
 import { openCopies } from './copies.fixture.ts';
 import { readDelivery } from './deliveries.ts';
-import { successOf } from './waiting-copies.ts';
+import { successOf } from './tasks/waiting-copies.ts';
 
 type Copies = Awaited<ReturnType<typeof openCopies>>;
 

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { messageOfRow, rowMessageId } from '../apis/source/outgoing.ts';
+import { messageOfRow, rowMessageId } from '../tables/read/outgoing.ts';
 import { toPublications } from '../apis/source/publications.ts';
-import { applyKept, readDescriptions } from '../db/destination/descriptions.ts';
-import { planMigrations, runMigrations } from '../db/migrate-stores.ts';
+import { applyKept, readDescriptions } from '../tables/schema/descriptions.ts';
+import { planMigrations, runMigrations } from '../plugins/preset/migrate.ts';
 import { createPool, rowsOf } from '../db/pool.ts';
 import { copyOf, defineConfig, startConsumer } from '../index.ts';
 import type { Description } from '../messages/description.ts';

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import pLimit from 'p-limit';
-import { readOrigin } from '../db/destination/bodies.ts';
+import { readOrigin } from '../db/destination/messages/bodies.ts';
 import {
   applyKept,
   creatorOf,
@@ -10,9 +10,9 @@ import {
   keySinceOf,
   learnFrom,
   listDescriptions,
-} from '../db/destination/descriptions.ts';
+} from '../tables/schema/descriptions.ts';
 import { registerLanes } from '../db/destination/lanes.ts';
-import { refusalOfOwnSource } from '../db/destination/own-source.ts';
+import { refusalOfOwnSource } from '../tables/schema/own-source.ts';
 import { tableOf } from '../db/destination/sinks/table.ts';
 import type { Pool } from '../db/pool.ts';
 import { contentOf, contentOfOrigin } from '../messages/content.ts';
@@ -22,7 +22,7 @@ import type { Message } from '../messages/message.ts';
 import type { SentDescription } from '../rabbitmq/descriptions.ts';
 import { inTime } from '../runtime/abort.ts';
 import { type Logger, reasonOf } from '../runtime/logger.ts';
-import { PROBES } from './gate.ts';
+import { PROBES } from './limiter.ts';
 
 /** In milliseconds. */
 const TIMES = {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { messageOfRow, rowMessageId } from '../apis/source/outgoing.ts';
+import { messageOfRow, rowMessageId } from '../tables/read/outgoing.ts';
 import { toPublications } from '../apis/source/publications.ts';
-import { retireMessages } from '../db/destination/retire.ts';
+import { retireMessages } from '../db/destination/messages/retire.ts';
 import { readTotals } from '../db/destination/totals.ts';
 import { PRIMARY_LANE } from '../messages/lanes.ts';
 import { TRUST } from '../test/harness/fake-broker.ts';

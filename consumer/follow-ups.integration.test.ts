@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import Type from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
-import { readFollowUps, readParent } from '../db/destination/follow-ups.ts';
+import { readFollowUps, readParent } from '../db/destination/messages/follow-ups.ts';
 import { takeStep } from '../db/destination/retention/step.ts';
 import { readReceivedBooks } from '../db/destination/totals.ts';
 import { rowsOf } from '../db/pool.ts';
@@ -22,7 +22,7 @@ import { recordAttempts } from './after-settling.ts';
 import { createHandlers } from './handlers.ts';
 import { createOutageHold } from './outage/hold.ts';
 import { createDecide } from './outcome.ts';
-import { passOf } from './retention.ts';
+import { passOf } from './tasks/retention.ts';
 import { settleAttempts } from './settle.ts';
 import { openStores } from './stores.ts';
 

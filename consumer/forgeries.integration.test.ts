@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { createDestinationPool } from '../db/destination/pool.ts';
-import { settle } from '../db/destination/settle.ts';
+import { settle } from '../db/destination/messages/settle.ts';
 import { createEndput } from '../test/harness/databases.ts';
 import { deliveryOf, orderMessage } from '../test/harness/deliveries.ts';
 import { createFakeBroker } from '../test/harness/fake-broker.ts';

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import { sinkOf } from '../db/destination/sinks/sinks.ts';
-import type { UserSession } from '../db/destination/user-sessions.ts';
+import type { UserSession } from '../db/destination/access/user-sessions.ts';
 import { contentOf, maskOfMessage } from '../messages/content.ts';
 import { failureOf, refuseError, requestedDelay, TransientError, unavailableService } from '../messages/failure.ts';
 import {

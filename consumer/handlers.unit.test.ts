@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { InvalidMessageError, RetryLater, Unavailable } from '../messages/failure.ts';
 import { type AnyKind, type Handler, kindsOf, type Row } from '../messages/kind.ts';
 import type { Message } from '../messages/message.ts';
-import { order } from '../orders/kind.ts';
+import { order } from '../plugins/orders/kind.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { runSteps } from '../messages/steps.ts';
 import { isForgotten } from '../test/harness/garbage.ts';

@@ -5,9 +5,9 @@ import type { Message } from '../messages/message.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
 import { inTime, pause } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
-import type { Gate, Hold } from './gate.ts';
-import type { Bells } from './line/bells.ts';
-import { type LeaseKeeper, POLL_INTERVAL } from './line/keeper.ts';
+import type { Gate, Hold } from './limiter.ts';
+import type { Bells } from './scheduler/wake-ups.ts';
+import { type LeaseKeeper, POLL_INTERVAL } from './scheduler/keeper.ts';
 import type { ConsumerMetrics } from './observers/metrics.ts';
 import type { Tables } from './tables.ts';
 

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { receive } from '../db/destination/receive.ts';
+import { receive } from '../db/destination/messages/receive.ts';
 import { rowsOf } from '../db/pool.ts';
-import { arrivalOf, decodeJson } from '../messages/arrival.ts';
+import { arrivalOf, decodeJson } from '../messages/incoming.ts';
 import { defineKind } from '../messages/define-kind.ts';
 import { InvalidMessageError } from '../messages/failure.ts';
 import { deliveryOf } from '../test/harness/deliveries.ts';

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import Type from 'typebox';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { forgetBodies } from '../db/destination/bodies.ts';
-import { readMessages } from '../db/destination/messages.ts';
-import { retireMessages } from '../db/destination/retire.ts';
+import { forgetBodies } from '../db/destination/messages/bodies.ts';
+import { readMessages } from '../db/destination/messages/messages.ts';
+import { retireMessages } from '../db/destination/messages/retire.ts';
 import { defineKind } from '../messages/define-kind.ts';
 import { kindsOf } from '../messages/kind.ts';
 import { openEndput } from '../test/harness/databases.ts';

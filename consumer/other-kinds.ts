@@ -2,11 +2,11 @@
 // they wait in the destination without using up attempts, and a ticket takes them to their lane.
 import type { ConsumeMessage } from 'amqplib';
 import { CONFIRM_INTERVAL, readKinds, type RegisteredKind, registerKinds } from '../db/destination/kinds.ts';
-import { insertAllWaiting, postponeMessages } from '../db/destination/messages.ts';
+import { insertAllWaiting, postponeMessages } from '../db/destination/messages/messages.ts';
 import type { Pool } from '../db/pool.ts';
 import { fieldsOf, parsedOf } from '../messages/body.ts';
 import { timeIn } from '../messages/later.ts';
-import { NO_GROUP, NO_LANE } from '../messages/line.ts';
+import { NO_GROUP, NO_LANE } from '../messages/placement.ts';
 import type { Message, Placement } from '../messages/message.ts';
 import { COMMAND_TYPE } from '../rabbitmq/commands.ts';
 import { HEADERS } from '../rabbitmq/headers.ts';
@@ -14,7 +14,7 @@ import { TICKET_TYPE, ticketsFor } from '../rabbitmq/tickets.ts';
 import { keepRunning } from '../runtime/keep-running.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { PublishContext } from './after-settling.ts';
-import { createWarningLimit } from './line/warnings.ts';
+import { createWarningLimit } from './scheduler/warnings.ts';
 import type { OutageHold } from './outage/hold.ts';
 
 /** Milliseconds until a message comes back to a lane that this consumer shares, depending on whether a running consumer has its kind. */

@@ -2,7 +2,7 @@ import { pino } from 'pino';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { type AnyKind, type AttemptContext, kindsOf } from '../messages/kind.ts';
 import type { Message } from '../messages/message.ts';
-import { order } from '../orders/kind.ts';
+import { order } from '../plugins/orders/kind.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { createDestinationPool } from '../db/destination/pool.ts';
 import { openEndput } from '../test/harness/databases.ts';

@@ -1,4 +1,8 @@
-import { createUserSessions, OpenTransactionError, type SessionOptions } from '../db/destination/user-sessions.ts';
+import {
+  createUserSessions,
+  OpenTransactionError,
+  type SessionOptions,
+} from '../db/destination/access/user-sessions.ts';
 import { isDatabaseError, isTemporary } from '../db/errors.ts';
 import type { Pool } from '../db/pool.ts';
 import { InvalidResultError } from '../messages/failure.ts';

@@ -1,8 +1,8 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import config from '../ingestion.config.ts';
-import { order } from '../orders/kind.ts';
-import type { Order } from '../orders/message.ts';
+import { order } from '../plugins/orders/kind.ts';
+import type { Order } from '../plugins/orders/message.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { openEndput } from '../test/harness/databases.ts';
 import { deliveryOf, orderMessage } from '../test/harness/deliveries.ts';

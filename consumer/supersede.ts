@@ -1,8 +1,8 @@
-import { beginVersions, raiseVersions } from '../db/destination/versions.ts';
+import { beginVersions, raiseVersions } from '../db/destination/messages/versions.ts';
 import type { Pool } from '../db/pool.ts';
 import { contentOf } from '../messages/content.ts';
 import type { Lanes } from '../messages/lanes.ts';
-import { placeInLine } from '../messages/line.ts';
+import { placeInLine } from '../messages/placement.ts';
 import type { KeptMessage } from '../messages/message.ts';
 import { recordLastAttempts } from '../messages/record.ts';
 import { recordInQueue } from '../rabbitmq/attempt-records.ts';

@@ -1,5 +1,5 @@
-import { appearsLater } from '../db/destination/descriptions.ts';
-import { postponeMessages } from '../db/destination/messages.ts';
+import { appearsLater } from '../tables/schema/descriptions.ts';
+import { postponeMessages } from '../db/destination/messages/messages.ts';
 import { explainTableError, probeDestination, probeTable, purposeOf, statementsOf } from '../db/destination/probes.ts';
 import type { How } from '../db/destination/sinks/sink.ts';
 import { statementOf } from '../db/destination/sinks/sinks.ts';
@@ -11,7 +11,7 @@ import type { Attempt, Message } from '../messages/message.ts';
 import type { AttachedTable } from '../messages/source-table.ts';
 import { pause } from '../runtime/abort.ts';
 import { createDescriptions, type DescriptionsOptions } from './descriptions.ts';
-import { type Hold, PROBES } from './gate.ts';
+import { type Hold, PROBES } from './limiter.ts';
 import type { OutageHold } from './outage/hold.ts';
 import { settleAttempts } from './settle.ts';
 

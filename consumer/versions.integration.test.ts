@@ -107,7 +107,7 @@ test('the newest version of each row wins, in whatever order versions arrive and
 });
 
 test('a dead letter whose row is corrected at its source is stored, and its history shows what has changed', async () => {
-  const { readLetterDetails } = await import('../db/destination/dead-letters.ts');
+  const { readLetterDetails } = await import('../db/destination/dead-letters/dead-letters.ts');
   const broker = createFakeBroker(pool);
   const id = '0190a5b4-6a0e-4c3e-9d1f-2b7c3f1e4a55';
   broker.queue.push(versionOf(id, 5, { price: '0', times: 1 }));

@@ -13,7 +13,7 @@ import { openAttemptLog } from './attempt-log/open.ts';
 import { checkStores } from './check-stores.ts';
 import { destinationStore, prepareDestination } from './destination/prepare.ts';
 import { runSteps, type Store, withMigrationClient } from './migrate.ts';
-import { migrateSource, SOURCE_STORE } from '../orders/source/store.ts';
+import { migrateSource, SOURCE_STORE } from '../plugins/orders/source/store.ts';
 
 const logger = pino({ level: 'silent' });
 const noKinds = new Map();

@@ -6,12 +6,12 @@ import pg from 'pg';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { newOrder } from '../demo/kinds/new-order/kind.ts';
-import { order } from '../orders/kind.ts';
+import { order } from '../plugins/orders/kind.ts';
 import { kindsOf } from '../messages/kind.ts';
 import { createDatabase, createEndput, queryOnce } from '../test/harness/databases.ts';
 import { readDump } from '../test/releases/restore.ts';
 import { openAttemptLog } from './attempt-log/open.ts';
-import { readStoredRows } from '../orders/db/own-messages.ts';
+import { readStoredRows } from '../plugins/orders/db/own-messages.ts';
 import { prepareDestination } from './destination/prepare.ts';
 import { createPool } from './pool.ts';
 

@@ -8,8 +8,8 @@ import { createDatabase, queryOnce } from '../test/harness/databases.ts';
 import { pgbouncer, startPgbouncer } from '../test/harness/pgbouncer.ts';
 import { startSource } from '../test/harness/processes.ts';
 import { requireSession } from './pooler.ts';
-import { createSourcePool } from './attached/pool.ts';
-import { migrateSource } from '../orders/source/store.ts';
+import { createSourcePool } from '../tables/capture/pool.ts';
+import { migrateSource } from '../plugins/orders/source/store.ts';
 
 const logger = pino({ level: 'silent' });
 

@@ -1,5 +1,5 @@
 import type { TProperties, TSchema } from 'typebox';
-import { orderLauncherSettings, orderSourceSettings, shopSettings } from '../orders/settings.ts';
+import { orderLauncherSettings, orderSourceSettings, shopSettings } from '../config/order-settings.ts';
 import { GIVEN_BY_LAUNCHER } from '../runtime/data-folder.ts';
 import { RELEASED_NAMES } from '../runtime/released-names.ts';
 import * as groups from '../runtime/settings.ts';

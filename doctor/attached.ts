@@ -1,11 +1,11 @@
 import type pg from 'pg';
-import { matchTables } from '../apis/source/matching.ts';
+import { matchTables } from '../tables/read/matching.ts';
 import type { Config } from '../config/define.ts';
-import { describeTables, lacksAccess, planTables } from '../db/attached/attach.ts';
-import { asArgument, attachmentOf, readAttachments } from '../db/attached/attachments.ts';
-import { readOutboxSource } from '../db/attached/claims.ts';
-import { isOutdated, OUTDATED } from '../db/attached/updates.ts';
-import { warnOfPublications, warnOfSetup } from '../db/attached/warnings.ts';
+import { describeTables, lacksAccess, planTables } from '../tables/capture/attach.ts';
+import { asArgument, attachmentOf, readAttachments } from '../tables/capture/attachments.ts';
+import { readOutboxSource } from '../tables/capture/claims.ts';
+import { isOutdated, OUTDATED } from '../tables/capture/updates.ts';
+import { warnOfPublications, warnOfSetup } from '../tables/capture/warnings.ts';
 import type { Report } from './finding.ts';
 
 /** Warns of the triggers of an earlier release, even if tables are stopped, and resolves with whether there are any. */

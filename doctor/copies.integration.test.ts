@@ -1,6 +1,6 @@
 import pg from 'pg';
 import { afterAll, expect, test } from 'vitest';
-import { defineConfig } from '../released/config.ts';
+import { defineConfig } from '../plugins/preset/config.ts';
 import { copyOf, type SourceTable } from '../messages/source-table.ts';
 import { createDatabase, queryOnce } from '../test/harness/databases.ts';
 import { checkCopies, rounds } from './copies.ts';

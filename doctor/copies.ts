@@ -1,14 +1,9 @@
 import type pg from 'pg';
 import { pino } from 'pino';
 import type { Config } from '../config/define.ts';
-import {
-  describeTables,
-  readForeignKeys,
-  readUniqueIndexes,
-  type Table,
-} from '../db/destination/sinks/copies/catalog.ts';
-import { readLaggingSequences, readTriggers, readTypes, type Trigger } from '../db/destination/sinks/copies/hazards.ts';
-import { usesCopySink } from '../db/destination/sinks/copies/parts.ts';
+import { describeTables, readForeignKeys, readUniqueIndexes, type Table } from '../tables/copy/catalog.ts';
+import { readLaggingSequences, readTriggers, readTypes, type Trigger } from '../tables/copy/hazards.ts';
+import { usesCopySink } from '../tables/copy/parts.ts';
 import { tableOf } from '../db/destination/sinks/table.ts';
 import { isTableError } from '../db/errors.ts';
 import { createPool, hasRow } from '../db/pool.ts';

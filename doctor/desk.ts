@@ -2,7 +2,7 @@ import { access, constants, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { exposureOfWeb } from '../apis/http/exposure.ts';
 import type { WebConfiguration } from '../apis/web/configuration.ts';
-import { passOver, SECRET_FILES, SHORTEST_SECRET } from '../apis/web/login/first-operator.ts';
+import { passOver, SECRET_FILES, SHORTEST_SECRET } from '../apis/web/access/first-operator.ts';
 import { reasonOf } from '../runtime/logger.ts';
 import type { Report } from './finding.ts';
 

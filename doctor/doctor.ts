@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { exposureOfSource } from '../apis/http/exposure.ts';
-import { openTables } from '../apis/source/tables.ts';
+import { openTables } from '../tables/read/tables.ts';
 import { listSourceApis, readWebConfiguration } from '../apis/web/configuration.ts';
 import { NOTIFIER_CONNECTIONS } from '../apis/web/notifications/notifier.ts';
 import type { Config } from '../config/define.ts';

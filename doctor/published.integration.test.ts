@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { defineConfig } from '../released/config.ts';
-import { planAttach } from '../db/attached/attach.ts';
-import { runPlan } from '../db/attached/steps.ts';
+import { defineConfig } from '../plugins/preset/config.ts';
+import { planAttach } from '../tables/capture/attach.ts';
+import { runPlan } from '../tables/capture/steps.ts';
 import { Client } from '../db/client.ts';
 import { copyOf } from '../messages/source-table.ts';
 import { createDatabase, queryOnce } from '../test/harness/databases.ts';

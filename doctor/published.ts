@@ -1,5 +1,5 @@
 import { setTimeout } from 'node:timers/promises';
-import type { OpenedTables } from '../apis/source/tables.ts';
+import type { OpenedTables } from '../tables/read/tables.ts';
 import type { Report } from './finding.ts';
 
 /** Milliseconds that a lock may last without being reported. */

@@ -1,10 +1,10 @@
 import type pg from 'pg';
-import { appearsLater, learnTables } from '../db/destination/descriptions.ts';
-import { readDrift } from '../db/destination/follow/drift.ts';
+import { appearsLater, learnTables } from '../tables/schema/descriptions.ts';
+import { readDrift } from '../tables/schema/drift.ts';
 import { checkPrimaryKind } from '../db/destination/lanes.ts';
-import { warnOfOrderChanges } from '../db/destination/line/changes.ts';
-import { kindsOf, sampleMoves } from '../db/destination/line/regroup.ts';
-import { readRules } from '../db/destination/line/rules.ts';
+import { warnOfOrderChanges } from '../db/destination/scheduler/changes.ts';
+import { kindsOf, sampleMoves } from '../db/destination/scheduler/regroup.ts';
+import { readRules } from '../db/destination/scheduler/rules.ts';
 import { faultOfChange, type PrefixSettings, readPrefix } from '../db/destination/prefix.ts';
 import { probeDestination, probeTable, purposeOf, statementsOf } from '../db/destination/probes.ts';
 import { tableExists, tableOf } from '../db/destination/sinks/table.ts';

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import { expect, test } from 'vitest';
-import { order } from '../orders/kind.ts';
-import { defineConfig } from '../released/config.ts';
+import { order } from '../plugins/orders/kind.ts';
+import { defineConfig } from '../plugins/preset/config.ts';
 import { faultsOfCredentials, slack, webhook } from './channels.ts';
 
 const ADDRESS = 'https://chat.example.com/hooks/hunter2';

@@ -15,7 +15,7 @@ import { type Mask, maskOf, maskOfBody } from './hide.ts';
 import { exactNumber, hasLongNumbers, UnrepresentableError, writeJson } from './json.ts';
 import type { AnyKind, Kinds } from './kind.ts';
 import { timeIn } from './later.ts';
-import { groupOf } from './line.ts';
+import { groupOf } from './placement.ts';
 import type { Content, Deletion, Message } from './message.ts';
 import { metadataOf, receivedOf } from './received.ts';
 import { titleOfRow } from './source-table.ts';

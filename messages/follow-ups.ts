@@ -7,7 +7,7 @@ import { InvalidMessageError } from './failure.ts';
 import type { AnyKind, Kinds } from './kind.ts';
 import { lanesOf } from './lanes.ts';
 import { timeOf } from './later.ts';
-import { groupOf, NO_GROUP } from './line.ts';
+import { groupOf, NO_GROUP } from './placement.ts';
 import type { Attempt, FollowUp, Message, Outcome } from './message.ts';
 import { envelopeOf, idOfKey } from './outgoing.ts';
 import type { FollowUpOptions, Send } from './send.ts';

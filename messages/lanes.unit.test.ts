@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { kindsOf, type LaneOptions } from './kind.ts';
 import { comparePrimary, lanesOf } from './lanes.ts';
-import { order } from '../orders/kind.ts';
+import { order } from '../plugins/orders/kind.ts';
 
 const kind = (name: string, lane?: string | LaneOptions) => ({ ...order, name, ...(lane !== undefined && { lane }) });
 

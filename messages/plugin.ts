@@ -1,6 +1,6 @@
 import type { TProperties } from 'typebox';
 import type { OpenSource } from '../apis/source/source.ts';
-import type { OwnFormat } from '../apis/verify/comparison.ts';
+import type { OwnFormat } from '../tables/verify/comparison.ts';
 import type { ConsumerConfiguration } from '../consumer/configuration.ts';
 import type { ConsumerPart } from '../consumer/plugin.ts';
 import type { Store } from '../db/migrate.ts';

@@ -1,7 +1,7 @@
 import Type from 'typebox';
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import { tryKind } from '../testing/try-kind.ts';
-import { arrivalOf, decodeJson, type Incoming } from './arrival.ts';
+import { arrivalOf, decodeJson, type Incoming } from './incoming.ts';
 import { MAX_BODY_BYTES } from './body.ts';
 import { contentOf } from './content.ts';
 import { defineKind } from './define-kind.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { type ConfigDefinition, copyOf, defineConfig, defineKind, Type } from '../index.ts';
-import { github } from '../webhooks/index.ts';
+import { github } from '../plugins/webhooks/index.ts';
 import { auditRetentionOf, checkRetention, expirationOf, hasRetention, retentionOf } from './retention.ts';
 import { learnKind } from './table-patterns.ts';
 

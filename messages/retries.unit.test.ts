@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { RetryLater } from './failure.ts';
 import { kindsOf, type RetryOptions } from './kind.ts';
-import { order } from '../orders/kind.ts';
+import { order } from '../plugins/orders/kind.ts';
 import { delayBefore, delaysOf, policiesOf, retryPolicyOf } from './retries.ts';
 
 const preset = retryPolicyOf(5, '10s');

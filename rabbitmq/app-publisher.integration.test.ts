@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { newOrder } from '../demo/kinds/new-order/kind.ts';
-import { order } from '../orders/kind.ts';
+import { order } from '../plugins/orders/kind.ts';
 import * as pauses from '../runtime/abort.ts';
 import { eventually, LONGEST_WAIT } from '../test/harness/eventually.ts';
 import { call, createSharedSystem } from '../test/harness/system.ts';
 import { startTcpProxy, through } from '../test/harness/tcp-proxy.ts';
 import { createVhost, drain, installedBroker, messagesIn, withChannel } from '../test/harness/vhosts.ts';
-import { createPublisher } from '../released/publisher.ts';
+import { createPublisher } from '../plugins/preset/publisher.ts';
 import type { PublisherOptions } from './app-publisher.ts';
 
 const data = { medicationId: 'aspirin', sender_userId: 'ann' };

@@ -70,7 +70,7 @@ export const quarantineQueue = (lane: string): OwnName =>
 /** The routing key from `orders` and `orders_delayed` to the queue of a lane. */
 export const laneKey = (lane: string): string => (lane === PRIMARY_LANE ? ORDER_ROUTING_KEY : `lane_${lane}`);
 
-/** Passes messages to the line of a lane in their order, see `consumer/intake/`. */
+/** Passes messages to the line of a lane in their order, see `consumer/scheduler/intake.ts`. */
 export const intakeQueue = (lane: string): OwnName => ownName(`intake_${lane}`);
 /** The routing key from `orders` to the intake queue of an ordered kind. */
 export const orderedKey = (kind: string): string => `ordered_${kind}`;

@@ -11,7 +11,7 @@ const json = typeof EMBEDDED_SQL === 'string' ? EMBEDDED_SQL : undefined;
 
 /** It is one folder below the top, in the sources and in `dist`. In a CommonJS bundle, it is undefined. */
 const here = import.meta.url;
-const isBundled = json !== undefined && !(here && existsSync(new URL('../db/attached/schema.sql', here)));
+const isBundled = json !== undefined && !(here && existsSync(new URL('../tables/capture/schema.sql', here)));
 
 /** The build resolves the URL of each source against this one. In a bundle, it is fictitious, so that no file of the application is mistaken for ours. */
 export const PACKAGE_URL = isBundled ? pathToFileURL('/bundled/order-ingestion/') : new URL('..', here);

@@ -12,7 +12,7 @@ import { parse, parseAllDocuments } from 'yaml';
 import { readWebConfiguration } from '../apis/web/configuration.ts';
 import { KNOWN_SETTINGS } from '../config/settings.ts';
 import { findOnPath } from '../local/services/process.ts';
-import { orderSourceSettings } from '../orders/settings.ts';
+import { orderSourceSettings } from '../config/order-settings.ts';
 import { laneQueue, PRIMARY_QUEUE } from '../rabbitmq/topology.ts';
 import { createOriginCheck, listOrigins } from '../runtime/allowed-origins.ts';
 import { parseDuration, readConfiguration } from '../runtime/configuration.ts';

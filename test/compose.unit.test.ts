@@ -8,7 +8,7 @@ import { CONNECTIONS } from '../db/pool.ts';
 import demonstration from '../ingestion.config.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { KNOWN_SETTINGS } from '../config/settings.ts';
-import { orderSourceSettings, shopSettings } from '../orders/settings.ts';
+import { orderSourceSettings, shopSettings } from '../config/order-settings.ts';
 import { namesOf } from '../runtime/released-names.ts';
 import { servicesInDocker } from '../local/layout.ts';
 import { connectionsFor } from '../local/local-servers.ts';

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { readDuration } from '../cli/web-command.ts';
-import { createGate } from '../consumer/gate.ts';
-import { limitsOf as storedLimitsOf } from '../db/destination/line/rules.ts';
+import { createGate } from '../consumer/limiter.ts';
+import { limitsOf as storedLimitsOf } from '../db/destination/scheduler/rules.ts';
 import { RetryLater } from '../messages/failure.ts';
 import { formatRate, limitsOf } from '../messages/lane-options.ts';
 import { timeOf } from '../messages/later.ts';

@@ -1,16 +1,16 @@
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { createWebClient, type WebClient } from '../apis/web/client.ts';
+import { createWebClient, type WebClient } from '../cli/desk/client.ts';
 import type { Balance } from '../apis/web/balance/schema.ts';
 import type { Erasure } from '../apis/web/erasure/routes.ts';
 import { select } from '../apis/web/erasure/selection.ts';
 import { openFeed } from '../apis/web/feed/client.fixture.ts';
 import { type EraseOptions, runErase } from '../cli/desk/erase.ts';
 import { createTerminal } from '../cli/desk/terminal.ts';
-import { planAttach } from '../db/attached/attach.ts';
-import { runPlan } from '../db/attached/steps.ts';
+import { planAttach } from '../tables/capture/attach.ts';
+import { runPlan } from '../tables/capture/steps.ts';
 import { createLine, mongo, onMongo } from '../db/attempt-log/stores.fixture.ts';
-import { readMessages } from '../db/destination/messages.ts';
+import { readMessages } from '../db/destination/messages/messages.ts';
 import { createPool, rowsOf, withClient } from '../db/pool.ts';
 import {
   copyOf,

@@ -1,9 +1,9 @@
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { planAttach } from '../db/attached/attach.ts';
-import { countOutbox, readOutbox } from '../db/attached/outbox.ts';
-import { runPlan } from '../db/attached/steps.ts';
-import { startOperation } from '../db/destination/commands.ts';
+import { planAttach } from '../tables/capture/attach.ts';
+import { countOutbox, readOutbox } from '../tables/capture/outbox.ts';
+import { runPlan } from '../tables/capture/steps.ts';
+import { startOperation } from '../db/destination/dead-letters/commands.ts';
 import { createPool, rowsOf, withClient } from '../db/pool.ts';
 import { createPublisher, defineConfig, defineKind, RetryLater, startConsumer, startSource, Type } from '../index.ts';
 import { COMMAND_TYPE } from '../rabbitmq/commands.ts';

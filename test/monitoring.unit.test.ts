@@ -9,14 +9,14 @@ import { parse } from 'yaml';
 import { registerMetrics } from '../apis/http/http-server.ts';
 import config from '../ingestion.config.ts';
 import { createMetricsRegistry } from '../runtime/meters.ts';
-import { watchBacklog } from '../apis/source/backlog.ts';
+import { watchBacklog } from '../tables/read/backlog.ts';
 import { createSourceMetrics } from '../apis/source/publishing.ts';
 import { createWebMetrics } from '../apis/web/metrics.ts';
-import { exportKinds } from '../apis/web/overview/metrics.ts';
+import { exportKinds } from '../apis/web/status/metrics.ts';
 import { createConsumerMetrics } from '../consumer/observers/metrics.ts';
 import { createRelayMetrics } from '../kafka-relay/relay.ts';
 import { findOnPath } from '../local/services/process.ts';
-import { createOrderMetrics } from '../orders/source/metrics.ts';
+import { createOrderMetrics } from '../plugins/orders/source/metrics.ts';
 
 interface Compose {
   services: Record<string, { environment?: Record<string, string> }>;

@@ -2,11 +2,11 @@ import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { openFeed } from '../apis/web/feed/client.fixture.ts';
-import { Overview } from '../apis/web/overview/schema.ts';
+import { Overview } from '../apis/web/status/schema.ts';
 import { Totals } from '../apis/web/schemas.ts';
 import { get } from '../apis/web/storefront.fixture.ts';
-import { planAttach } from '../db/attached/attach.ts';
-import { runPlan } from '../db/attached/steps.ts';
+import { planAttach } from '../tables/capture/attach.ts';
+import { runPlan } from '../tables/capture/steps.ts';
 import { pauseLane } from '../db/destination/lanes.ts';
 import { createPool, withClient } from '../db/pool.ts';
 import {

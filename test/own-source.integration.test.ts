@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { createAttached } from '../apis/source/attached.fixture.ts';
-import { runMigrations } from '../db/migrate-stores.ts';
+import { createAttached } from '../tables/read/attached.fixture.ts';
+import { runMigrations } from '../plugins/preset/migrate.ts';
 import { copyOf, defineConfig, startConsumer } from '../index.ts';
 import { eventually } from './harness/eventually.ts';
 

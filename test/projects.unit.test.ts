@@ -19,14 +19,12 @@ const FOLDERS = [
   'kinds',
   'local',
   'messages',
-  'orders',
-  'queues',
+  'plugins',
   'rabbitmq',
-  'released',
   'runtime',
+  'tables',
   'test',
   'testing',
-  'webhooks',
 ];
 
 interface Project {
@@ -62,7 +60,7 @@ test('the files that are repeated on another version of Node exist', () => {
 /** A kind brings plugins, whose parts use kinds. So the type `Plugin` names its parts, and a plugin loads them when they are needed. */
 const isExpected = (file: string, path: string): boolean =>
   file === 'messages/plugin.ts' ||
-  (file === 'orders/plugin.ts' && !path.startsWith('messages/')) ||
+  (file === 'plugins/orders/plugin.ts' && !path.startsWith('messages/')) ||
   // Clones of release 1.0.0 import `defineKind` from there.
   (file === 'messages/kind.ts' && path === 'messages/define-kind.ts');
 

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { planAttach } from '../db/attached/attach.ts';
-import { runPlan } from '../db/attached/steps.ts';
+import { planAttach } from '../tables/capture/attach.ts';
+import { runPlan } from '../tables/capture/steps.ts';
 import { createPool, withClient } from '../db/pool.ts';
 import { createPublisher, defineConfig, defineKind, startConsumer, startSource, Type } from '../index.ts';
 import { createDatabase, queryOnce } from './harness/databases.ts';

@@ -4,7 +4,7 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { openAttemptLog } from '../db/attempt-log/open.ts';
 import { prepareDestination } from '../db/destination/prepare.ts';
-import { migrateSource } from '../orders/source/store.ts';
+import { migrateSource } from '../plugins/orders/source/store.ts';
 import { createDatabase } from './harness/databases.ts';
 import { describeSchema } from './harness/describe-schema.ts';
 
@@ -12,7 +12,7 @@ const fileAt = (path: string) => fileURLToPath(new URL(`../${path}`, import.meta
 const logger = pino({ level: 'silent' });
 
 const STORES = [
-  { folder: 'orders/source', schema: 'public', prepare: (url: string) => migrateSource(url, logger) },
+  { folder: 'plugins/orders/source', schema: 'public', prepare: (url: string) => migrateSource(url, logger) },
   {
     folder: 'db/destination',
     schema: 'ingestion',

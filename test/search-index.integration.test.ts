@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { planAttach } from '../db/attached/attach.ts';
-import { runPlan } from '../db/attached/steps.ts';
+import { planAttach } from '../tables/capture/attach.ts';
+import { runPlan } from '../tables/capture/steps.ts';
 import { createPool, rowsOf, withClient } from '../db/pool.ts';
 import { defineConfig, defineKind, startConsumer, startSource, Type, Unavailable } from '../index.ts';
 import { createRandom } from './faults/random.ts';

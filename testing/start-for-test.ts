@@ -76,7 +76,7 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
     import('pg'),
     import('../runtime/lifecycle.ts'),
     import('./private-servers.ts'),
-    import('../db/destination/follow-ups.ts'),
+    import('../db/destination/messages/follow-ups.ts'),
   ]);
   const isolated = isolate(given, options);
   const servers = await startPrivateServers();
@@ -159,7 +159,7 @@ async function forPrivateBroker(given: AnyKind, rabbitmqUrl: string): Promise<An
 }
 
 async function runNow(pool: Pool, kinds: Kinds, messageId: string, timeout: number): Promise<void> {
-  const { runMessageNow } = await import('../db/destination/line/later.ts');
+  const { runMessageNow } = await import('../db/destination/scheduler/later.ts');
   // The consumer runs in this process, so it cannot have crashed before recording an attempt.
   const context = { pool, kinds, lanes: lanesOf(kinds), maxAttemptsOf: () => 1, record: () => Promise.resolve() };
   const deadline = performance.now() + timeout;

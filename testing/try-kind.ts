@@ -4,7 +4,7 @@ import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import { createHandlers } from '../consumer/handlers.ts';
 import { createDecide } from '../consumer/outcome.ts';
 import { needsStore } from '../consumer/stores.ts';
-import { arrivalOf } from '../messages/arrival.ts';
+import { arrivalOf } from '../messages/incoming.ts';
 import { BodyError, fieldsOf, parseBody } from '../messages/body.ts';
 import { writeBody } from '../messages/content.ts';
 import { ANY_DATA } from '../messages/data.ts';

@@ -12,10 +12,10 @@ const html = String.raw;
 
 /**
  * Tells browsers where to find lit-html. The scripts of plugins import ours by their path in the repository, which the last entry maps to
- * their URL. Those imports climb one level above the pages, because `plugins/orders/` is shorter than `orders/pages/browser/`.
+ * their URL. Those imports climb two levels above the pages, because `plugins/orders/` is shorter than `plugins/orders/pages/browser/`.
  */
 export const IMPORT_MAP =
-  '{ "imports": { "lit-html": "./lit-html/lit-html.js", "lit-html/": "./lit-html/", "../apis/pages/browser/": "./" } }';
+  '{ "imports": { "lit-html": "./lit-html/lit-html.js", "lit-html/": "./lit-html/", "../../apis/pages/browser/": "./" } }';
 
 /** A proxy may serve the first page at `/ops` as well as `/ops/` without telling us. Its relative URLs need the slash. */
 export const ADD_SLASH =

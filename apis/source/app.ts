@@ -3,11 +3,11 @@ import { CodedError, type Logger, reasonOf } from '../../runtime/logger.ts';
 import { ApiError } from '../http/errors.ts';
 import { createHttpServer } from '../http/http-server.ts';
 import { PAGE_POLICY } from '../pages/files.ts';
-import { ServerUnavailableError } from './inlet.ts';
+import { ServerUnavailableError } from '../../tables/read/inlet.ts';
 import { registerProcess } from './routes/process.ts';
 import type { SourceServices } from './source.ts';
 import { requireToken } from './token.ts';
-import { describeStopped } from './trouble.ts';
+import { describeStopped } from '../../tables/read/problems.ts';
 import { registerVerification } from './verification.ts';
 
 /** The API of one source system, built but not listening. */

@@ -1,12 +1,12 @@
-import { createUpdater, OUTDATED } from '../../db/attached/updates.ts';
+import { createUpdater, OUTDATED } from '../../tables/capture/updates.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import type { ConfiguredTables } from '../../messages/source-table.ts';
-import { outboxInlet } from './outbox-inlet.ts';
+import { outboxInlet } from '../../tables/read/outbox-inlet.ts';
 import { registerRows } from './routes/rows.ts';
 import type { OwnApi, Source, SourceContext } from './source.ts';
-import { tablesInlet } from './tables-inlet.ts';
-import { openTables } from './tables.ts';
-import { watchTables } from './watch.ts';
+import { tablesInlet } from '../../tables/read/tables-inlet.ts';
+import { openTables } from '../../tables/read/tables.ts';
+import { watchTables } from '../../tables/read/watch.ts';
 
 export const ATTACHED_API: OwnApi = {
   description: 'Publishes the rows of attached tables to RabbitMQ, whenever they are inserted, changed or deleted.',

@@ -1,4 +1,4 @@
-import { refuseStandby } from '../../db/attached/server.ts';
+import { refuseStandby } from '../../tables/capture/server.ts';
 import type { Pool } from '../../db/pool.ts';
 import { retry } from '../../runtime/keep-running.ts';
 import { CodedError, type Logger, reasonOf } from '../../runtime/logger.ts';

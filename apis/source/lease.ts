@@ -1,5 +1,5 @@
 import type { Logger } from '../../runtime/logger.ts';
-import type { SourceBatch } from './inlet.ts';
+import type { SourceBatch } from '../../tables/read/inlet.ts';
 
 /** Lets only one process publish at a time, and records how far it has come. */
 export interface Lease {

@@ -1,4 +1,4 @@
-import { createSourcePool } from '../../db/attached/pool.ts';
+import { createSourcePool } from '../../tables/capture/pool.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { checkForBroker, type PluginSource, settingsOfPlugins } from '../../messages/plugin.ts';
@@ -21,7 +21,7 @@ import { openTracing } from '../../runtime/tracing.ts';
 import { exposureOfSource } from '../http/exposure.ts';
 import { createApp } from './app.ts';
 import { attachedSource } from './attached.ts';
-import { watchBacklog } from './backlog.ts';
+import { watchBacklog } from '../../tables/read/backlog.ts';
 import { createSourceDatabase } from './database.ts';
 import { createPublishing, createSourceMetrics } from './publishing.ts';
 

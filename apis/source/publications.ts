@@ -6,7 +6,7 @@ import { HEADERS } from '../../rabbitmq/headers.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';
 import { laneKey, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
 import { inParts } from '../../runtime/parts.ts';
-import type { SourceBatch } from './inlet.ts';
+import type { SourceBatch } from '../../tables/read/inlet.ts';
 
 /** From this number on, the messages of a kind are published in lists. */
 const MANY = 200;

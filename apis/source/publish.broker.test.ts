@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { planAttach } from '../../db/attached/attach.ts';
-import { runPlan } from '../../db/attached/steps.ts';
+import { planAttach } from '../../tables/capture/attach.ts';
+import { runPlan } from '../../tables/capture/steps.ts';
 import { createPool, withClient } from '../../db/pool.ts';
 import { kindsOf } from '../../messages/kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';

@@ -1,4 +1,4 @@
-import { SourceUnavailableError } from '../../db/attached/server.ts';
+import { SourceUnavailableError } from '../../tables/capture/server.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { BrokerUnavailableError, userOf } from '../../rabbitmq/connection.ts';
 import type { Publication, Publish, PublisherSession } from '../../rabbitmq/publisher.ts';
@@ -6,14 +6,14 @@ import { follow, unlessAborted } from '../../runtime/abort.ts';
 import { retry } from '../../runtime/keep-running.ts';
 import { CodedError } from '../../runtime/logger.ts';
 import type { Tracing } from '../../runtime/tracing.ts';
-import { describeBefore } from './descriptions.ts';
-import { type SourceBatch, type SourceInlet, ServerUnavailableError } from './inlet.ts';
+import { describeBefore } from '../../tables/read/descriptions.ts';
+import { type SourceBatch, type SourceInlet, ServerUnavailableError } from '../../tables/read/inlet.ts';
 import { publicationsOf } from './publications.ts';
 import { roundsOf } from './sequence.ts';
 import type { Reports, SessionOptions } from './session.ts';
 import type { HeldLease } from './lease.ts';
 import { publishTraced } from './traces.ts';
-import { concernsTable } from './trouble.ts';
+import { concernsTable } from '../../tables/read/problems.ts';
 
 export interface PublishOptions extends Reports, Pick<SessionOptions, 'rabbitmq'> {
   lanes: Lanes;

@@ -8,7 +8,7 @@ import { inTime, pause } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { createMeters } from '../../runtime/meters.ts';
-import type { SourceInlet } from './inlet.ts';
+import type { SourceInlet } from '../../tables/read/inlet.ts';
 import type { HeldLease, Lease } from './lease.ts';
 import { publishInlet, type PublishOptions } from './publish.ts';
 import { createKeptSession, openSession, type Reports, type SessionOptions } from './session.ts';

@@ -1,13 +1,13 @@
 import type { Static } from 'typebox';
-import { asArgument } from '../../db/attached/attachments.ts';
-import { countRows } from '../../db/attached/changes.ts';
-import { keepsReruns, requestRepublish } from '../../db/attached/republish.ts';
+import { asArgument } from '../../tables/capture/attachments.ts';
+import { countRows } from '../../tables/capture/changes.ts';
+import { keepsReruns, requestRepublish } from '../../tables/capture/republish.ts';
 import { refusalOf } from '../../db/errors.ts';
 import type { Pool } from '../../db/pool.ts';
 import { invalidRequest } from '../http/errors.ts';
-import type { REPUBLISH } from '../verify/protocol.ts';
-import type { OpenedTables, PublishedTable } from './tables.ts';
-import type { Target } from './targets.ts';
+import type { REPUBLISH } from '../../tables/verify/protocol.ts';
+import type { OpenedTables, PublishedTable } from '../../tables/read/tables.ts';
+import type { Target } from '../../tables/read/targets.ts';
 
 /** Stores a request to publish rows again. Like the other functions here, it fails with an `ApiError` (400) if the request is invalid. */
 export async function republish(

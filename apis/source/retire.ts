@@ -1,16 +1,16 @@
-import { type Attachment, findAttachment } from '../../db/attached/attachments.ts';
-import { releaseTable } from '../../db/attached/claims.ts';
-import { describeTable } from '../../db/attached/table.ts';
-import { namespaceOf, readTargets } from '../../db/attached/targets.ts';
-import { forgetReceived, forgetTables, retireMessages } from '../../db/destination/retire.ts';
+import { type Attachment, findAttachment } from '../../tables/capture/attachments.ts';
+import { releaseTable } from '../../tables/capture/claims.ts';
+import { describeTable } from '../../tables/capture/table.ts';
+import { namespaceOf, readTargets } from '../../tables/capture/targets.ts';
+import { forgetReceived, forgetTables, retireMessages } from '../../db/destination/messages/retire.ts';
 import { createPool, type Pool } from '../../db/pool.ts';
 import { namesOf } from '../../messages/kind.ts';
 import type { AttachedTable, ConfiguredSource } from '../../messages/source-table.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { Logger } from '../../runtime/logger.ts';
-import { matchTables } from './matching.ts';
-import { rowMessageId } from './outgoing.ts';
-import { compareKey } from './replaced-keys.ts';
+import { matchTables } from '../../tables/read/matching.ts';
+import { rowMessageId } from '../../tables/read/outgoing.ts';
+import { compareKey } from '../../tables/read/replaced-keys.ts';
 
 export interface Retirement {
   source: string;

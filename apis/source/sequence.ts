@@ -7,7 +7,7 @@ import { HEADERS } from '../../rabbitmq/headers.ts';
 import { createIntakeKeys, type IntakeKeyOf } from '../../rabbitmq/intake-keys.ts';
 import type { Publication, PublisherSession } from '../../rabbitmq/publisher.ts';
 import { INTAKE_KEY } from '../../rabbitmq/topology.ts';
-import type { SourceBatch } from './inlet.ts';
+import type { SourceBatch } from '../../tables/read/inlet.ts';
 import { publicationsOf, toPublications } from './publications.ts';
 
 /** The most bytes of the header `types`. All properties have to fit into a frame, which may have only 4 KiB. */

@@ -9,10 +9,10 @@ import type { rabbitmqSettings, sourceSettings } from '../../runtime/settings.ts
 import type { ApiDescription } from '../http/documentation.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import type { SourceDatabase } from './database.ts';
-import type { SourceInlet } from './inlet.ts';
+import type { SourceInlet } from '../../tables/read/inlet.ts';
 import type { Lease } from './lease.ts';
 import type { Polling, Publishing } from './publishing.ts';
-import type { OpenedTables } from './tables.ts';
+import type { OpenedTables } from '../../tables/read/tables.ts';
 
 export interface Source extends Polling {
   inlet: SourceInlet;

@@ -1,11 +1,17 @@
 // The source's side of `verify`.
-import { countRows, lastChange, latestVersion } from '../../db/attached/changes.ts';
-import { publishAgain, spellKeys } from '../../db/attached/former-keys.ts';
-import { countEntries, inspectRows, rowsThatFit, snapshotProgress } from '../../db/attached/inspect.ts';
-import { OUTBOX } from '../../db/attached/outbox.ts';
-import { blameFilters, type PublishableRow, readKeys, type OfTarget, withSettings } from '../../db/attached/pages.ts';
-import { onSource } from '../../db/attached/server.ts';
-import { recountRows } from '../../db/attached/snapshots.ts';
+import { countRows, lastChange, latestVersion } from '../../tables/capture/changes.ts';
+import { publishAgain, spellKeys } from '../../tables/capture/former-keys.ts';
+import { countEntries, inspectRows, rowsThatFit, snapshotProgress } from '../../tables/capture/inspect.ts';
+import { OUTBOX } from '../../tables/capture/outbox.ts';
+import {
+  blameFilters,
+  type PublishableRow,
+  readKeys,
+  type OfTarget,
+  withSettings,
+} from '../../tables/capture/pages.ts';
+import { onSource } from '../../tables/capture/server.ts';
+import { recountRows } from '../../tables/capture/snapshots.ts';
 import {
   type ColumnType,
   type Compared,
@@ -16,7 +22,7 @@ import {
   hasForm,
   type Key,
   listRange,
-} from '../../db/compare.ts';
+} from '../../tables/capture/compare.ts';
 import { refusalOf } from '../../db/errors.ts';
 import type { Pool } from '../../db/pool.ts';
 import { fieldsOf, MAX_KEPT_BYTES, parsedOf } from '../../messages/body.ts';
@@ -24,11 +30,17 @@ import { digestOf, FILTERED } from '../../messages/content.ts';
 import { writeEnvelope } from '../../messages/outgoing.ts';
 import { errorAnswers, invalidRequest } from '../http/errors.ts';
 import type { HttpServer } from '../http/http-server.ts';
-import { KEYS_AT_ONCE, QUESTIONS, type SourceRow, type SourceSide, type SourceTable } from '../verify/protocol.ts';
+import {
+  KEYS_AT_ONCE,
+  QUESTIONS,
+  type SourceRow,
+  type SourceSide,
+  type SourceTable,
+} from '../../tables/verify/protocol.ts';
 import { republish, tableNamed, targetNamed } from './republish.ts';
 import type { SourceServices } from './source.ts';
-import type { OpenedTables, PublishedTable } from './tables.ts';
-import type { Target } from './targets.ts';
+import type { OpenedTables, PublishedTable } from '../../tables/read/tables.ts';
+import type { Target } from '../../tables/read/targets.ts';
 
 /** Answers the questions of a comparison from the source database. Its functions reject with an `ApiError` (400) if a question is invalid. */
 export function localSource({

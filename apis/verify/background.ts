@@ -1,17 +1,17 @@
 import { withSessionLock } from '../../db/destination/pool.ts';
-import { readVerifications, type Verification } from '../../db/destination/verifications.ts';
+import { readVerifications, type Verification } from '../../tables/verify/verifications.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import { pause } from '../../runtime/abort.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { SourceApi } from '../web/configuration.ts';
 import type { WebMetrics } from '../web/metrics.ts';
-import type { BarrierOptions } from './barrier.ts';
-import type { Target } from './comparison.ts';
+import type { BarrierOptions } from '../../tables/verify/barrier.ts';
+import type { Target } from '../../tables/verify/comparison.ts';
 import { remoteSource } from './remote.ts';
-import { differencesIn, isConclusive, summaryOf, type TableResult, unaccountedIn } from './result.ts';
+import { differencesIn, isConclusive, summaryOf, type TableResult, unaccountedIn } from '../../tables/verify/result.ts';
 import { listTargets } from './targets.ts';
-import { createVerifier } from './verifier.ts';
+import { createVerifier } from '../../tables/verify/verifier.ts';
 
 export interface BackgroundOptions extends Pick<BarrierOptions, 'readQueue' | 'stop'> {
   /** A pool of `createVerifyPool`. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { pauseAfter } from './background.ts';
-import { emptyResult, type TableResult } from './result.ts';
+import { emptyResult, type TableResult } from '../../tables/verify/result.ts';
 
 const MINUTE = 60_000;
 const DAY = 24 * 60 * MINUTE;

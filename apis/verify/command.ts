@@ -1,9 +1,16 @@
 import { ConfigurationError } from '../../runtime/configuration.ts';
-import type { Target } from './comparison.ts';
+import type { Target } from '../../tables/verify/comparison.ts';
 import { openDestination, withSources } from './connections.ts';
-import { type Difference, differencesIn, emptyResult, labelOf, type Project, type TableResult } from './result.ts';
+import {
+  type Difference,
+  differencesIn,
+  emptyResult,
+  labelOf,
+  type Project,
+  type TableResult,
+} from '../../tables/verify/result.ts';
 import { findTargets } from './targets.ts';
-import { createVerifier, type Verifier } from './verifier.ts';
+import { createVerifier, type Verifier } from '../../tables/verify/verifier.ts';
 
 interface OfTable {
   source: string;

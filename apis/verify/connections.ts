@@ -1,6 +1,6 @@
 // The connections of the commands `verify` and `republish`.
-import { createSourcePool } from '../../db/attached/pool.ts';
-import { learnTables } from '../../db/destination/descriptions.ts';
+import { createSourcePool } from '../../tables/capture/pool.ts';
+import { learnTables } from '../../tables/schema/descriptions.ts';
 import { createVerifyPool } from '../../db/destination/pool.ts';
 import { readPrefix } from '../../db/destination/prefix.ts';
 import { prepareDestination } from '../../db/destination/prepare.ts';
@@ -10,13 +10,13 @@ import { readConfiguration } from '../../runtime/configuration.ts';
 import { type Closers, createClosers } from '../../runtime/lifecycle.ts';
 import { createLogger, type Logger } from '../../runtime/logger.ts';
 import { databaseSettings, destinationSettings, rabbitmqSettings, webSettings } from '../../runtime/settings.ts';
-import { openTables } from '../source/tables.ts';
+import { openTables } from '../../tables/read/tables.ts';
 import { localSource } from '../source/verification.ts';
 import { listSourceApis } from '../web/configuration.ts';
-import type { FlowOptions } from './flow.ts';
-import type { SourceSide } from './protocol.ts';
+import type { FlowOptions } from '../../tables/verify/flow.ts';
+import type { SourceSide } from '../../tables/verify/protocol.ts';
 import { remoteSource } from './remote.ts';
-import type { Project } from './result.ts';
+import type { Project } from '../../tables/verify/result.ts';
 
 /** A source is undefined if neither its database nor its API is known. */
 export type Sources = ReadonlyMap<string, SourceSide | undefined>;

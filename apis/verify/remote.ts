@@ -1,6 +1,6 @@
 import { ask } from '../web/balance/source-apis.ts';
 import type { SourceApi } from '../web/configuration.ts';
-import { QUESTIONS, REPUBLISH, type SourceSide } from './protocol.ts';
+import { QUESTIONS, REPUBLISH, type SourceSide } from '../../tables/verify/protocol.ts';
 
 /** Milliseconds for an answer. Counting or listing the rows of a large table takes longest. */
 const TIMEOUT = { scan: 30 * 60_000, others: 60_000 };

@@ -1,9 +1,9 @@
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { CodedError } from '../../runtime/logger.ts';
-import type { Target } from './comparison.ts';
+import type { Target } from '../../tables/verify/comparison.ts';
 import { openDestination, type Sources, withSources } from './connections.ts';
-import { createFlow } from './flow.ts';
-import type { Project } from './result.ts';
+import { createFlow } from '../../tables/verify/flow.ts';
+import type { Project } from '../../tables/verify/result.ts';
 import { findTargets } from './targets.ts';
 
 /** The value of a key. A composite key has a list, which may end before its last columns. */

@@ -5,10 +5,10 @@ import { learnKind } from '../../messages/table-patterns.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { suggest } from '../../runtime/options.ts';
-import type { Target } from './comparison.ts';
+import type { Target } from '../../tables/verify/comparison.ts';
 import type { Sources } from './connections.ts';
-import type { SourceSide } from './protocol.ts';
-import type { Project } from './result.ts';
+import type { SourceSide } from '../../tables/verify/protocol.ts';
+import type { Project } from '../../tables/verify/result.ts';
 
 /** Asks a source for its tables. Those that a pattern matches get their kinds, even if no consumer has heard of them yet. */
 export async function listTargets(system: string, source: SourceSide, kinds: Kinds): Promise<Target[]> {

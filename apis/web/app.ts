@@ -10,14 +10,14 @@ import { registerDeadLetters } from './dead-letters/dead-letters.ts';
 import { registerErasures } from './erasure/routes.ts';
 import { type FeedServices, registerFeedSocket } from './feed/socket.ts';
 import { registerLanes } from './lanes/lanes.ts';
-import { type LoginServices, registerLogin } from './login/routes.ts';
+import { type LoginServices, registerLogin } from './access/routes.ts';
 import { registerCommands } from './dead-letters/commands.ts';
 import { registerOperations } from './dead-letters/operations.ts';
 import { registerMessageDetails } from './messages/details.ts';
 import { registerSearch } from './messages/search.ts';
-import { createKindReader } from './overview/kinds.ts';
-import { exportKinds } from './overview/metrics.ts';
-import { registerOverview } from './overview/overview.ts';
+import { createKindReader } from './status/kinds.ts';
+import { exportKinds } from './status/metrics.ts';
+import { registerOverview } from './status/overview.ts';
 import { receivingSourcesOf, type RouteContext, webPartsOf } from './plugin.ts';
 import { registerReleasedRoutes } from './released/routes.ts';
 import { onDestination } from './requests.ts';
@@ -25,9 +25,9 @@ import { PAGE_POLICY, registerPages } from '../pages/files.ts';
 import { type Pages, webPages } from '../pages/markup.ts';
 import type { Services } from './services.ts';
 import { registerTotals } from './totals/totals.ts';
-import { exportLines } from './waiting/counts.ts';
-import { registerGroups } from './waiting/groups.ts';
-import { registerScheduled } from './waiting/scheduled.ts';
+import { exportLines } from './scheduler/counts.ts';
+import { registerGroups } from './scheduler/groups.ts';
+import { registerScheduled } from './scheduler/scheduled.ts';
 
 /** Builds the server of the web process: its pages, the feed at `/ws`, and the API. It does not listen yet. */
 export async function createApp(

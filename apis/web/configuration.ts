@@ -14,7 +14,7 @@ import {
   webSettings,
 } from '../../runtime/settings.ts';
 import { splitLogin } from '../../runtime/url-login.ts';
-import { createSsoDoor, faultOfSso } from './login/sso.ts';
+import { createSsoDoor, faultOfSso } from './access/sso.ts';
 
 /** Reads the settings of a web process; durations become milliseconds. Throws a `ConfigurationError` with all faults. */
 export function readWebConfiguration(env: NodeJS.ProcessEnv) {

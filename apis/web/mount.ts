@@ -12,7 +12,7 @@ import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { withoutBase } from '../http/base-path.ts';
 import { ApiError, errorAnswer } from '../http/errors.ts';
 import { routeUpgrades } from '../http/upgrades.ts';
-import { actorVia, BadCredentials, type Door, ROLES } from './login/actor.ts';
+import { actorVia, BadCredentials, type Door, ROLES } from './access/actor.ts';
 import { webService } from './process.ts';
 
 export interface MountOptions {

@@ -8,7 +8,7 @@ import type { PageAdditions } from '../pages/markup.ts';
 import type { Accept } from './accept.ts';
 import type { SourceListing } from './balance/unaccounted.ts';
 import type { ListContent } from './feed/messages.ts';
-import type { SignUp } from './login/routes.ts';
+import type { SignUp } from './access/routes.ts';
 import type { AddedDetails } from './messages/details.ts';
 import type { Services } from './services.ts';
 

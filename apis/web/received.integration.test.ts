@@ -1,8 +1,8 @@
 import Type from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
 import { createWebPool } from '../../db/destination/pool.ts';
-import { receive } from '../../db/destination/receive.ts';
-import { arrivalOf, decodeJson, type Incoming } from '../../messages/arrival.ts';
+import { receive } from '../../db/destination/messages/receive.ts';
+import { arrivalOf, decodeJson, type Incoming } from '../../messages/incoming.ts';
 import { defineKind } from '../../messages/define-kind.ts';
 import { kindsOf } from '../../messages/kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
@@ -14,7 +14,7 @@ import { createReceivedReader, exportReceived, receivedBalanceOf } from './balan
 import { LetterPage, registerDeadLetters } from './dead-letters/dead-letters.ts';
 import { LetterDetails } from './dead-letters/letter.ts';
 import { openGuard, serve, silent } from './dead-letters/letters.fixture.ts';
-import type { Guard } from './login/guard.ts';
+import type { Guard } from './access/guard.ts';
 import { registerMessageDetails } from './messages/details.ts';
 import { createWebMetrics } from './metrics.ts';
 

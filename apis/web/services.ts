@@ -1,5 +1,5 @@
 import type { AttemptLog } from '../../db/attempt-log/attempt-log.ts';
-import type { UserSessions } from '../../db/destination/user-sessions.ts';
+import type { UserSessions } from '../../db/destination/access/user-sessions.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
@@ -8,10 +8,10 @@ import type { ConfiguredSource } from '../../messages/source-table.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Tracing } from '../../runtime/tracing.ts';
 import type { SourceApi } from './configuration.ts';
-import type { Guard } from './login/guard.ts';
+import type { Guard } from './access/guard.ts';
 import type { WebMetrics } from './metrics.ts';
 import type { QueueDepths } from './queue-depths.ts';
-import type { LineCounts } from './waiting/counts.ts';
+import type { LineCounts } from './scheduler/counts.ts';
 
 /** The services that the routes and the worker of the web process use. */
 export interface Services {

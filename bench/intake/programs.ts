@@ -3,7 +3,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import Fastify from 'fastify';
 import pg from 'pg';
 import { defineConfig, defineKind, runConsumer, runWeb, Type } from '../../index.ts';
-import { github } from '../../webhooks/index.ts';
+import { github } from '../../plugins/webhooks/index.ts';
 
 const { env } = process;
 const PROGRAMS: Record<string, (...args: string[]) => Promise<void>> = {

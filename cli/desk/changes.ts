@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Static } from 'typebox';
-import { EXIT } from '../../apis/web/client.ts';
+import { EXIT } from './client.ts';
 import type { DryRunAnswer } from '../../apis/web/dead-letters/dry-run.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { WaitOptions } from '../web-command.ts';

@@ -1,5 +1,5 @@
 // The command `erase`: asks the web process, waits for the attempt log and the queues, and cleans the log files of this project.
-import { EXIT } from '../../apis/web/client.ts';
+import { EXIT } from './client.ts';
 import type { Erasure, ErasureProgress } from '../../apis/web/erasure/routes.ts';
 import type { Selection } from '../../apis/web/erasure/selection.ts';
 import { readProjectSettings } from '../../config/project-settings.ts';

@@ -1,8 +1,8 @@
 // Shows and pauses lanes, and lists the groups that wait in them.
 import type { Static } from 'typebox';
-import { EXIT } from '../../apis/web/client.ts';
+import { EXIT } from './client.ts';
 import type * as schemas from '../../apis/web/lanes/lanes.ts';
-import type { BlockedGroupPage, BlockedMessagePage, HeldGroupPage } from '../../apis/web/waiting/groups.ts';
+import type { BlockedGroupPage, BlockedMessagePage, HeldGroupPage } from '../../apis/web/scheduler/groups.ts';
 import type { ListOptions } from '../web-command.ts';
 import { list, readId } from './lists.ts';
 import type { Terminal } from './terminal.ts';

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { EXIT } from '../../apis/web/client.ts';
+import { EXIT } from './client.ts';
 import { registerCommands } from '../../apis/web/dead-letters/commands.ts';
 import { registerDeadLetters } from '../../apis/web/dead-letters/dead-letters.ts';
 import {

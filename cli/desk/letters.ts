@@ -1,7 +1,7 @@
 // The subcommands of `dead-letters` that only read.
 import { isUtf8 } from 'node:buffer';
 import type { Static } from 'typebox';
-import { EXIT, WebError } from '../../apis/web/client.ts';
+import { EXIT, WebError } from './client.ts';
 import type { ExportedLetter, ExportPage } from '../../apis/web/dead-letters/export.ts';
 import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { counted } from '../../runtime/progress.ts';

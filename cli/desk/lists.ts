@@ -1,5 +1,5 @@
 // Reads and prints the lists of the API, which come in pages.
-import { EXIT, type Query } from '../../apis/web/client.ts';
+import { EXIT, type Query } from './client.ts';
 import { CodedError } from '../../runtime/logger.ts';
 import type { Terminal } from './terminal.ts';
 import { type Column, number, table } from './text.ts';

@@ -1,11 +1,11 @@
 // Finds, shows and changes messages in any state.
 import type { Static } from 'typebox';
-import { EXIT } from '../../apis/web/client.ts';
+import { EXIT } from './client.ts';
 import type { MessageDetails, TimelineAttempt } from '../../apis/web/messages/details.ts';
 import type { Relative, Relatives } from '../../apis/web/messages/relatives.ts';
 import type { FoundMessage, FoundPage } from '../../apis/web/messages/search.ts';
-import type { ScheduledPage, WaitingChange } from '../../apis/web/waiting/scheduled.ts';
-import type { Standing } from '../../apis/web/waiting/standing.ts';
+import type { ScheduledPage, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
+import type { Standing } from '../../apis/web/scheduler/standing.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
 import { list, printList, readId, readList } from './lists.ts';

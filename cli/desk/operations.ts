@@ -1,9 +1,9 @@
 // Lists, shows, changes and follows the operations of the desk.
 import type { Static } from 'typebox';
-import { EXIT } from '../../apis/web/client.ts';
+import { EXIT } from './client.ts';
 import type * as schemas from '../../apis/web/dead-letters/operations.ts';
-import type { AuditPage } from '../../apis/web/login/audit.ts';
-import type { Overview } from '../../apis/web/overview/schema.ts';
+import type { AuditPage } from '../../apis/web/access/audit.ts';
+import type { Overview } from '../../apis/web/status/schema.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions, WaitOptions } from '../web-command.ts';
 import { list, readId } from './lists.ts';

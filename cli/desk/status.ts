@@ -1,9 +1,9 @@
 // Answers whether anything is wrong. The answer comes last, where a terminal shows it.
-import type { Addition } from '../../apis/source/table-state.ts';
-import { titleOfSource, verdictOf } from '../../apis/web/balance/balance-cli.ts';
+import type { Addition } from '../../tables/read/table-state.ts';
+import { titleOfSource, verdictOf } from './balance.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
-import { EXIT, WebError } from '../../apis/web/client.ts';
-import type { KindOverview, Overview, Problem, TableOverview } from '../../apis/web/overview/schema.ts';
+import { EXIT, WebError } from './client.ts';
+import type { KindOverview, Overview, Problem, TableOverview } from '../../apis/web/status/schema.ts';
 import { BLOCKED_COLUMNS, type BlockedGroup, type Lane, LANE_COLUMNS } from './lanes.ts';
 import { type Listed, mistake, readList } from './lists.ts';
 import { isOpen, type Operation, OPERATION_COLUMNS } from './operations.ts';

@@ -1,5 +1,5 @@
 import { Writable } from 'node:stream';
-import { createWebClient } from '../../apis/web/client.ts';
+import { createWebClient } from './client.ts';
 import { createTerminal, type Terminal } from './terminal.ts';
 
 /** Runs the action of a command against the web process at `url`. Resolves with its exit code and its standard output. */

@@ -1,6 +1,6 @@
 // What a command needs to ask the web process, and to show the answer to a person or a program.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createWebClient, EXIT, type WebClient, WebError, webUrlIn } from '../../apis/web/client.ts';
+import { createWebClient, EXIT, type WebClient, WebError, webUrlIn } from './client.ts';
 import { printEnvWarnings, readProjectSettings } from '../../config/project-settings.ts';
 import { pause } from '../../runtime/abort.ts';
 import { readRunningSettings } from '../../runtime/data-folder.ts';

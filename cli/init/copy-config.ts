@@ -1,5 +1,5 @@
 // Decides what `init --from` writes and suggests.
-import type { ListedTable } from '../../db/attached/listing.ts';
+import type { ListedTable } from '../../tables/capture/listing.ts';
 import { copyOf } from '../../messages/source-table.ts';
 
 const OPTIONS = "create: true, record: 'failures'";

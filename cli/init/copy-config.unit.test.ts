@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { ListedTable } from '../../db/attached/listing.ts';
+import type { ListedTable } from '../../tables/capture/listing.ts';
 import { looksSecret } from '../../messages/secret-names.ts';
 import { configOf, sourceNameOf, withNameConflicts } from './copy-config.ts';
 

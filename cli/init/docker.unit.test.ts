@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { parseEnv } from 'node:util';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { defineConfig } from '../../released/config.ts';
-import { order } from '../../orders/kind.ts';
+import { defineConfig } from '../../plugins/preset/config.ts';
+import { order } from '../../plugins/orders/kind.ts';
 import { copyOf } from '../../messages/source-table.ts';
 import { readConfiguration } from '../../runtime/configuration.ts';
 import * as settings from '../../runtime/settings.ts';
 import { servicesInDocker } from '../../local/layout.ts';
-import { defineKind } from '../../released/kind.ts';
+import { defineKind } from '../../plugins/preset/kind.ts';
 import { initDocker } from './docker.ts';
 
 let folder: string;

@@ -2,11 +2,17 @@
 import { createInterface } from 'node:readline/promises';
 import type pg from 'pg';
 import { SOURCE_NAME } from '../../config/define.ts';
-import { lacksAccess, planAttach, planHandover } from '../../db/attached/attach.ts';
-import { type ListedTable, listTables } from '../../db/attached/listing.ts';
-import { runPlan } from '../../db/attached/steps.ts';
-import { findExisting, findPublished, readTextColumns, restartStep, surveyDatabase } from '../../db/attached/survey.ts';
-import { PARTIAL_DUMPS, warnOfPublications, warnOfSetup } from '../../db/attached/warnings.ts';
+import { lacksAccess, planAttach, planHandover } from '../../tables/capture/attach.ts';
+import { type ListedTable, listTables } from '../../tables/capture/listing.ts';
+import { runPlan } from '../../tables/capture/steps.ts';
+import {
+  findExisting,
+  findPublished,
+  readTextColumns,
+  restartStep,
+  surveyDatabase,
+} from '../../tables/capture/discover.ts';
+import { PARTIAL_DUMPS, warnOfPublications, warnOfSetup } from '../../tables/capture/warnings.ts';
 import { requireSession } from '../../db/pooler.ts';
 import { isSameDatabase } from '../../db/same-database.ts';
 import { looksSecret } from '../../messages/secret-names.ts';

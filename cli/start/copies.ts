@@ -1,11 +1,11 @@
 // The part of `start` that concerns copies of tables.
 import Type from 'typebox';
-import { TableState } from '../../apis/source/table-state.ts';
+import { TableState } from '../../tables/read/table-state.ts';
 import { ask, StoppedTable } from '../../apis/web/balance/source-apis.ts';
 import { listSourceApis, type SourceApi } from '../../apis/web/configuration.ts';
 import type { Config } from '../../config/define.ts';
-import { OUTBOX } from '../../db/attached/outbox.ts';
-import { learnFrom, listDescriptions } from '../../db/destination/descriptions.ts';
+import { OUTBOX } from '../../tables/capture/outbox.ts';
+import { learnFrom, listDescriptions } from '../../tables/schema/descriptions.ts';
 import { countSettled } from '../../db/destination/totals.ts';
 import { createPool, type Pool } from '../../db/pool.ts';
 import { isSameDatabase } from '../../db/same-database.ts';

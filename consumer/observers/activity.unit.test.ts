@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { kindsOf } from '../../messages/kind.ts';
-import { order } from '../../orders/kind.ts';
+import { order } from '../../plugins/orders/kind.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';
 import { createActivity, type Held } from './activity.ts';
 

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { kindsOf } from '../../messages/kind.ts';
-import { order } from '../../orders/kind.ts';
+import { order } from '../../plugins/orders/kind.ts';
 import { readRecords, readTally } from '../../rabbitmq/attempt-records.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';
 import { stored } from '../../test/harness/settlements.ts';

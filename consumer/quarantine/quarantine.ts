@@ -1,7 +1,7 @@
 import type { ConsumeMessage } from 'amqplib';
-import { expectCrash, takeCrashBack } from '../../db/destination/crashes.ts';
+import { expectCrash, takeCrashBack } from '../../db/destination/messages/crashes.ts';
 import { readPausedLanes } from '../../db/destination/lanes.ts';
-import { insertAllWaiting } from '../../db/destination/messages.ts';
+import { insertAllWaiting } from '../../db/destination/messages/messages.ts';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import type { Lane } from '../../messages/lanes.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
@@ -15,11 +15,11 @@ import { receiveChunk } from '../chunks.ts';
 import { CLAIM_INTERVAL } from '../claims.ts';
 import { type Delivery, type Member, readDelivery } from '../deliveries.ts';
 import { finishMessages } from '../after-settling.ts';
-import { PROBES } from '../gate.ts';
+import { PROBES } from '../limiter.ts';
 import { attemptOf, type End } from '../handlers.ts';
 import { createInFlight } from '../in-flight.ts';
-import type { LeaseKeeper } from '../line/keeper.ts';
-import { createSuspectLeases } from '../line/suspects.ts';
+import type { LeaseKeeper } from '../scheduler/keeper.ts';
+import { createSuspectLeases } from '../scheduler/suspects.ts';
 import { supersede } from '../supersede.ts';
 import { aloneInQuarantine, originalOf } from './suspects.ts';
 

@@ -5,7 +5,7 @@ import { inTime } from '../../runtime/abort.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
 import { openLane, type SharedContext } from '../lane.ts';
 import { createOutageHold } from '../outage/hold.ts';
-import { unlessFrozen } from '../retention.ts';
+import { unlessFrozen } from '../tasks/retention.ts';
 import { emptyQuarantine, type QuarantineHooks } from './quarantine.ts';
 
 /** Milliseconds without a message after which a worker ends. */

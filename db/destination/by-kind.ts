@@ -1,10 +1,10 @@
 // Counts the messages of each kind for the overview. Kinds have the names under which their messages are stored.
 import type { MessageState } from '../../messages/message.ts';
 import { type Pool, rowsOf } from '../pool.ts';
-import type { Death } from './dead-letters.ts';
+import type { Death } from './dead-letters/dead-letters.ts';
 import { TOTALS_NOW } from './totals.ts';
-import { IS_HELD } from './waiting/held.ts';
-import { IS_DEFERRED } from './waiting/scheduled.ts';
+import { IS_HELD } from './scheduler/held.ts';
+import { IS_DEFERRED } from './scheduler/scheduled.ts';
 
 export interface StateCount {
   kind: string;

@@ -4,8 +4,8 @@ import type { Kinds } from '../../messages/kind.ts';
 import { comparePrimary, lanesOf, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { lacksCharacter } from '../errors.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';
-import { HAS_WORK } from './line/turn.ts';
-import { writeAudit } from './users.ts';
+import { HAS_WORK } from './scheduler/poll.ts';
+import { writeAudit } from './access/users.ts';
 
 /** Seconds after which a hold that its consumer has not confirmed no longer counts. */
 const CONFIRMED_WITHIN = 60;

@@ -5,13 +5,13 @@ import { kindsOf } from '../../messages/kind.ts';
 import { copyOf } from '../../messages/source-table.ts';
 import { createDatabase, createEndput, queryOnce } from '../../test/harness/databases.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';
-import { readDeadLetters, readLetterGroups } from './dead-letters.ts';
-import { readMessages, sweepOverdue } from './messages.ts';
-import { settle } from './settle.ts';
-import * as orders from '../../orders/db/orders.ts';
+import { readDeadLetters, readLetterGroups } from './dead-letters/dead-letters.ts';
+import { readMessages, sweepOverdue } from './messages/messages.ts';
+import { settle } from './messages/settle.ts';
+import * as orders from '../../plugins/orders/db/orders.ts';
 import { createDestinationPool, createCountingPool, createWebPool } from './pool.ts';
 import { prepareDestination } from './prepare.ts';
-import { productSales } from '../../orders/db/product-sales.ts';
+import { productSales } from '../../plugins/orders/db/product-sales.ts';
 import { foldTotals, readNextDue, readTotals, readUnknownMessages } from './totals.ts';
 
 const logger = pino({ level: 'silent' });

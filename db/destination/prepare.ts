@@ -5,7 +5,7 @@ import { CodedError, type Logger } from '../../runtime/logger.ts';
 import { findFiles, listRun, runFile, runSteps, type Step, type Steps, type Store } from '../migrate.ts';
 import { findOwnSteps, type OwnTables } from '../own-schema.ts';
 import { rowsOf } from '../pool.ts';
-import { appearsLater } from './descriptions.ts';
+import { appearsLater } from '../../tables/schema/descriptions.ts';
 import { sinkOf } from './sinks/sinks.ts';
 import { tableExists } from './sinks/table.ts';
 

@@ -5,10 +5,10 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { createEndput, type TestDatabase } from '../../test/harness/databases.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';
 import type { Pool } from '../pool.ts';
-import { settle } from './settle.ts';
+import { settle } from './messages/settle.ts';
 import { createDestinationPool } from './pool.ts';
-import { countProducts, readBestSold } from '../../orders/db/orders.ts';
-import { productSales } from '../../orders/db/product-sales.ts';
+import { countProducts, readBestSold } from '../../plugins/orders/db/orders.ts';
+import { productSales } from '../../plugins/orders/db/product-sales.ts';
 import { foldTotals, readNextDue, readTotals, readUnknownMessages } from './totals.ts';
 
 let database: TestDatabase;

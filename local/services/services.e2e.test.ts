@@ -11,7 +11,7 @@ import { freePorts, listenError } from './ports.ts';
 import { DATA_FOLDER_VARIABLE, findLeftovers, runToEnd, startProcess, stopLeftovers, untilReady } from './process.ts';
 import { startPostgres } from './postgres.ts';
 import { startRabbitmq } from './servers.ts';
-import { startRedis } from '../../orders/local/redis.ts';
+import { startRedis } from '../../plugins/orders/local/redis.ts';
 
 const password = 'a1b2c3d4e5f6';
 let folder: string;

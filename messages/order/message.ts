@@ -1,2 +1,2 @@
 // The schema has moved. Programs written against release 1.0.0 import it from here.
-export * from '../../orders/message.ts';
+export * from '../../plugins/orders/message.ts';

@@ -14,7 +14,7 @@ import { type LetterFilter } from '../../apis/web/dead-letters/filter.ts';
 import { LetterDetails, type Letter } from '../../apis/web/dead-letters/letter.ts';
 import type { TimelineAttempt } from '../../apis/web/messages/details.ts';
 import { causeKey, causeOf } from '../../messages/cause.ts';
-import { order } from '../../orders/kind.ts';
+import { order } from '../../plugins/orders/kind.ts';
 import { pageAt } from './fake-page.ts';
 import type { MadeUpDesk, MadeUpLetter } from './fake-state.ts';
 

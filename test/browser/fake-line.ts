@@ -1,8 +1,8 @@
 import Type from 'typebox';
 import type { HttpServer } from '../../apis/http/http-server.ts';
 import { MessageParams, PageQuery } from '../../apis/web/schemas.ts';
-import { BlockedGroupPage, BlockedMessagePage } from '../../apis/web/waiting/groups.ts';
-import { ScheduledPage, ScheduledQuery, WaitingChange } from '../../apis/web/waiting/scheduled.ts';
+import { BlockedGroupPage, BlockedMessagePage } from '../../apis/web/scheduler/groups.ts';
+import { ScheduledPage, ScheduledQuery, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
 import type { MadeUpLogin } from './fake-login.ts';
 import type { MadeUpDesk } from './fake-state.ts';
 

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { FastifyRequest } from 'fastify';
 import type { Static } from 'typebox';
-import { AuditPage } from '../../apis/web/login/audit.ts';
-import { Credentials, Session } from '../../apis/web/login/routes.ts';
+import { AuditPage } from '../../apis/web/access/audit.ts';
+import { Credentials, Session } from '../../apis/web/access/routes.ts';
 import { PageQuery } from '../../apis/web/schemas.ts';
 import { ApiError } from '../../apis/http/errors.ts';
 import type { HttpServer } from '../../apis/http/http-server.ts';

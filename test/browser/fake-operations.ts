@@ -18,7 +18,7 @@ import {
   OperationQuery,
   shownOperation,
 } from '../../apis/web/dead-letters/operations.ts';
-import { isSentAgain, leftOfCanary, TAKES } from '../../db/destination/operations.ts';
+import { isSentAgain, leftOfCanary, TAKES } from '../../db/destination/dead-letters/operations.ts';
 import config from '../../ingestion.config.ts';
 import { ALIVE, attemptOf, countBy, deathOf, groupsOf, listed } from './fake-letters.ts';
 import type { MadeUpLogin } from './fake-login.ts';

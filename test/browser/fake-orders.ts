@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { OrderDetails } from '../../apis/web/released/routes.ts';
-import type { StoredOrder } from '../../orders/web/orders.ts';
+import type { StoredOrder } from '../../plugins/orders/web/orders.ts';
 import { ID } from './fake-id.ts';
 
 /** An order that failed once and waits for its second attempt. */

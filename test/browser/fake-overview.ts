@@ -1,7 +1,7 @@
 import Type from 'typebox';
 import type { HttpServer } from '../../apis/http/http-server.ts';
 import { type FoundMessage, FoundPage } from '../../apis/web/messages/search.ts';
-import { type KindOverview, Overview, type TableOverview } from '../../apis/web/overview/schema.ts';
+import { type KindOverview, Overview, type TableOverview } from '../../apis/web/status/schema.ts';
 import { pageAt } from './fake-page.ts';
 
 /** The overview of a fake web process, and the messages that a search can find. */

@@ -1,5 +1,5 @@
 import { createHash, randomUUID } from 'node:crypto';
-import { bestSellers, type Product } from '../../orders/web/products.ts';
+import { bestSellers, type Product } from '../../plugins/orders/web/products.ts';
 import type { AttemptEvent, Totals } from '../../apis/web/schemas.ts';
 import type { Feed } from '../../apis/web/feed/feed.ts';
 

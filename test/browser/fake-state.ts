@@ -1,15 +1,15 @@
 import type { ReceivedSource } from '../../apis/web/balance/received.ts';
 import type { StoppedTable } from '../../apis/web/balance/source-apis.ts';
-import type { TableResult } from '../../apis/verify/result.ts';
+import type { TableResult } from '../../tables/verify/result.ts';
 import type { Static } from 'typebox';
 import type { ApiError } from '../../apis/http/errors.ts';
 import type { LetterDetails } from '../../apis/web/dead-letters/letter.ts';
 import type { OperationMessagePage } from '../../apis/web/dead-letters/operations.ts';
 import type { LaneList } from '../../apis/web/lanes/lanes.ts';
-import type { AuditPage } from '../../apis/web/login/audit.ts';
-import type { Operation as KnownOperation } from '../../db/destination/operations.ts';
-import type { BlockedGroupPage, BlockedMessagePage } from '../../apis/web/waiting/groups.ts';
-import type { ScheduledPage } from '../../apis/web/waiting/scheduled.ts';
+import type { AuditPage } from '../../apis/web/access/audit.ts';
+import type { Operation as KnownOperation } from '../../db/destination/dead-letters/operations.ts';
+import type { BlockedGroupPage, BlockedMessagePage } from '../../apis/web/scheduler/groups.ts';
+import type { ScheduledPage } from '../../apis/web/scheduler/scheduled.ts';
 
 /** The state of a fake desk, which tests can change. */
 export interface MadeUpDesk {

@@ -2,8 +2,8 @@ import type { Page } from 'playwright-core';
 import { expect } from 'vitest';
 import { LIBRARY_TEXTS } from '../page/all-texts.ts';
 import { createText } from '../../apis/pages/browser/text/language.js';
-import { orderTexts } from '../../orders/pages/browser/text/order-texts.js';
-import { shopTexts } from '../../orders/pages/browser/text/shop-texts.js';
+import { orderTexts } from '../../plugins/orders/pages/browser/text/order-texts.js';
+import { shopTexts } from '../../plugins/orders/pages/browser/text/shop-texts.js';
 
 /** The texts of the demonstration's desk. */
 const texts = { ...LIBRARY_TEXTS, ...orderTexts, ...shopTexts };

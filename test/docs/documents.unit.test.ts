@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { KNOWN_SETTINGS } from '../../config/settings.ts';
-import { orderLauncherSettings } from '../../orders/settings.ts';
+import { orderLauncherSettings } from '../../config/order-settings.ts';
 import { launcherSettings } from '../../runtime/settings.ts';
 import {
   ABOUT_ORDERS,
@@ -148,7 +148,7 @@ describe('docs/operations.md', () => {
   });
 
   test('quotes messages as the programs print them', () => {
-    const folders = ['apis', 'consumer', 'db', 'local', 'orders', 'rabbitmq', 'runtime'];
+    const folders = ['apis', 'consumer', 'db', 'local', 'plugins', 'rabbitmq', 'runtime', 'tables'];
     const files = folders.flatMap((folder) =>
       readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' })
         .filter((name) => /\.(ts|js)$/.test(name) && !name.includes('.test.'))

@@ -60,7 +60,7 @@ function exportsOf(path: string): string[] {
   });
 }
 
-test.each(['index.ts', 'testing/index.ts', 'webhooks/index.ts'])(
+test.each(['index.ts', 'testing/index.ts', 'plugins/webhooks/index.ts'])(
   'the API reference names every export of %s',
   (path) => {
     const references = ['docs/api.md', 'docs/orders/kind.md'].map(documentAt);

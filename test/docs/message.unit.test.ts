@@ -9,7 +9,7 @@ import { eventOf, TOPIC } from '../../kafka-relay/relay.ts';
 import { defineKind } from '../../messages/define-kind.ts';
 import { kindsOf } from '../../messages/kind.ts';
 import type { KeptMessage } from '../../messages/message.ts';
-import { MAX_PRODUCT_LENGTH, OrderMessage, readOrderMessage } from '../../orders/message.ts';
+import { MAX_PRODUCT_LENGTH, OrderMessage, readOrderMessage } from '../../plugins/orders/message.ts';
 import { HEADERS } from '../../rabbitmq/headers.ts';
 import { deadLetter } from '../../rabbitmq/publications.ts';
 import { createPublisher } from '../../rabbitmq/publisher.ts';

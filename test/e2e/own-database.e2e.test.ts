@@ -1,7 +1,7 @@
 import pg from 'pg';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { planMigrations, runMigrations } from '../../db/migrate-stores.ts';
+import { planMigrations, runMigrations } from '../../plugins/preset/migrate.ts';
 import { redisUrl } from '../harness/context.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openFeed } from '../../apis/web/feed/client.fixture.ts';
-import type { MyOrderDetails } from '../../orders/web/my-orders.ts';
+import type { MyOrderDetails } from '../../plugins/orders/web/my-orders.ts';
 import { LaneList } from '../../apis/web/lanes/lanes.ts';
 import { OrderDetails } from '../../apis/web/released/routes.ts';
 import { get } from '../../apis/web/storefront.fixture.ts';

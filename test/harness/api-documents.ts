@@ -9,7 +9,7 @@ import { createWebMetrics } from '../../apis/web/metrics.ts';
 import config from '../../ingestion.config.ts';
 import type { Kinds } from '../../messages/kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
-import { ordersApi } from '../../orders/source/api.ts';
+import { ordersApi } from '../../plugins/orders/source/api.ts';
 import { createMetricsRegistry } from '../../runtime/meters.ts';
 import type { ApiDocument } from './documented-requests.ts';
 

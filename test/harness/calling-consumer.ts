@@ -4,7 +4,7 @@ import { RetryLater, Unavailable } from '../../messages/failure.ts';
 import { defineKind, kindsOf } from '../../messages/kind.ts';
 import type { Listener } from '../../messages/listener.ts';
 import type { Message } from '../../messages/message.ts';
-import { order } from '../../orders/kind.ts';
+import { order } from '../../plugins/orders/kind.ts';
 
 const definition = {
   data: Type.Object({ text: Type.String() }),

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { ConsumeMessage } from 'amqplib';
-import type { Order, OrderMessage } from '../../orders/message.ts';
+import type { Order, OrderMessage } from '../../plugins/orders/message.ts';
 
 /** An order message as published by a source. It succeeds at attempt `times`. */
 export const orderMessage = ({

@@ -5,7 +5,7 @@ import { freePorts } from '../../local/services/ports.ts';
 import { DATA_FOLDER_VARIABLE, runToEnd } from '../../local/services/process.ts';
 import { startPostgres } from '../../local/services/postgres.ts';
 import { startRabbitmq } from '../../local/services/servers.ts';
-import { startRedis } from '../../orders/local/redis.ts';
+import { startRedis } from '../../plugins/orders/local/redis.ts';
 import './end-with-worker.ts';
 import { CHEAP_LOGINS, PASSWORD, withSecret } from './secret.ts';
 

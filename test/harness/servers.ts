@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { freePort, freePorts } from '../../local/services/ports.ts';
 import { startPostgres } from '../../local/services/postgres.ts';
 import { findRabbitmq, startRabbitmq } from '../../local/services/servers.ts';
-import { startRedis } from '../../orders/local/redis.ts';
+import { startRedis } from '../../plugins/orders/local/redis.ts';
 import { openConnection } from '../../rabbitmq/connection.ts';
 import { offersDelayedExchange } from '../../rabbitmq/declare.ts';
 import { AT_ONCE } from './at-once.ts';

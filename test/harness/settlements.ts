@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { type Attempt, type DeadLetterReason, type Message, newMessage, type Outcome } from '../../messages/message.ts';
-import { order, orderRow } from '../../orders/kind.ts';
-import type { Order } from '../../orders/message.ts';
+import { order, orderRow } from '../../plugins/orders/kind.ts';
+import type { Order } from '../../plugins/orders/message.ts';
 import { orderMessage } from './deliveries.ts';
 
 interface Given {

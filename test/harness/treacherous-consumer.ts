@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { runConsumer } from '../../consumer/process.ts';
 import { kindsOf, type Kind, type Row } from '../../messages/kind.ts';
-import type { OrderMessage } from '../../orders/message.ts';
-import { order } from '../../orders/kind.ts';
+import type { OrderMessage } from '../../plugins/orders/message.ts';
+import { order } from '../../plugins/orders/kind.ts';
 
 /** Misbehaves if the product is `DIE`, `THROW LATER`, `RETURN NOTHING`, `NEVER RETURN` or `TAKE <ms>`. */
 const treacherous: Kind<OrderMessage> = {

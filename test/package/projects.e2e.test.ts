@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { runToEnd } from '../../local/services/process.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
-import { fromStripe, SECRET } from '../../webhooks/senders.fixture.ts';
+import { fromStripe, SECRET } from '../../plugins/webhooks/senders.fixture.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { logIn } from '../harness/desk-login.ts';
 import { eventually } from '../harness/eventually.ts';

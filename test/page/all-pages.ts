@@ -1,7 +1,7 @@
 import { webPages } from '../../apis/pages/markup.ts';
-import { IMPORT_PAGES } from '../../orders/pages/import.ts';
-import { shopPages } from '../../orders/pages/shop.ts';
-import { STOREFRONT } from '../../orders/pages/storefront.ts';
+import { IMPORT_PAGES } from '../../plugins/orders/pages/import.ts';
+import { shopPages } from '../../plugins/orders/pages/shop.ts';
+import { STOREFRONT } from '../../plugins/orders/pages/storefront.ts';
 
 const web = webPages('make sample', [STOREFRONT, shopPages('/pedido')]);
 

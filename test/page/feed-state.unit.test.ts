@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
-import { bestSellers } from '../../orders/web/products.ts';
+import { bestSellers } from '../../plugins/orders/web/products.ts';
 import { createFeed } from '../../apis/web/feed/feed.ts';
 import type { Delta, Snapshot } from '../../apis/web/feed/messages.ts';
 import { attemptKey, chooseAttempts, createAttemptList } from '../../apis/pages/browser/live/messages.js';
 import { createFeedState, sumOf } from '../../apis/pages/browser/live/state.js';
-import { createBestSellers, revenueOf } from '../../orders/pages/browser/live/products.js';
+import { createBestSellers, revenueOf } from '../../plugins/orders/pages/browser/live/products.js';
 import { fakeAttempt, fakeProduct, fakeTotals } from '../browser/fake-shop.ts';
 
 /** A page connected to the real feed. `anew` returns the state of a page that connects now. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { orderQuery } from '../../orders/pages/browser/live/orders.js';
+import { orderQuery } from '../../plugins/orders/pages/browser/live/orders.js';
 import { isMessageId, messageLink } from '../../apis/pages/browser/view/hash-link.js';
 
 test('a URL fragment identifies a message, also in the links of earlier releases', () => {

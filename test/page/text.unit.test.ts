@@ -5,10 +5,10 @@ import { expect, test } from 'vitest';
 import { PAGE_FOLDER } from '../../apis/pages/files.ts';
 import { webPages } from '../../apis/pages/markup.ts';
 import { LIBRARY_TEXTS } from './all-texts.ts';
-import { importTexts } from '../../orders/pages/browser/text/import-texts.js';
+import { importTexts } from '../../plugins/orders/pages/browser/text/import-texts.js';
 import { chooseLocale, createFormats, createText } from '../../apis/pages/browser/text/language.js';
-import { orderTexts, replacedTexts } from '../../orders/pages/browser/text/order-texts.js';
-import { shopTexts } from '../../orders/pages/browser/text/shop-texts.js';
+import { orderTexts, replacedTexts } from '../../plugins/orders/pages/browser/text/order-texts.js';
+import { shopTexts } from '../../plugins/orders/pages/browser/text/shop-texts.js';
 import { texts } from '../../apis/pages/browser/text/texts.js';
 import { RequestFailed, whyItFailed } from '../../apis/pages/browser/view/request.js';
 import { ALL_PAGES } from './all-pages.ts';
@@ -79,7 +79,7 @@ test('every text is used', async () => {
 });
 
 test('every error code with a text exists in the API', async () => {
-  const folders = ['apis', 'orders'].map((name) => fileURLToPath(new URL(`../../${name}`, import.meta.url)));
+  const folders = ['apis', 'plugins/orders'].map((name) => fileURLToPath(new URL(`../../${name}`, import.meta.url)));
   const files = (await filesIn(...folders)).filter((path) => /(?<!test)\.ts$/.test(path));
   const code = (await Promise.all(files.map((path) => readFile(path, 'utf8')))).join('\n');
   const known = [...all.keys()].flatMap((key) => /^error\.code\.(.+)$/.exec(key)?.[1] ?? []);

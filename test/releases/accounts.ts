@@ -14,7 +14,7 @@ import {
   Type,
 } from '../../index.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
-import { github } from '../../webhooks/index.ts';
+import { github } from '../../plugins/webhooks/index.ts';
 import { redisUrl } from '../harness/context.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';
 import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';

@@ -1,9 +1,9 @@
 import { EventEmitter, once } from 'node:events';
 import pg from 'pg';
 import { expect, onTestFinished } from 'vitest';
-import { createToken, revokeToken } from '../../apis/web/login/tokens.ts';
-import { planAttach } from '../../db/attached/attach.ts';
-import { runPlan } from '../../db/attached/steps.ts';
+import { createToken, revokeToken } from '../../apis/web/access/tokens.ts';
+import { planAttach } from '../../tables/capture/attach.ts';
+import { runPlan } from '../../tables/capture/steps.ts';
 import { withClient } from '../../db/pool.ts';
 import { createPublisher, InvalidMessageError, RetryLater, Unavailable } from '../../index.ts';
 import { eventually } from '../harness/eventually.ts';

@@ -14,7 +14,7 @@ export const releasesWith = (file: string): string[] =>
 /** The SQL that has built the databases of users: migrations, and the tables of the kinds of messages. By path. */
 export const hashSqlFiles = (): Record<string, string> =>
   Object.fromEntries(
-    ['db', 'orders', 'demo']
+    ['db', 'plugins', 'demo']
       .filter((folder) => existsSync(folder))
       .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((file) => join(folder, file)))
       .filter((file) => file.endsWith('.sql') && !file.endsWith('/schema.sql'))

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { createAttached } from '../../apis/source/attached.fixture.ts';
-import { isOutdated } from '../../db/attached/updates.ts';
+import { createAttached } from '../../tables/read/attached.fixture.ts';
+import { isOutdated } from '../../tables/capture/updates.ts';
 import { rowsOf, withClient } from '../../db/pool.ts';
 import { readDump } from './restore.ts';
 

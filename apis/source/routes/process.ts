@@ -4,8 +4,8 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { nullable } from '../../http/nullable.ts';
 import { Run } from '../publishing.ts';
 import type { SourceServices } from '../source.ts';
-import { Addition, TableState } from '../table-state.ts';
-import { PROBLEMS } from '../trouble.ts';
+import { Addition, TableState } from '../../../tables/read/table-state.ts';
+import { PROBLEMS } from '../../../tables/read/problems.ts';
 
 /** Releases before 1.2.0 held rows back until all older transactions had ended. Their clients read this field. */
 const HeldBack = Type.Object(

@@ -1,13 +1,13 @@
 import Type, { type Static } from 'typebox';
-import { publishAgain } from '../../../db/attached/former-keys.ts';
-import { listRows } from '../../../db/attached/pages.ts';
+import { publishAgain } from '../../../tables/capture/former-keys.ts';
+import { listRows } from '../../../tables/capture/pages.ts';
 import { errorAnswers, invalidRequest } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { REPUBLISH } from '../../verify/protocol.ts';
+import { REPUBLISH } from '../../../tables/verify/protocol.ts';
 import { republish } from '../republish.ts';
 import type { SourceServices } from '../source.ts';
-import type { PublishedTable } from '../tables.ts';
-import type { Target } from '../targets.ts';
+import type { PublishedTable } from '../../../tables/read/tables.ts';
+import type { Target } from '../../../tables/read/targets.ts';
 
 const Key = Type.Record(Type.String(), Type.String(), { description: 'The names and values of the primary key.' });
 const Row = Type.Object({

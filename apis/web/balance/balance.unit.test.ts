@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { Total } from '../../../db/destination/totals.ts';
 import { balanceOf, createStillness, type BalanceReads } from './balance.ts';
-import { balanceTable, verdictOf } from './balance-cli.ts';
-import { EXIT } from '../client.ts';
+import { balanceTable, verdictOf } from '../../../cli/desk/balance.ts';
+import { EXIT } from '../../../cli/desk/client.ts';
 import type { ReceivedSource } from './received.ts';
-import { emptyResult, type TableResult } from '../../verify/result.ts';
+import { emptyResult, type TableResult } from '../../../tables/verify/result.ts';
 import { listSourceApis } from '../configuration.ts';
 
 const NOW = new Date('2026-01-01T00:00:00Z');

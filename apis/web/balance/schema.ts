@@ -1,6 +1,6 @@
 // The response of `GET /v0/balance`.
 import Type, { type Static } from 'typebox';
-import { TableResult } from '../../verify/result.ts';
+import { TableResult } from '../../../tables/verify/result.ts';
 import { named, nullable, Time } from '../schemas.ts';
 import { ReceivedBalance } from './received.ts';
 import { StoppedTable } from './source-apis.ts';

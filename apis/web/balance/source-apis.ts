@@ -5,7 +5,7 @@ import { follow } from '../../../runtime/abort.ts';
 import { type Logger, reasonOf } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError } from '../../http/errors.ts';
-import { Addition } from '../../source/table-state.ts';
+import { Addition } from '../../../tables/read/table-state.ts';
 import type { SourceApi } from '../configuration.ts';
 
 export const StoppedTable = Type.Object({

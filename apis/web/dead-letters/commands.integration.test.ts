@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { receive } from '../../../db/destination/receive.ts';
-import { arrivalOf, decodeJson } from '../../../messages/arrival.ts';
+import { receive } from '../../../db/destination/messages/receive.ts';
+import { arrivalOf, decodeJson } from '../../../messages/incoming.ts';
 import { defineKind } from '../../../messages/define-kind.ts';
 import { kindsOf } from '../../../messages/kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';

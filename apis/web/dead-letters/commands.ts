@@ -7,9 +7,9 @@ import {
   type Selection,
   startEdit,
   startOperation,
-} from '../../../db/destination/commands.ts';
-import { readMessages, withLargeBody } from '../../../db/destination/messages.ts';
-import { TAKES } from '../../../db/destination/operations.ts';
+} from '../../../db/destination/dead-letters/commands.ts';
+import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
+import { TAKES } from '../../../db/destination/dead-letters/operations.ts';
 import type { Pool } from '../../../db/pool.ts';
 import {
   claimedMessageId,

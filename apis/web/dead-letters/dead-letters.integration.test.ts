@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
-import { startOperation } from '../../../db/destination/commands.ts';
+import { startOperation } from '../../../db/destination/dead-letters/commands.ts';
 import { kindsOf } from '../../../messages/kind.ts';
-import { order as orderKind } from '../../../orders/kind.ts';
+import { order as orderKind } from '../../../plugins/orders/kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { installedBroker } from '../../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../../http/errors.ts';

@@ -6,7 +6,7 @@ import {
   readLetterGroups,
   type DeadLetterRow,
   type LetterGroup as KnownGroup,
-} from '../../../db/destination/dead-letters.ts';
+} from '../../../db/destination/dead-letters/dead-letters.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import type { HttpServer } from '../../http/http-server.ts';

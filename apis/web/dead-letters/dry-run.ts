@@ -1,7 +1,12 @@
 // Says what an operation would do, without changing anything.
 import Type, { type Static } from 'typebox';
-import { type Command, type Preview, previewCommand, readSelected } from '../../../db/destination/commands.ts';
-import { readMessages, withLargeBody } from '../../../db/destination/messages.ts';
+import {
+  type Command,
+  type Preview,
+  previewCommand,
+  readSelected,
+} from '../../../db/destination/dead-letters/commands.ts';
+import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { parsedOfKept } from '../../../messages/body.ts';
 import { causeUnder } from '../../../messages/cause.ts';

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import Type, { type Static } from 'typebox';
-import { findDeadLetter, MOST_BODY_BYTES, readDeadLetters } from '../../../db/destination/dead-letters.ts';
-import { readLetterBodies } from '../../../db/destination/letter-bodies.ts';
+import { findDeadLetter, MOST_BODY_BYTES, readDeadLetters } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { readLetterBodies } from '../../../db/destination/dead-letters/bodies.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { withoutHidden } from '../messages/content.ts';
 import { titled } from '../released/fields.ts';

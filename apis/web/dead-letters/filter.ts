@@ -1,6 +1,6 @@
 // The filter with which lists and operations select dead letters.
 import Type, { type Static } from 'typebox';
-import type { DeadLetterFilter } from '../../../db/destination/dead-letters.ts';
+import type { DeadLetterFilter } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { isPlain } from '../../../messages/failure.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import { invalidRequest } from '../../http/errors.ts';

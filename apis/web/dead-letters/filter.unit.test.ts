@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { kindsOf } from '../../../messages/kind.ts';
-import { order } from '../../../orders/kind.ts';
+import { order } from '../../../plugins/orders/kind.ts';
 import { readLetterFilter } from './filter.ts';
 
 const kinds = kindsOf({ ...order, aliases: ['purchase_order'] });

@@ -1,7 +1,10 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
-import { type LetterDetails as KnownDetails, readLetterDetails } from '../../../db/destination/dead-letters.ts';
-import { readTrail } from '../../../db/destination/failures.ts';
+import {
+  type LetterDetails as KnownDetails,
+  readLetterDetails,
+} from '../../../db/destination/dead-letters/dead-letters.ts';
+import { readTrail } from '../../../db/destination/messages/failures.ts';
 import { FOLLOW_UP_SOURCE } from '../../../messages/follow-ups.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
@@ -24,7 +27,7 @@ import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { readShownStanding, Standing } from '../waiting/standing.ts';
+import { readShownStanding, Standing } from '../scheduler/standing.ts';
 import { LetterState } from './filter.ts';
 
 const tags = ['desk'];

@@ -1,5 +1,5 @@
 import Type, { type Static } from 'typebox';
-import { askedFilter } from '../../../db/destination/dead-letters.ts';
+import { askedFilter } from '../../../db/destination/dead-letters/dead-letters.ts';
 import {
   changeOperation,
   readActed,
@@ -8,7 +8,7 @@ import {
   readWorstError,
   type Operation as KnownOperation,
   type StateChange,
-} from '../../../db/destination/operations.ts';
+} from '../../../db/destination/dead-letters/operations.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { readLetterDetails } from '../../../db/destination/dead-letters.ts';
-import { readMessages } from '../../../db/destination/messages.ts';
-import { startEdit, startOperation, type Command } from '../../../db/destination/commands.ts';
+import { readLetterDetails } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { readMessages } from '../../../db/destination/messages/messages.ts';
+import { startEdit, startOperation, type Command } from '../../../db/destination/dead-letters/commands.ts';
 import {
   actOn,
   changeOperation,
@@ -9,7 +9,7 @@ import {
   readNextLetters,
   readOperation,
   type Operation,
-} from '../../../db/destination/operations.ts';
+} from '../../../db/destination/dead-letters/operations.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { startTcpProxy, through } from '../../../test/harness/tcp-proxy.ts';
 import { drain, installedBroker, messagesIn } from '../../../test/harness/vhosts.ts';

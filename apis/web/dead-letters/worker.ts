@@ -12,7 +12,7 @@ import {
   readOperation,
   readRunning,
   type TakenLetter,
-} from '../../../db/destination/operations.ts';
+} from '../../../db/destination/dead-letters/operations.ts';
 import { withSessionLock } from '../../../db/destination/pool.ts';
 import type { PoolClient } from '../../../db/pool.ts';
 import { recordLastAttempts } from '../../../messages/record.ts';

@@ -16,7 +16,7 @@ import { readRecords } from '../../../rabbitmq/attempt-records.ts';
 import { type BrokerAccess, openConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { HEADERS, readCount } from '../../../rabbitmq/headers.ts';
 import { readQueue } from '../../../rabbitmq/management.ts';
-import { type Sieve, sieveQueue } from '../../../rabbitmq/sieve.ts';
+import { type Sieve, sieveQueue } from '../../../rabbitmq/filter-queue.ts';
 import { ATTEMPT_LOG_QUEUE, DEAD_LETTER_QUEUE, type Name, realName } from '../../../rabbitmq/topology.ts';
 import { keepRunning } from '../../../runtime/keep-running.ts';
 import { type Logger, reasonOf } from '../../../runtime/logger.ts';

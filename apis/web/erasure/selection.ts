@@ -8,8 +8,8 @@ import {
   findOrphans,
   findUntraceable,
 } from '../../../db/destination/erasure/find.ts';
-import { findExisting, possibleIdsOf } from '../../../db/destination/keys.ts';
-import { readMessages, withLargeBody } from '../../../db/destination/messages.ts';
+import { findExisting, possibleIdsOf } from '../../../db/destination/messages/keys.ts';
+import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { contentOf } from '../../../messages/content.ts';
 import { namesFor } from '../../../messages/kind.ts';
 import { hasRetention } from '../../../messages/retention.ts';

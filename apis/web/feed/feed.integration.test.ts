@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { AttemptRecord } from '../../../messages/attempt-record.ts';
 import { kindsOf } from '../../../messages/kind.ts';
-import { order } from '../../../orders/kind.ts';
+import { order } from '../../../plugins/orders/kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { createBareServer, portOf } from '../../../test/harness/http-server.ts';
 import { callManagement } from '../../../test/harness/management.ts';

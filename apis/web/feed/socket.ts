@@ -5,7 +5,7 @@ import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import type { Guard } from '../login/guard.ts';
+import type { Guard } from '../access/guard.ts';
 import type { WebMetrics } from '../metrics.ts';
 import type { Feed } from './feed.ts';
 import {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { registerLanes as declareLanes, reportHolds } from '../../../db/destination/lanes.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
-import { createLineCounter } from '../waiting/counts.ts';
-import { createDesk } from '../login/desk.fixture.ts';
+import { createLineCounter } from '../scheduler/counts.ts';
+import { createDesk } from '../access/desk.fixture.ts';
 import { type LaneList, registerLanes } from './lanes.ts';
 import type { Static } from 'typebox';
 import { type Name, realName } from '../../../rabbitmq/topology.ts';

@@ -9,7 +9,7 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { onDestination } from '../requests.ts';
 import { named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { type LineCount, linesOf } from '../waiting/counts.ts';
+import { type LineCount, linesOf } from '../scheduler/counts.ts';
 
 const tags = ['desk'];
 

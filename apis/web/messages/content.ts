@@ -1,7 +1,7 @@
 // How the API shows the body of a message, and what its sender sent beside the data.
 import Type, { type Static } from 'typebox';
-import { MOST_BODY_BYTES } from '../../../db/destination/dead-letters.ts';
-import { withLargeBody } from '../../../db/destination/messages.ts';
+import { MOST_BODY_BYTES } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { fieldsOf, limitOfKept, MAX_BODY_BYTES, parsedOf, parsedOfKept } from '../../../messages/body.ts';
 import { hideInBody } from '../../../messages/hide.ts';

@@ -1,8 +1,8 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type Static, type TProperties, type TSchema } from 'typebox';
 import type { AttemptLog } from '../../../db/attempt-log/attempt-log.ts';
-import { type FailedAttempt, readTrail, type Trail } from '../../../db/destination/failures.ts';
-import { readMessages } from '../../../db/destination/messages.ts';
+import { type FailedAttempt, readTrail, type Trail } from '../../../db/destination/messages/failures.ts';
+import { readMessages } from '../../../db/destination/messages/messages.ts';
 import { AttemptOutcome, StepRecord, stepRecordOf, type AttemptRecord } from '../../../messages/attempt-record.ts';
 import { isRecorded, outcomeOf, recordedOf, recordsOnlyFailures } from '../../../messages/record.ts';
 import { parsedOf } from '../../../messages/body.ts';
@@ -20,7 +20,7 @@ import type { Services } from '../services.ts';
 import { sourceOf } from '../feed/attempts.ts';
 import { onDestination } from '../requests.ts';
 import { Failure, MessageParams, named, nullable, Time } from '../schemas.ts';
-import { readShownStanding, Standing } from '../waiting/standing.ts';
+import { readShownStanding, Standing } from '../scheduler/standing.ts';
 import { createContentReader, ReceivedField } from './content.ts';
 import { readRelatives, Relatives } from './relatives.ts';
 

@@ -4,7 +4,7 @@ import type { AttemptRecord } from '../../../messages/attempt-record.ts';
 import { KindsByName, kindsOf } from '../../../messages/kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { copyOf } from '../../../messages/source-table.ts';
-import { order } from '../../../orders/kind.ts';
+import { order } from '../../../plugins/orders/kind.ts';
 import { orderOf } from '../released/routes.ts';
 import { type KnownMessage, MessageDetails, messageDetails } from './details.ts';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { copyOf, defineConfig } from '../../../index.ts';
 import { titleOf } from '../../../messages/content.ts';
-import { emptyResult } from '../../verify/result.ts';
+import { emptyResult } from '../../../tables/verify/result.ts';
 import { withShownKeys } from '../balance/balance.ts';
 import { withoutHidden } from './content.ts';
 

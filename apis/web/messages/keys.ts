@@ -1,6 +1,6 @@
 // Finds the messages that have a key, however they were sent.
 import Type from 'typebox';
-import { findByKey, findRows } from '../../../db/destination/keys.ts';
+import { findByKey, findRows } from '../../../db/destination/messages/keys.ts';
 import { ask } from '../balance/source-apis.ts';
 import { onDestination } from '../requests.ts';
 import type { Services } from '../services.ts';

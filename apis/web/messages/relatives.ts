@@ -1,6 +1,6 @@
 // The links between a follow-up and the message that has sent it.
 import Type, { type Static } from 'typebox';
-import { readFollowUps, readParent, type Relative as Found } from '../../../db/destination/follow-ups.ts';
+import { readFollowUps, readParent, type Relative as Found } from '../../../db/destination/messages/follow-ups.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { FOLLOW_UP_SOURCE } from '../../../messages/follow-ups.ts';
 import { named, nullable, Time } from '../schemas.ts';

@@ -1,5 +1,5 @@
 import Type, { type Static } from 'typebox';
-import { findInGroups, type Found, readFound, searchMessages } from '../../../db/destination/search.ts';
+import { findInGroups, type Found, readFound, searchMessages } from '../../../db/destination/messages/search.ts';
 import { titleOf } from '../../../messages/content.ts';
 import { type Kinds, namesOf } from '../../../messages/kind.ts';
 import type { HttpServer } from '../../http/http-server.ts';

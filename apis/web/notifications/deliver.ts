@@ -6,7 +6,7 @@ import {
   type Release,
   releaseNotification,
 } from '../../../db/destination/notifications/outbox.ts';
-import { findExample } from '../../../db/destination/notifications/troubles.ts';
+import { findExample } from '../../../db/destination/notifications/problems.ts';
 import type { Pool } from '../../../db/pool.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import { backoffDelay, inTime } from '../../../runtime/abort.ts';

@@ -9,7 +9,7 @@ import { leaseNotification, readChannels } from '../../../db/destination/notific
 import { createCountingPool } from '../../../db/destination/pool.ts';
 import { type Pool, type PoolClient, rowsOf, withClient } from '../../../db/pool.ts';
 import { kindsOf } from '../../../messages/kind.ts';
-import { order } from '../../../orders/kind.ts';
+import { order } from '../../../plugins/orders/kind.ts';
 import { addressOf } from '../../../runtime/lifecycle.ts';
 import { createMetricsRegistry } from '../../../runtime/meters.ts';
 import { createEndput, type TestDatabase } from '../../../test/harness/databases.ts';

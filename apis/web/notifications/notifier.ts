@@ -1,7 +1,7 @@
 // Runs the notifications of a web process. Each channel has its own loops, so a slow one delays no other.
 import { type ConfiguredChannel, faultsOfCredentials } from '../../../messages/channels.ts';
 import { readChannels } from '../../../db/destination/notifications/outbox.ts';
-import { deleteAbandonedChannels } from '../../../db/destination/notifications/troubles.ts';
+import { deleteAbandonedChannels } from '../../../db/destination/notifications/problems.ts';
 import { createCountingPool } from '../../../db/destination/pool.ts';
 import { inTime, pause } from '../../../runtime/abort.ts';
 import { ConfigurationError } from '../../../runtime/configuration.ts';

@@ -7,7 +7,7 @@ import {
   countCauses,
   endLook,
   readTracked,
-} from '../../../db/destination/notifications/troubles.ts';
+} from '../../../db/destination/notifications/problems.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
 import { type Kinds, namesOf } from '../../../messages/kind.ts';
 import { decide, type Observation, OTHER_CAUSES, type Timing, type Tracked } from './decide.ts';

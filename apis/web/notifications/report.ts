@@ -1,5 +1,5 @@
 // Puts a notification into words. Texts from messages are kept apart from our own, so that a chat can treat them as untrusted.
-import type { Example } from '../../../db/destination/notifications/troubles.ts';
+import type { Example } from '../../../db/destination/notifications/problems.ts';
 import { causeUnder } from '../../../messages/cause.ts';
 import { storableError } from '../../../messages/failure.ts';
 import { counted } from '../../../runtime/progress.ts';

@@ -1,6 +1,6 @@
 // Finds the troubles other than dead letters, with the readers that the desk uses.
 import { readLanes } from '../../../db/destination/lanes.ts';
-import { readVerifications } from '../../../db/destination/verifications.ts';
+import { readVerifications } from '../../../tables/verify/verifications.ts';
 import type { Pool } from '../../../db/pool.ts';
 import type { Kinds } from '../../../messages/kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
@@ -10,12 +10,12 @@ import { laneQueue } from '../../../rabbitmq/topology.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
-import { REPORTED_FOR } from '../../source/table-state.ts';
-import { isConclusive, type TableResult, unaccountedIn } from '../../verify/result.ts';
+import { REPORTED_FOR } from '../../../tables/read/table-state.ts';
+import { isConclusive, type TableResult, unaccountedIn } from '../../../tables/verify/result.ts';
 import { readSources, type SourceAnswer } from '../balance/source-apis.ts';
 import type { SourceApi } from '../configuration.ts';
 import type { QueueDepths } from '../queue-depths.ts';
-import { type LineCounts, linesOf } from '../waiting/counts.ts';
+import { type LineCounts, linesOf } from '../scheduler/counts.ts';
 import type { Absence, Trouble } from './trouble.ts';
 
 export interface SurveyContext {

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { lanesOf } from '../../../messages/lanes.ts';
 import { copyOf } from '../../../messages/source-table.ts';
-import { defineConfig } from '../../../released/config.ts';
-import { emptyResult } from '../../verify/result.ts';
+import { defineConfig } from '../../../plugins/preset/config.ts';
+import { emptyResult } from '../../../tables/verify/result.ts';
 import { decide, timingOf, type Tracked } from './decide.ts';
 import { reportOf } from './report.ts';
 import { type Readings, surveyOf } from './survey.ts';

@@ -3,7 +3,7 @@ import { Registry } from 'prom-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { createWebPool } from '../../../db/destination/pool.ts';
 import { kindsOf } from '../../../messages/kind.ts';
-import { order } from '../../../orders/kind.ts';
+import { order } from '../../../plugins/orders/kind.ts';
 import { createDatabase } from '../../../test/harness/databases.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { startTcpProxy, through } from '../../../test/harness/tcp-proxy.ts';

@@ -3,7 +3,7 @@ import { PRIMARY_LANE } from '../../../messages/lanes.ts';
 import { type PoolClient, rowsOf } from '../../pool.ts';
 import { RELINK_FOLLOW_UPS } from '../erasure/lineage.ts';
 import { TOTALS_NOW } from '../totals.ts';
-import { IS_EDITED } from '../verifications.ts';
+import { IS_EDITED } from '../../../tables/verify/verifications.ts';
 import { HORIZON } from './horizons.ts';
 
 /** All times are in milliseconds, and null means forever. */

@@ -1,7 +1,7 @@
 import { refuseError } from '../../../messages/failure.ts';
 import { type AnyKind, type SinkName, sinkNameOf } from '../../../messages/kind.ts';
 import type { Attempt } from '../../../messages/message.ts';
-import { copySink } from './copies/write.ts';
+import { copySink } from '../../../tables/copy/write.ts';
 import { rowSink } from './rows.ts';
 import { type How, noSink, type Plan, type PlanOptions, type Sink } from './sink.ts';
 

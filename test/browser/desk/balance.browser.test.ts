@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { emptyResult } from '../../../apis/verify/result.ts';
+import { emptyResult } from '../../../tables/verify/result.ts';
 import { expectAccessible } from '../browser.ts';
 import { describeDesk } from './describe-desk.ts';
 import { book } from './parts-of-the-desk.ts';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach } from 'vitest';
-import { bestSellers } from '../../../orders/web/products.ts';
+import { bestSellers } from '../../../plugins/orders/web/products.ts';
 import { describeInChromium, type Chromium, type Visits } from '../in-chromium.ts';
 import { ID } from '../fake-id.ts';
 import { fakeAttempt, fakeProduct, fakeTotals } from '../fake-shop.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { bestSellers } from '../../../orders/web/products.ts';
+import { bestSellers } from '../../../plugins/orders/web/products.ts';
 import { eventually } from '../../harness/eventually.ts';
 import { expectAccessible } from '../browser.ts';
 import { HOSTILE } from '../hostile-names.ts';

@@ -1,8 +1,8 @@
 import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
-import { rowMessageId } from '../../../apis/source/outgoing.ts';
-import { planAttach } from '../../../db/attached/attach.ts';
-import { runPlan } from '../../../db/attached/steps.ts';
+import { rowMessageId } from '../../../tables/read/outgoing.ts';
+import { planAttach } from '../../../tables/capture/attach.ts';
+import { runPlan } from '../../../tables/capture/steps.ts';
 import { createDatabase, createEndput, queryOnce } from '../../harness/databases.ts';
 import { compareCopy, type Copied } from './copies.ts';
 import type { Deviation } from './deviation.ts';

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { messageOfOrder } from '../../../orders/source/outgoing.ts';
+import { messageOfOrder } from '../../../plugins/orders/source/outgoing.ts';
 import { createDecide } from '../../../consumer/outcome.ts';
 import { failureOf } from '../../../messages/failure.ts';
 import type { Message } from '../../../messages/message.ts';
-import { order } from '../../../orders/kind.ts';
-import { readOrderMessage } from '../../../orders/message.ts';
+import { order } from '../../../plugins/orders/kind.ts';
+import { readOrderMessage } from '../../../plugins/orders/message.ts';
 import { readBody } from './content.ts';
 import { attemptContext } from '../../harness/attempt-context.ts';
 import { expectationOf, processingTimesOf } from './expectation.ts';

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { pino } from 'pino';
-import { messageOfOrder } from '../../../orders/source/outgoing.ts';
+import { messageOfOrder } from '../../../plugins/orders/source/outgoing.ts';
 import { createPool } from '../../../db/pool.ts';
-import { readOrders, readSourceIdentity } from '../../../orders/source/table.ts';
+import { readOrders, readSourceIdentity } from '../../../plugins/orders/source/table.ts';
 import { eventually } from '../../harness/eventually.ts';
 import { paddedBody } from '../../harness/padded-body.ts';
 import { withChannel } from '../../harness/vhosts.ts';

@@ -4,7 +4,7 @@ import { foreignText } from '../view/html.js';
 import { openTable } from './components.js';
 
 /** @import { Desk } from './components.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/login/audit.ts').AuditPage>} AuditPage */
+/** @typedef {import('typebox').Static<typeof import('../../../web/access/audit.ts').AuditPage>} AuditPage */
 
 /** Opens the audit log. @param {Desk} page */
 export function showAudit(page) {

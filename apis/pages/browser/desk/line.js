@@ -11,9 +11,9 @@ import { linkTo, openScheduled, startWaitingDialog } from './waiting.js';
 
 /** @import { Desk, LetterDetails } from './components.js' */
 /** @import { Lane } from './lanes.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/waiting/groups.ts').BlockedGroupPage>} BlockedGroupPage */
-/** @typedef {import('typebox').Static<typeof import('../../../web/waiting/groups.ts').BlockedMessagePage>} BlockedMessagePage */
-/** @typedef {import('typebox').Static<typeof import('../../../web/waiting/groups.ts').HeldGroupPage>} HeldGroupPage */
+/** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').BlockedGroupPage>} BlockedGroupPage */
+/** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').BlockedMessagePage>} BlockedMessagePage */
+/** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').HeldGroupPage>} HeldGroupPage */
 /** @typedef {NonNullable<Lane['line']>} Line */
 
 const { text, count } = lineText;

@@ -14,7 +14,7 @@ import { operatorButton } from './components.js';
 
 /** @import { MessageDetails } from '../../../web/messages/details.ts' */
 /** @import { Desk } from './components.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/waiting/scheduled.ts').ScheduledPage>} ScheduledPage */
+/** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/scheduled.ts').ScheduledPage>} ScheduledPage */
 /** @typedef {{ message_id: string, title: string | null, kind: string | null }} Named */
 
 const { text, count } = lineText;

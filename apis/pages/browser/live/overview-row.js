@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { foreignText, icon } from '../view/html.js';
 
-/** @import { KindOverview, Overview, Problem, TableOverview } from '../../../web/overview/schema.ts' */
+/** @import { KindOverview, Overview, Problem, TableOverview } from '../../../web/status/schema.ts' */
 /** @import { LivePage } from './state.js' */
 
 /**

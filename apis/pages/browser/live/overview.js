@@ -6,7 +6,7 @@ import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 import { COLUMNS, LOOKS, overviewRow, problemNote } from './overview-row.js';
 
-/** @import { Overview } from '../../../web/overview/schema.ts' */
+/** @import { Overview } from '../../../web/status/schema.ts' */
 /** @import { Row } from './overview-row.js' */
 /** @import { LivePage } from './state.js' */
 

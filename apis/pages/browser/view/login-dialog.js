@@ -3,7 +3,7 @@ import { field, openForm } from './forms.js';
 import { post, whyItFailed } from './request.js';
 
 /** @import { Page } from './page.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/login/routes.ts').Session>} Session */
+/** @typedef {import('typebox').Static<typeof import('../../../web/access/routes.ts').Session>} Session */
 
 /** The API's rules for new accounts. */
 const NEW_NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$/;

@@ -5,7 +5,7 @@ import { recall, remember, storageKey } from './remembered.js';
 import { ask, DESK_TOKEN, needsLogin, post, whyItFailed } from './request.js';
 
 /** @import { Page } from './page.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/login/routes.ts').Session>} Session */
+/** @typedef {import('typebox').Static<typeof import('../../../web/access/routes.ts').Session>} Session */
 /** @typedef {ReturnType<typeof createSession>} PageSession */
 /** A page with a login. @typedef {ReturnType<typeof withSession<Page>>} SessionPage */
 /** @typedef {'in' | 'out' | 'ended'} Change */

@@ -5,10 +5,10 @@ import { TransientError } from '../../../../messages/failure.ts';
 import type { Attempt } from '../../../../messages/message.ts';
 import { isDatabaseError, isTemporary, lacksCharacter } from '../../../errors.ts';
 import { type Pool, rowsOf, withClient } from '../../../pool.ts';
-import { escapeAttempt } from '../../encoding.ts';
+import { escapeAttempt } from '../../messages/encoding.ts';
 import { probeDestination } from '../../probes.ts';
-import { settleSuccesses } from '../../settle.ts';
-import { readSessionSettings } from '../../user-sessions.ts';
+import { settleSuccesses } from '../../messages/settle.ts';
+import { readSessionSettings } from '../../access/user-sessions.ts';
 import { ignoredError, isInFailedTransaction, type RunOptions, runStore } from './run.ts';
 
 /** An attempt whose `store` has to run. */

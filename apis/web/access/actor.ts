@@ -1,0 +1,62 @@
+// Who has sent a request. Sessions, API tokens, a proxy and a host application all answer that in the same form.
+import type { FastifyRequest } from 'fastify';
+import type { SessionOfUser } from '../../../db/destination/access/users.ts';
+import { CodedError } from '../../../runtime/logger.ts';
+
+/** Customers only see their own orders, and senders can only send messages. */
+export const ROLES = ['customer', 'sender', 'viewer', 'operator'] as const;
+export type Role = (typeof ROLES)[number];
+
+const INCLUDED: Record<Role, readonly Role[]> = {
+  customer: ['customer'],
+  sender: ['sender'],
+  viewer: ['customer', 'viewer'],
+  operator: ROLES,
+};
+
+/** Whether the actor has this role, or one that includes it. */
+export const hasRole = (actor: Actor | undefined, role: Role): boolean =>
+  actor !== undefined && INCLUDED[actor.role].includes(role);
+
+/** The ways to be recognized without a password. */
+export const VIAS = ['token', 'sso', 'host'] as const;
+type Via = (typeof VIAS)[number];
+
+export type Actor = { name: string; role: Role; expiresAt?: Date } & (
+  { via: Via } | { via?: undefined; session: SessionOfUser }
+);
+
+/** Recognizes who has sent a request. Returns undefined if the request has no credentials for it, and throws `BadCredentials` if they are invalid. */
+export type Door = (request: FastifyRequest) => Actor | undefined | Promise<Actor | undefined>;
+
+/** The guard answers with status 401 and records the refusal. `who` has to be a known name, never a text from the request. */
+export class BadCredentials extends CodedError {
+  override readonly name = 'BadCredentials';
+  readonly who: string | undefined;
+  constructor(code: string, message: string, who?: string) {
+    super(code, message);
+    this.who = who;
+  }
+}
+
+const PRINTABLE_NAME = /^[^\p{C}\p{Zl}\p{Zp}]{1,256}$/u;
+
+/** The name gets a prefix, as in `token:ci`. Names of local users cannot contain a colon, so nobody can pose as one of them. */
+export function actorVia(via: Via, name: string, role: Role): Actor {
+  if (!PRINTABLE_NAME.test(name))
+    throw new BadCredentials('NAME_INVALID', 'The name of the user must have 1 to 256 printable characters.');
+  return { via, name: `${via}:${name}`, role };
+}
+
+/** The page sends its token in this header, because a proxy may use `Authorization`. */
+const TOKEN_HEADER = 'x-desk-token';
+
+/**
+ * The session token or API token of a request. Browsers cannot set the headers of a WebSocket, so they offer the token as a subprotocol.
+ * Cookies are ignored: browsers also send them to other ports, and for other websites.
+ */
+export function tokenIn({ headers }: FastifyRequest): string | undefined {
+  const [, offered] = /(?:^|,)\s*bearer\.([^\s,]+)/.exec(headers['sec-websocket-protocol'] ?? '') ?? [];
+  const [, bearer] = /^bearer\s+(.*)$/is.exec(headers.authorization ?? '') ?? [];
+  return headers[TOKEN_HEADER]?.toString() ?? offered ?? bearer?.trim();
+}

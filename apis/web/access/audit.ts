@@ -1,0 +1,47 @@
+import Type from 'typebox';
+import { readAudit } from '../../../db/destination/access/users.ts';
+import type { HttpServer } from '../../http/http-server.ts';
+import type { Services } from '../services.ts';
+import { onDestination, pageOf, readCursor } from '../requests.ts';
+import { named, Next, PageQuery, Time } from '../schemas.ts';
+
+export const AuditPage = named('AuditPage', {
+  entries: Type.Array(
+    Type.Object({
+      at: Time('When it happened'),
+      actor: Type.String({
+        description:
+          'Name of the user, or such as `token:ci` or `sso:ada@example.com`. Empty if the request was anonymous.',
+      }),
+      action: Type.String({ description: 'For example login, logout, redrive or refused.' }),
+      detail: Type.Record(Type.String(), Type.Unknown()),
+    }),
+    { description: 'Newest first.' },
+  ),
+  next: Next,
+});
+
+/** `GET /v0/audit`: the audit log of the desk. */
+export function registerAudit(app: HttpServer, { pool, guard }: Pick<Services, 'pool' | 'guard'>): void {
+  app.get(
+    '/v0/audit',
+    {
+      onRequest: guard.requireRole('viewer'),
+      schema: {
+        tags: ['login'],
+        summary: 'Read the audit log of the desk, newest entries first',
+        description:
+          'Similar refusals within a minute are combined into two entries: the first one, and how many followed (`again`).',
+        querystring: PageQuery,
+        response: { 200: AuditPage },
+      },
+    },
+    async (request) => {
+      const { limit } = request.query;
+      const after = readCursor(request.query.after, ['number'], (id) => id);
+      const rows = await onDestination(() => readAudit(pool, limit + 1, after));
+      const { page, next } = pageOf(rows, limit, ({ id }) => id);
+      return { entries: page.map((entry) => ({ ...entry, at: entry.at.toISOString() })), next };
+    },
+  );
+}

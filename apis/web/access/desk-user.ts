@@ -1,0 +1,138 @@
+import { userInfo } from 'node:os';
+import { text } from 'node:stream/consumers';
+import { parseArgs } from 'node:util';
+import {
+  addUser,
+  changeUser,
+  endSessions,
+  findUser,
+  listUsers,
+  USER_NAME,
+  type User,
+  type UserRole,
+  writeAudit,
+} from '../../../db/destination/access/users.ts';
+import { createPool, inTransaction, type Pool } from '../../../db/pool.ts';
+import { ConfigurationError } from '../../../runtime/configuration.ts';
+import { createLogger } from '../../../runtime/logger.ts';
+import { readWebConfiguration } from '../configuration.ts';
+import { forgetOperatorPassword } from './first-operator.ts';
+import { createPasswords, generatePassword, SHORTEST_PASSWORD } from './passwords.ts';
+
+export const DESK_USER_USAGE = `order-ingestion desk-user COMMAND
+  list                       list the users of the desk
+  add NAME --role ROLE       add a user; ROLE is viewer or operator
+  password NAME              change the password of NAME, and end the sessions
+  role NAME --role ROLE      change the role of NAME
+  disable NAME               keep NAME from logging in, and end the sessions
+  enable NAME                let NAME log in again
+With --password-stdin, add and password read the password from standard input. Otherwise they generate and print one.
+`;
+
+/**
+ * Runs one command of `DESK_USER_USAGE` in the database at DESTINATION_DATABASE_URL, and prints its result. Resolves with the exit code,
+ * and rejects with a database error.
+ */
+export async function runDeskUser(env: NodeJS.ProcessEnv, args: string[]): Promise<number> {
+  try {
+    process.stdout.write(await resultOf(env, args));
+    return 0;
+  } catch (error) {
+    if (!(error instanceof Refusal || error instanceof ConfigurationError)) throw error;
+    process.stderr.write(`${error.message.trimEnd()}\n`);
+    return 1;
+  }
+}
+
+/** Resolves with the text to print. Rejects with a `Refusal`, a `ConfigurationError` or a database error. */
+async function resultOf(env: NodeJS.ProcessEnv, args: string[]): Promise<string> {
+  const { order, fromStdin } = readArguments(args);
+  const configuration = readWebConfiguration(env);
+  const logger = createLogger('desk-user', { LOG_LEVEL: 'error', LOG_FORMAT: configuration.LOG_FORMAT });
+  const pool = createPool(configuration.destinationUrl, { name: 'desk-user', logger, max: 1 });
+  try {
+    if (order.command === 'list') return (await listUsers(pool)).map(lineOf).join('');
+    const password = fromStdin ? (await text(process.stdin)).replace(/\r?\n$/, '') : undefined;
+    const known = order.command === 'add' ? undefined : await findUser(pool, order.name);
+    const name = known?.name ?? order.name;
+    const done = await change(pool, { ...order, name }, password);
+    // The file contains the old password.
+    if (order.command === 'password' && name === configuration.operator.name)
+      await forgetOperatorPassword(configuration.secretsFolder);
+    return done;
+  } finally {
+    await pool.end();
+  }
+}
+
+/** An error whose message is meant for the user. */
+class Refusal extends Error {
+  override readonly name = 'Refusal';
+}
+
+type Order = { command: 'list' } | UserOrder;
+type UserOrder =
+  | { command: 'add' | 'role'; name: string; role: UserRole }
+  | { command: 'password' | 'disable' | 'enable'; name: string };
+
+function readArguments(args: string[]): { order: Order; fromStdin: boolean } {
+  try {
+    const options = { role: { type: 'string' }, 'password-stdin': { type: 'boolean', default: false } } as const;
+    const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
+    return { order: orderOf(positionals, values.role), fromStdin: values['password-stdin'] };
+  } catch {
+    throw new Refusal(DESK_USER_USAGE);
+  }
+}
+
+function orderOf([command, name, ...more]: string[], role: string | undefined): Order {
+  if (command === 'list' && name === undefined) return { command };
+  if (name !== undefined && more.length === 0) {
+    if ((command === 'add' || command === 'role') && (role === 'viewer' || role === 'operator'))
+      return { command, name, role };
+    if (command === 'password' || command === 'disable' || command === 'enable') return { command, name };
+  }
+  throw new Error('there is no such command');
+}
+
+function lineOf({ name, role, createdAt, disabledAt }: User): string {
+  const state = disabledAt ? `disabled since ${disabledAt.toISOString()}` : `since ${createdAt.toISOString()}`;
+  return `${name.padEnd(24)} ${role.padEnd(8)} ${state}\n`;
+}
+
+/** Changes a user and ends the user's sessions. Resolves with the text to print. If it rejects, nothing has changed. */
+async function change(pool: Pool, order: UserOrder, given: string | undefined): Promise<string> {
+  const { command, name } = order;
+  if (!new RegExp(USER_NAME).test(name))
+    throw new Refusal(
+      `"${name}" is not a valid name. Use 1 to 63 letters, digits and . _ @ -, starting with a letter or digit.`,
+    );
+  const needsPassword = command === 'add' || command === 'password';
+  const password = given ?? generatePassword();
+  if (needsPassword && password.length < SHORTEST_PASSWORD)
+    throw new Refusal(`The password is too short. Use at least ${SHORTEST_PASSWORD} characters.`);
+  const passwordHash = needsPassword ? await createPasswords().hash(password) : '';
+  const role = 'role' in order && { role: order.role };
+  await inTransaction(pool, async (client) => {
+    if (order.command === 'add') {
+      if (!(await addUser(client, { name, role: order.role, passwordHash })))
+        throw new Refusal(`The name ${name} is taken. Choose another one.`);
+    } else {
+      const changed = role || (command === 'password' ? { passwordHash } : { disabled: command === 'disable' });
+      if (!(await changeUser(client, name, changed)))
+        throw new Refusal(`The desk has no user ${name}. "order-ingestion desk-user list" shows all of them.`);
+    }
+    await endSessions(client, name);
+    const actor = `desk-user (${userInfo().username})`;
+    await writeAudit(client, { actor, action: ACTIONS[command], detail: { name, ...role } });
+  });
+  return needsPassword && given === undefined ? `Done. Password of ${name}: ${password}\n` : 'Done.\n';
+}
+
+const ACTIONS: Record<UserOrder['command'], string> = {
+  add: 'user_added',
+  password: 'password_changed',
+  role: 'role_changed',
+  disable: 'user_disabled',
+  enable: 'user_enabled',
+};

@@ -1,0 +1,200 @@
+import { randomBytes, randomUUID } from 'node:crypto';
+import { chmod, link, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import ms from 'ms';
+import { useToken } from '../../../db/destination/access/api-tokens.ts';
+import {
+  addUser,
+  changeUser,
+  endSessions,
+  hasUsers,
+  lockUsers,
+  findUser,
+  removeCustomers,
+  writeAudit,
+} from '../../../db/destination/access/users.ts';
+import { inTransaction, type Pool, type PoolClient } from '../../../db/pool.ts';
+import { ConfigurationError } from '../../../runtime/configuration.ts';
+import { reasonOf } from '../../../runtime/logger.ts';
+import { readWebConfiguration } from '../configuration.ts';
+import { generatePassword } from './passwords.ts';
+import type { LoginServices } from './routes.ts';
+import { withTokens } from './token-command.ts';
+import { createToken, generateToken, hashOfToken, revokeToken } from './tokens.ts';
+
+/**
+ * Ensures that there is a user who can log in. If there is none, creates the first operator with the given password, or with
+ * a generated one that is stored in a file in `folder`. A given password also replaces the user's current one and ends the
+ * user's sessions. Safe to call from several processes at once. If it rejects, the database is unchanged.
+ */
+export async function ensureFirstOperator(
+  services: Pick<LoginServices, 'pool' | 'passwords' | 'logger'>,
+  { name, password: given }: { name: string; password: string | undefined },
+  folder: string,
+): Promise<void> {
+  const { pool, passwords, logger } = services;
+  const read = async (client: Pool | PoolClient) => {
+    const known = await findUser(client, name);
+    // A customer may have signed up with this name before the operator existed.
+    return known?.role === 'customer' ? undefined : known;
+  };
+  const user = await read(pool);
+  if (await (given === undefined ? hasUsers(pool) : user && passwords.matches(given, user.passwordHash))) return;
+
+  // Write the file first: if only the hash were stored, the password would be lost.
+  const password = given ?? (await readOrMakeSecret(folder, SECRET_FILES.operatorPassword, generatePassword));
+  // On a busy machine, hashing takes longer than a transaction may be idle.
+  const passwordHash = await passwords.hash(password);
+  if (given !== undefined) await forgetOperatorPassword(folder);
+  const done = await inTransaction(pool, async (client) => {
+    await lockUsers(client);
+    const hasChanged =
+      given === undefined ? await hasUsers(client) : (await read(client))?.passwordHash !== user?.passwordHash;
+    if (hasChanged) return undefined;
+    if (user !== undefined) {
+      await changeUser(client, user.name, { passwordHash });
+      await endSessions(client, user.name);
+      await writeAudit(client, { actor: '', action: 'password_changed', detail: { name, by: 'setting' } });
+      return 'the first operator now has the password from the settings';
+    }
+    await removeCustomers(client, name);
+    await addUser(client, { name, role: 'operator', passwordHash });
+    const why = given === undefined ? { first: true } : { by: 'setting' };
+    await writeAudit(client, { actor: '', action: 'user_added', detail: { name, role: 'operator', ...why } });
+    return given === undefined
+      ? `created the first operator; the password is in ${join(folder, SECRET_FILES.operatorPassword)}`
+      : 'created the first operator with the password from the settings';
+  });
+  if (done !== undefined) {
+    logger.info({ user: name }, done);
+    return;
+  }
+
+  // Another process was faster. Unless it shares the folder, the password that was generated here is not valid.
+  if (given !== undefined) return ensureFirstOperator(services, { name, password: given }, folder);
+  const created = await read(pool);
+  if (created && !(await passwords.matches(password, created.passwordHash))) await forgetOperatorPassword(folder);
+}
+
+/**
+ * Prints the login of the first operator as one line of JSON, to keep the password out of the log. The first time, the line
+ * contains `password`, later `file`, where the password is stored. `isSet` means that it comes from the settings. If none of
+ * these is present, the password has been changed. With `token`, the line also has an operator's API token, or `tokenFault`. Resolves
+ * with the exit code.
+ */
+export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } = {}): Promise<number> {
+  try {
+    const { secretsFolder, operator } = readWebConfiguration(env);
+    const login = operator.password === undefined ? await generatedLogin(secretsFolder) : { isSet: true };
+    const forCommands =
+      token &&
+      (await tokenOfStart(env, secretsFolder).then(
+        (text) => ({ token: text }),
+        (error: unknown) => ({ tokenFault: reasonOf(error) }),
+      ));
+    process.stdout.write(`${JSON.stringify({ user: operator.name, ...login, ...forCommands })}\n`);
+    return 0;
+  } catch (error) {
+    if (!(error instanceof ConfigurationError)) throw error;
+    process.stderr.write(`${error.message}\n`);
+    return 1;
+  }
+}
+
+/** In milliseconds. A system may run for months, so it never starts with a token that is about to expire. */
+const START_TOKEN = { lifetime: ms('2y'), leastLeft: ms('1y') };
+
+/** The token with which the commands on this machine reach the system. It is reused, and replaced if it was revoked or is old. */
+function tokenOfStart(env: NodeJS.ProcessEnv, folder: string): Promise<string> {
+  return withTokens(env, async (pool, actor) => {
+    const held = await readSecret(folder, SECRET_FILES.startToken);
+    const known = held === undefined ? undefined : await useToken(pool, hashOfToken(held));
+    if (held !== undefined && known?.state === 'valid') {
+      if (known.expiresAt.getTime() - Date.now() > START_TOKEN.leastLeft) return held;
+      await revokeToken(pool, known.name, actor);
+    }
+    await rm(join(folder, SECRET_FILES.startToken), { force: true });
+    // The file comes first, so that a folder that cannot be written leaves no token behind.
+    const token = await readOrMakeSecret(folder, SECRET_FILES.startToken, generateToken);
+    // Several machines may use one destination.
+    const name = `start-${randomBytes(3).toString('hex')}`;
+    const expiresAt = new Date(Date.now() + START_TOKEN.lifetime);
+    return createToken(pool, { name, role: 'operator', expiresAt }, actor, token);
+  });
+}
+
+async function generatedLogin(folder: string): Promise<{ password?: string; file?: string }> {
+  const password = await readSecret(folder, SECRET_FILES.operatorPassword);
+  if (password === undefined) return {};
+  const isFirst = await writeNew(join(folder, SECRET_FILES.shown), '').then(() => true, passOver('EEXIST'));
+  return isFirst ? { password } : { file: join(folder, SECRET_FILES.operatorPassword) };
+}
+
+/** Files in `DESK_SECRETS_FOLDER`. */
+export const SECRET_FILES = {
+  signingSecret: 'signing-secret',
+  /** The generated password of the first operator. Deleted when the password changes. */
+  operatorPassword: 'operator-password',
+  /** Exists once that password has been shown. */
+  shown: 'operator-password.shown',
+  /** The API token that `start` passes to the other commands. */
+  startToken: 'start-token',
+};
+
+/** In characters. HS256 needs 256 bits. */
+export const SHORTEST_SECRET = 32;
+
+/** Reads the secret that signs tokens, or creates it. All processes that share the folder share the secret. */
+export async function readSigningSecret(folder: string): Promise<string> {
+  const make = () => randomBytes(48).toString('base64url');
+  const secret = await readOrMakeSecret(folder, SECRET_FILES.signingSecret, make);
+  if (secret.length >= SHORTEST_SECRET) return secret;
+  const file = join(folder, SECRET_FILES.signingSecret);
+  throw new Error(
+    `the secret in ${file} is shorter than ${SHORTEST_SECRET} characters; delete the file to get a new one`,
+  );
+}
+
+/** Reads a secret from its file. If there is none, stores the result of `make`. Concurrent processes get the same secret. */
+export async function readOrMakeSecret(folder: string, name: string, make: () => string): Promise<string> {
+  const held = await readSecret(folder, name);
+  if (held !== undefined) return held;
+  // The mode of an existing folder does not change.
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  // Write under another name first: other processes read the file as soon as it exists. `link` fails if the name is taken.
+  const draft = join(folder, `.${name}.${randomUUID()}`);
+  try {
+    await writeNew(draft, `${make()}\n`);
+    await link(draft, join(folder, name)).catch(passOver('EEXIST'));
+  } finally {
+    await rm(draft, { force: true });
+  }
+  const made = await readSecret(folder, name);
+  if (made === undefined) throw new Error(`${join(folder, name)} was deleted while it was being created`);
+  return made;
+}
+
+/** Reads a secret from its file; undefined if there is none. Makes the file unreadable for other users, if we own it. */
+export async function readSecret(folder: string, name: string): Promise<string | undefined> {
+  const path = join(folder, name);
+  const text = await readFile(path, 'utf8').catch(passOver('ENOENT'));
+  if (text !== undefined) await chmod(path, 0o600).catch(passOver('EPERM', 'EROFS', 'ENOENT'));
+  return text?.trim();
+}
+
+/** Deletes the generated password. Call it after the first operator's password has changed. */
+export async function forgetOperatorPassword(folder: string): Promise<void> {
+  await rm(join(folder, SECRET_FILES.operatorPassword), { force: true });
+  await rm(join(folder, SECRET_FILES.shown), { force: true });
+}
+
+/** Creates a file that only its owner can read. Rejects if the file exists. */
+export const writeNew = (path: string, text: string): Promise<void> =>
+  writeFile(path, text, { flag: 'wx', mode: 0o600, flush: true });
+
+/** For `catch`: ignores errors with these codes. */
+export const passOver =
+  (...codes: string[]) =>
+  (error: unknown): undefined => {
+    if (!(error instanceof Error && 'code' in error && codes.includes(String(error.code)))) throw error;
+  };

@@ -1,0 +1,78 @@
+import type { FastifyRequest } from 'fastify';
+import { type AuditEntry, forgetRefusals, writeAudit } from '../../../db/destination/access/users.ts';
+import type { Pool } from '../../../db/pool.ts';
+import { inTime } from '../../../runtime/abort.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import type { ApiError } from '../../http/errors.ts';
+
+/** Similar refusals within this many milliseconds are combined, for at most this many kinds. */
+const WINDOW = 60_000;
+const KINDS = 20;
+/** Refusals are deleted after 30 days, in batches of this size. */
+const KEPT = 30 * 24 * 3_600_000;
+const FORGET_AT_ONCE = 10_000;
+/** Milliseconds to write the remaining entries at shutdown. */
+const CLOSE_TIMEOUT = 1_000;
+type RefusedAction = 'refused' | 'login_refused';
+
+/**
+ * Limits how fast anonymous requests can fill the audit table: a process writes at most 41 entries a minute, one for each of 20
+ * kinds, one with the count of each, and one with the count of all others.
+ */
+export function createRefusals({ pool, logger }: { pool: Pool; logger: Logger }) {
+  type Counted = { entry: AuditEntry; again: number };
+  const kinds = new Map<string, Counted>();
+  const others: Counted = { entry: { actor: '', action: 'refused', detail: { why: 'MANY_OTHERS' } }, again: 0 };
+  let writing: Promise<void> = Promise.resolve();
+
+  const inBackground = (work: Promise<void>): void => {
+    const done = work.catch((error: unknown) =>
+      logger.warn({ err: error }, 'writing refusals to the audit table failed'),
+    );
+    writing = Promise.all([writing, done]).then(() => undefined);
+  };
+
+  const record = (entry: AuditEntry): void => {
+    const kind = JSON.stringify(entry);
+    const known = kinds.get(kind) ?? (kinds.size < KINDS ? undefined : others);
+    if (known) known.again += 1;
+    else {
+      kinds.set(kind, { entry, again: 0 });
+      inBackground(writeAudit(pool, entry));
+    }
+  };
+
+  const endWindow = (): void => {
+    for (const { entry, again } of [...kinds.values(), others])
+      if (again > 0) inBackground(writeAudit(pool, { ...entry, detail: { ...entry.detail, again } }));
+    kinds.clear();
+    others.again = 0;
+    inBackground(forgetRefusals(pool, new Date(Date.now() - KEPT), FORGET_AT_ONCE));
+  };
+  const timer = setInterval(endWindow, WINDOW);
+
+  return {
+    /** Records the error and returns it. `who` has to be an existing user: any other name may be a mistyped password. */
+    refuse(request: FastifyRequest, refusal: ApiError, who = '', action: RefusedAction = 'refused'): ApiError {
+      const detail = {
+        why: refusal.code,
+        method: request.method,
+        // The route's pattern, because a URL may contain anything.
+        route: request.routeOptions.url ?? '',
+        address: request.ip,
+      };
+      request.log.warn({ ...detail, action, user: who }, 'refused at the desk');
+      record(
+        action === 'refused' ? { actor: who, action, detail } : { actor: '', action, detail: { ...detail, name: who } },
+      );
+      return refusal;
+    },
+    /** Writes the remaining counts, but does not wait long for the database. */
+    async close(): Promise<void> {
+      clearInterval(timer);
+      endWindow();
+      await inTime(writing, CLOSE_TIMEOUT);
+    },
+  };
+}
+export type Refusals = ReturnType<typeof createRefusals>;

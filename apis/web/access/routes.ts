@@ -1,0 +1,266 @@
+import { randomUUID } from 'node:crypto';
+import rateLimit from '@fastify/rate-limit';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import Type, { type Static } from 'typebox';
+import { Value } from 'typebox/value';
+import {
+  addUser,
+  endSession,
+  findUser,
+  forgetSessions,
+  openSession,
+  renewSession,
+  USER_NAME,
+  type User,
+  writeAudit,
+  type SessionOfUser,
+} from '../../../db/destination/access/users.ts';
+import { inTransaction } from '../../../db/pool.ts';
+import { ApiError, errorAnswers } from '../../http/errors.ts';
+import type { HttpServer } from '../../http/http-server.ts';
+import type { Services } from '../services.ts';
+import { onDestination } from '../requests.ts';
+import { named, strict, Time } from '../schemas.ts';
+import { type Actor, ROLES, VIAS } from './actor.ts';
+import { registerAudit } from './audit.ts';
+import { createGuard, type Guard, type LoginOptions } from './guard.ts';
+import type { Passwords } from './passwords.ts';
+import { createRefusals, type Refusals } from './refusals.ts';
+import { createSessions, type Sessions } from './sessions.ts';
+import { createTokenDoor } from './tokens.ts';
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** The route does not need a viewer, even with `DESK_READING=private`. */
+    isOpen?: true;
+  }
+}
+
+export type LoginServices = Pick<Services, 'pool' | 'logger'> & { passwords: Passwords; login: LoginOptions };
+type RouteServices = LoginServices & { refusals: Refusals; guard: Guard; sessions: Sessions };
+
+/** Creates an account without access to the desk, and logs it in. It counts as a login attempt. Rejects with an `ApiError` (409, 429). */
+export type SignUp = (
+  request: FastifyRequest,
+  reply: FastifyReply,
+  account: Static<typeof Credentials>,
+) => Promise<Static<typeof Session>>;
+
+/**
+ * Registers the login routes. Resolves with the guard for all other routes. With `DESK_READING=private`, those that are registered later
+ * need a viewer, unless they require a role themselves or are marked as open or public.
+ */
+export async function registerLogin(
+  app: HttpServer,
+  services: LoginServices & { isMounted?: boolean },
+): Promise<{ guard: Guard; signUp: SignUp }> {
+  const refusals = createRefusals(services);
+  app.addHook('onClose', () => refusals.close());
+  const { pool, login } = services;
+  const sessions = await createSessions(app, pool, login.signingSecret);
+  // Sessions come last: a proxy may forward its own bearer token, which they would refuse.
+  const doors = [createTokenDoor(pool), ...(login.outside ? [login.outside] : []), sessions.door];
+  const guard = createGuard(doors, refusals, login.reading);
+  if (login.reading === 'private')
+    app.addHook('onRoute', (route) => {
+      // Plugins such as @fastify/compress have already added hooks of their own.
+      const hooks = [route.onRequest ?? []].flat();
+      const isGuarded = ROLES.some((role) => hooks.includes(guard.requireRole(role)));
+      if (!isGuarded && !route.config?.isOpen && !route.config?.isPublic) route.onRequest = [guard.reading, ...hooks];
+    });
+  // The door of a host application refuses everyone whom it does not know. This hook asks it for files and metrics, too.
+  if (services.isMounted)
+    app.addHook('onRequest', async (request, reply) => {
+      if (!request.routeOptions.config.isPublic) await guard.userOf(request, reply);
+    });
+  const signUp = await registerLoginRoute(app, { ...services, refusals, guard, sessions });
+  registerSessionRoutes(app, { ...services, refusals, guard, sessions });
+  registerAudit(app, { ...services, guard });
+  return { guard, signUp };
+}
+
+export const Credentials = strict('Credentials', {
+  name: Type.String({ minLength: 1, maxLength: 100 }),
+  password: Type.String({ minLength: 1, maxLength: 1_000 }),
+});
+export const Session = named('Session', {
+  name: Type.String({ description: 'As in the audit log. It begins with `via` and a colon, if that is set.' }),
+  role: Type.Enum([...ROLES]),
+  via: Type.Optional(
+    Type.Enum([...VIAS], {
+      description: 'An API token, single sign-on, or the host application. Missing after a login with a password.',
+    }),
+  ),
+  expires_at: Type.Optional(Time('When the token expires. Missing if `via` is sso or host')),
+  token: Type.Optional(Type.String({ description: 'Send it as `Authorization: Bearer <token>`.' })),
+});
+
+const shownSession = ({ name, role, via, expiresAt }: Pick<Actor, 'name' | 'role' | 'via' | 'expiresAt'>) => ({
+  name,
+  role,
+  ...(via && { via }),
+  // Tokens expire at a whole second.
+  ...(expiresAt && { expires_at: new Date(Math.floor(expiresAt.getTime() / 1000) * 1000).toISOString() }),
+});
+
+/** Milliseconds after the login until which it can be renewed, and after its last token until the session is deleted. */
+const RENEWABLE_FOR = 12 * 3_600_000;
+const REMEMBERED = 24 * 3_600_000;
+const FORGET_AT_ONCE = 100;
+
+const endOfToken = ({ sessionTtl }: LoginOptions, renewableUntil: Date): Date =>
+  new Date(Math.min(Date.now() + sessionTtl, renewableUntil.getTime()));
+
+export const TOO_MANY = {
+  429: 'Too many attempts from this address or with this name. Try again after `Retry-After` seconds.',
+};
+/** Number of addresses and names whose attempts are counted. Beyond that, the oldest is dropped. */
+const COUNTED = 20_000;
+
+/** `POST /v0/login` exchanges a name and a password for a token. */
+async function registerLoginRoute(app: HttpServer, services: RouteServices): Promise<SignUp> {
+  const { pool, passwords, login, refusals, sessions } = services;
+
+  // Limits the attempts per minute and process, for each address and for each name.
+  await app.register(rateLimit, { global: false, cache: COUNTED });
+  const window = { max: login.loginsPerMinute, timeWindow: '1 minute' };
+  const nameOf = ({ body }: FastifyRequest) => (Value.Check(Credentials, body) ? body.name.toLowerCase() : '');
+  const limits = [app.createRateLimit(window), app.createRateLimit({ ...window, keyGenerator: nameOf })];
+  const checkLimits = async (request: FastifyRequest, reply: FastifyReply): Promise<void> => {
+    void reply.header('cache-control', 'no-store');
+    for (const limit of limits) {
+      const state = await limit(request);
+      if (state.isAllowed || !state.isExceeded) continue;
+      const wait = Math.max(1, state.ttlInSeconds);
+      void reply.header('retry-after', String(wait));
+      const refusal = new ApiError(429, 'TOO_MANY_LOGINS', `Too many attempts. Try again in ${wait} s.`);
+      throw refusals.refuse(request, refusal, '', 'login_refused');
+    }
+  };
+
+  /** Opens a session. Undefined if the password was changed or the user disabled in the meantime. */
+  const open = async ({ name, role, passwordHash }: Pick<User, 'name' | 'role' | 'passwordHash'>, address: string) => {
+    const issuedAt = new Date();
+    const renewableUntil = new Date(issuedAt.getTime() + RENEWABLE_FOR);
+    const session = { id: randomUUID(), name, role, expiresAt: endOfToken(login, renewableUntil), renewableUntil };
+    const isOpen = await inTransaction(pool, async (client) => {
+      if (!(await openSession(client, { ...session, issuedAt, passwordHash }))) return false;
+      // Customers are not in the audit table, which belongs to the desk.
+      if (role !== 'customer') await writeAudit(client, { actor: name, action: 'login', detail: { role, address } });
+      await forgetSessions(client, new Date(Date.now() - REMEMBERED), FORGET_AT_ONCE);
+      return true;
+    });
+    return isOpen ? { ...shownSession(session), token: sessions.tokenOf(session) } : undefined;
+  };
+
+  app.post(
+    '/v0/login',
+    {
+      config: { isOpen: true },
+      schema: {
+        tags: ['login'],
+        summary: 'Log in',
+        description: 'Returns a token that is valid for a while. Send it as `Authorization: Bearer <token>`.',
+        security: [],
+        body: Credentials,
+        response: { 200: Session, ...errorAnswers({ ...TOO_MANY, 401: 'The name or the password is wrong.' }) },
+      },
+    },
+    async (request, reply) => {
+      await checkLimits(request, reply);
+      const { name, password } = request.body;
+      const user = new RegExp(USER_NAME).test(name) ? await onDestination(() => findUser(pool, name)) : undefined;
+      // Takes the same time for an unknown name.
+      const isRight = await passwords.matches(password, user?.passwordHash);
+      const session = user && isRight ? await onDestination(() => open(user, request.ip)) : undefined;
+      if (session === undefined) {
+        const refusal = new ApiError(401, 'LOGIN_REFUSED', 'The name or the password is wrong.');
+        throw refusals.refuse(request, refusal, user?.name, 'login_refused');
+      }
+      request.log.info({ user: session.name, address: request.ip }, 'logged in at the desk');
+      return session;
+    },
+  );
+  return async (request, reply, { name, password }) => {
+    await checkLimits(request, reply);
+    const user = { name, role: 'customer' as const, passwordHash: await passwords.hash(password) };
+    const session = await onDestination(async () =>
+      (await inTransaction(pool, (client) => addUser(client, user))) ? open(user, request.ip) : undefined,
+    );
+    if (session === undefined) throw new ApiError(409, 'NAME_TAKEN', `The name ${name} is taken. Choose another one.`);
+    return session;
+  };
+}
+
+/** `GET /v0/session`, `POST /v0/session/renew` and `POST /v0/logout` read, extend and end a session. */
+function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard, sessions }: RouteServices): void {
+  const onRequest = guard.requireRole('customer');
+  const sessionOf = (request: FastifyRequest): SessionOfUser => {
+    const actor = guard.actorOf(request);
+    if (actor.via === undefined) return actor.session;
+    const message = `${actor.name} has not logged in with a password, so there is no session to renew or end.`;
+    throw new ApiError(403, 'NO_SESSION', message);
+  };
+  app.get(
+    '/v0/session',
+    {
+      config: { isOpen: true },
+      // A page calls this to find out whether to show the login form, so a missing token is not recorded as a refusal.
+      onRequest: async (request, reply) => {
+        void reply.header('cache-control', 'no-store');
+        if ((await guard.userOf(request, reply)) === undefined)
+          throw new ApiError(401, 'NOT_LOGGED_IN', 'You are not logged in. Get a token from POST /v0/login.');
+      },
+      schema: { tags: ['login'], summary: 'Show who is logged in', response: { 200: Session } },
+    },
+    (request) => shownSession(guard.actorOf(request)),
+  );
+  app.post(
+    '/v0/session/renew',
+    {
+      onRequest,
+      schema: {
+        tags: ['login'],
+        summary: 'Get a new token for the current session',
+        description: 'Possible until 12 hours after the login. The previous token stays valid until it expires.',
+        response: { 200: Session },
+      },
+    },
+    async (request, reply) => {
+      void reply.header('cache-control', 'no-store');
+      const session = sessionOf(request);
+      const expiresAt = endOfToken(login, session.renewableUntil);
+      const isRenewed =
+        expiresAt.getTime() > Date.now() && (await onDestination(() => renewSession(pool, session.id, expiresAt)));
+      if (!isRenewed) {
+        const message = 'Your session has ended or can no longer be renewed. Log in again.';
+        throw refusals.refuse(request, new ApiError(401, 'SESSION_ENDED', message), session.name);
+      }
+      const renewed = { ...session, expiresAt };
+      return { ...shownSession(renewed), token: sessions.tokenOf(renewed) };
+    },
+  );
+  app.post(
+    '/v0/logout',
+    {
+      onRequest,
+      schema: {
+        tags: ['login'],
+        summary: 'Log out',
+        description: 'All tokens of this session become invalid at once.',
+        response: { 204: Type.Null({ description: 'Logged out.' }) },
+      },
+    },
+    async (request, reply) => {
+      const { id, name, role } = sessionOf(request);
+      await onDestination(() =>
+        inTransaction(pool, async (client) => {
+          await endSession(client, id);
+          if (role !== 'customer')
+            await writeAudit(client, { actor: name, action: 'logout', detail: { address: request.ip } });
+        }),
+      );
+      return reply.code(204).send(null);
+    },
+  );
+}

@@ -1,0 +1,82 @@
+// The command `token`. Like `desk-user`, it works through the database, so the first token needs no login.
+import { userInfo } from 'node:os';
+import { type ApiToken, listTokens } from '../../../db/destination/access/api-tokens.ts';
+import { USER_NAME } from '../../../db/destination/access/users.ts';
+import { isDatabaseError } from '../../../db/errors.ts';
+import { createPool, type Pool } from '../../../db/pool.ts';
+import { ConfigurationError, isDuration, parseDuration, readConfiguration } from '../../../runtime/configuration.ts';
+import { CodedError, createLogger, inColumns } from '../../../runtime/logger.ts';
+import { destinationSettings } from '../../../runtime/settings.ts';
+import { createToken, revokeToken } from './tokens.ts';
+
+/** Runs `work` in the destination database. `actor` names the command and the user of this machine, for the audit log. */
+export async function withTokens<T>(
+  env: NodeJS.ProcessEnv,
+  work: (pool: Pool, actor: string) => Promise<T>,
+): Promise<T> {
+  const { DESTINATION_DATABASE_URL: url } = readConfiguration(destinationSettings, env);
+  const logger = createLogger('token', { LOG_LEVEL: 'silent', LOG_FORMAT: 'json' });
+  const pool = createPool(url, { name: 'token', logger, max: 1 });
+  try {
+    return await work(pool, `command line (${userOfMachine()})`);
+  } catch (error) {
+    if (!isDatabaseError(error, 'undefined_table')) throw error;
+    const message = 'The destination has no table for tokens yet. Start the system, or run "order-ingestion migrate".';
+    throw new CodedError('NOT_MIGRATED', message, { cause: error });
+  } finally {
+    await pool.end();
+  }
+}
+
+/** A container may run under a user ID that has no name. */
+function userOfMachine(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return `user ${process.getuid?.()}`;
+  }
+}
+
+/** Prints only the token on standard output, so that a script can capture it. */
+export async function printNewToken(
+  env: NodeJS.ProcessEnv,
+  name: string,
+  { role, expires }: { role: ApiToken['role']; expires: string },
+): Promise<void> {
+  if (!new RegExp(USER_NAME).test(name))
+    throw new ConfigurationError(
+      `"${name}" is not a valid name. Use 1 to 63 letters, digits and . _ @ -, starting with a letter or digit.`,
+    );
+  const lifetime = isDuration(expires) ? parseDuration(expires) : 0;
+  if (lifetime <= 0 || lifetime > parseDuration('10y'))
+    throw new ConfigurationError('--expires must be a number and a unit, such as 12h, 90d or 1y, and at most 10y.');
+  const expiresAt = new Date(Date.now() + lifetime);
+  const token = await withTokens(env, (pool, actor) => createToken(pool, { name, role, expiresAt }, actor));
+  process.stderr.write(
+    `Created the token ${name} with the role ${role}, valid until ${timeOf(expiresAt)}. It is shown only once:\n`,
+  );
+  process.stdout.write(`${token}\n`);
+}
+
+export async function printTokens(env: NodeJS.ProcessEnv, { json = false }: { json?: boolean }): Promise<void> {
+  const tokens = (await withTokens(env, listTokens)).map(({ createdAt, expiresAt, lastUsedAt, ...token }) => ({
+    ...token,
+    created_at: createdAt,
+    expires_at: expiresAt,
+    last_used_at: lastUsedAt,
+  }));
+  const rows = tokens.map(({ name, role, state, created_at, expires_at, last_used_at }) => [
+    ...[name, role, state],
+    ...[created_at, expires_at, last_used_at].map((time) => (time ? timeOf(time) : 'never')),
+  ]);
+  const table = inColumns([['name', 'role', 'state', 'created', 'expires', 'last used'], ...rows], false).join('\n');
+  const none = 'There are no tokens. "order-ingestion token create NAME --role ROLE" creates one.';
+  process.stdout.write(`${json ? JSON.stringify({ tokens }) : rows.length > 0 ? table : none}\n`);
+}
+
+export async function printRevocation(env: NodeJS.ProcessEnv, name: string): Promise<void> {
+  await withTokens(env, (pool, actor) => revokeToken(pool, name, actor));
+  process.stdout.write(`Revoked the token ${name}.\n`);
+}
+
+const timeOf = (time: Date): string => `${time.toISOString().slice(0, 16).replace('T', ' ')} UTC`;

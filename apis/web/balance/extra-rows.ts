@@ -1,0 +1,241 @@
+import Type from 'typebox';
+import { describePrefix } from '../../../db/destination/prefix.ts';
+import {
+  findOlder,
+  findOnceTooLarge,
+  findSuccessors,
+  forgetSuccessors,
+  type StaleRow,
+} from '../../../tables/verify/stale-rows.ts';
+import { forgetContents, readVerifications } from '../../../tables/verify/verifications.ts';
+import { MAX_BODY_BYTES } from '../../../messages/body.ts';
+import { namesOf } from '../../../messages/kind.ts';
+import { lanesOf } from '../../../messages/lanes.ts';
+import { laneQueue } from '../../../rabbitmq/topology.ts';
+import { backoffDelay, pause } from '../../../runtime/abort.ts';
+import type { Logger } from '../../../runtime/logger.ts';
+import { inParts, inPartsByWeight } from '../../../runtime/parts.ts';
+import { awaitLane } from '../../../tables/verify/barrier.ts';
+import type { Target } from '../../../tables/verify/comparison.ts';
+import { createFlow, type FlowOptions } from '../../../tables/verify/flow.ts';
+import { remoteSource } from '../../verify/remote.ts';
+import type { TableResult } from '../../../tables/verify/result.ts';
+import { listTargets } from '../../verify/targets.ts';
+import { createVerifier } from '../../../tables/verify/verifier.ts';
+import type { SourceApi } from '../configuration.ts';
+import { webPartsOf } from '../plugin.ts';
+import { ask, readSource, type SourceAnswer } from './source-apis.ts';
+
+/** In milliseconds. */
+const TIMES = {
+  /** The pause between two rounds. Within these limits, it is `REST` times as long as the source has taken to answer. */
+  round: { shortest: 1_000, longest: 15_000 },
+  /** The pause before a table that is not clean yet is looked at again. */
+  again: { shortest: 1_000, longest: 10 * 60_000 },
+  /** The pause between two pages of messages. */
+  page: 50,
+  /** How long a source or a lane may make no progress before the cleanup goes on without it. */
+  patience: 20_000,
+  /** The pause between two searches for dead letters that a newer source can heal. */
+  healing: 5 * 60_000,
+};
+const REST = 50;
+/** The most rows in a request to a source. */
+const AT_ONCE = 1_000;
+
+interface SurplusOptions extends Omit<FlowOptions, 'patience'> {
+  sourceApis: readonly SourceApi[];
+  prefix: string;
+  logger: Logger;
+}
+
+type Named = Pick<Target['table'], 'table' | 'kind'>;
+
+/** The cleanup of a table and kind after the snapshot that began at `version`. It is done when it is never due again. */
+interface Cleanup extends Named {
+  version: number;
+  passes: number;
+  dueAt: number;
+}
+
+/**
+ * Finds rows that the destination has although their source has lost them, for example with a partition. After a snapshot of a table, their
+ * messages have lower versions than all others. Their source then publishes them again as they are, or deletes them. So it does no harm to
+ * ask for a row that exists. Resolves when `stop` is aborted, and never rejects.
+ */
+export async function checkSurplus(options: SurplusOptions): Promise<void> {
+  /** The sources of plugins have no route that publishes single rows. */
+  const ofPlugins = (await webPartsOf(options.kinds)).flatMap(({ sourceListing }) => sourceListing?.kind ?? []);
+  await Promise.all(
+    options.sourceApis.map((api) => checkSource(api, ofPlugins, { ...options, patience: TIMES.patience })),
+  );
+}
+
+async function checkSource(
+  api: SourceApi,
+  ofPlugins: readonly string[],
+  options: SurplusOptions & FlowOptions,
+): Promise<void> {
+  const { kinds, pool, prefix, logger, stop } = options;
+  const source = api.system;
+  const [lanes, flow] = [lanesOf(kinds), createFlow(options)];
+  const verifier = createVerifier({ ...options, onStep: () => pause(TIMES.page, stop) });
+  const cleanups = new Map<string, Cleanup>();
+  /** The pass that is in progress in each lane. A lane with a backlog must not hold up the others. */
+  const passes = new Map<string, Promise<unknown>>();
+  let healAt = 0;
+
+  const logFailure = (err: unknown) =>
+    logger.debug({ err, source }, 'a source could not be compared with the destination');
+
+  function kindsOf({ kind }: Named): readonly string[] {
+    const known = kinds.get(kind);
+    return known ? namesOf(known) : [kind];
+  }
+
+  function rowsOf<Row extends StaleRow>(table: Named, rows: readonly Row[]): Row[] {
+    const names = kindsOf(table);
+    return rows.filter(({ kind }) => names.includes(kind));
+  }
+
+  /** Resolves with the number of rows that belong to the table and will be published, or with undefined if the request fails. */
+  async function request({ table }: Named, stale: readonly StaleRow[]): Promise<number | undefined> {
+    const all = stale.map(({ message_id, key }) => ({ message_id, key }));
+    const parts = inPartsByWeight(all, MAX_BODY_BYTES / 2, (row) => Buffer.byteLength(JSON.stringify(row)));
+    let accepted = 0;
+    try {
+      for (const rows of parts.flatMap((part) => inParts(part, AT_ONCE)))
+        accepted += (await ask(api, '/v0/rows/publish', Accepted, { body: { table, rows }, timeout: 60_000, stop }))
+          .rows;
+      return accepted;
+    } catch (err) {
+      stop.throwIfAborted();
+      logger.warn({ err, source, table }, 'a source could not be asked to publish rows again, which will be repeated');
+      return undefined;
+    }
+  }
+
+  /** Reads all messages once, and requests those that are older than the snapshots. */
+  async function requestOlder(due: readonly Cleanup[]) {
+    const results = due.map((cleanup) => ({ cleanup, older: 0, requested: 0, hasFailed: false }));
+    // Tables can share a kind, which then gets their highest version.
+    const ascending = due.toSorted((a, b) => a.version - b.version);
+    const versions = new Map(ascending.flatMap((one) => kindsOf(one).map((kind) => [kind, one.version] as const)));
+    for await (const page of findOlder(pool, source, versions)) {
+      for (const result of results.filter(({ hasFailed }) => !hasFailed)) {
+        const rows = rowsOf(result.cleanup, page).filter(({ version }) => version < result.cleanup.version);
+        const accepted = await request(result.cleanup, rows);
+        result.older += rows.length;
+        result.requested += accepted ?? 0;
+        result.hasFailed = accepted === undefined;
+      }
+      await pause(TIMES.page, stop);
+      stop.throwIfAborted();
+    }
+    return results;
+  }
+
+  /** A table is clean once a pass finds nothing to request, although all that was published before it has arrived. */
+  async function runPass(lane: string, due: readonly Cleanup[], targets: readonly Target[]): Promise<void> {
+    const targetOf = (cleanup: Cleanup) => targets.find(({ table }) => nameOf(table) === nameOf(cleanup));
+    for (const target of due.flatMap((one) => (one.passes > 0 ? (targetOf(one) ?? []) : [])))
+      await flow.awaitPublished(target, () => undefined).catch(logFailure);
+    const hasArrived = (await awaitLane(lane, options)) === undefined;
+    const results = await requestOlder(due);
+    const verified = await readVerifications<TableResult>(pool);
+    for (const { cleanup, older, requested, hasFailed } of results) {
+      const { table, kind } = cleanup;
+      if (requested > 0)
+        logger.info({ source, table, kind, rows: requested }, 'asked a source for rows that it may have lost');
+      const isDone = hasArrived && requested === 0 && !hasFailed;
+      // Only a comparison makes `status` report rows that stay, and only another one ends that report.
+      const mayStay = hasArrived && older > 0 && (isDone ? kinds.get(kind)?.copying !== undefined : cleanup.passes > 0);
+      const isReported = verified.some(
+        (one) => one.source === source && nameOf(one) === nameOf(cleanup) && one.result.surplus > 0,
+      );
+      const target = targetOf(cleanup);
+      if (target && (isReported ? isDone : mayStay)) await verifier.verify(target);
+      cleanup.passes += 1;
+      cleanup.dueAt = isDone ? Infinity : Date.now() + backoffDelay(cleanup.passes, TIMES.again);
+    }
+  }
+
+  async function startPasses(tables: NonNullable<SourceAnswer['tables']>): Promise<void> {
+    const due = tables.flatMap(({ table, kind, last_walk: version, walk }) => {
+      if (version === null || walk) return [];
+      const known = cleanups.get(nameOf({ table, kind }));
+      const cleanup = known?.version === version ? known : { table, kind, version, passes: 0, dueAt: 0 };
+      cleanups.set(nameOf(cleanup), cleanup);
+      return cleanup.dueAt <= Date.now() && !passes.has(lanes.of(kind)) ? cleanup : [];
+    });
+    if (due.length === 0) return;
+    // This also learns the kinds of tables that a pattern matches, and so their lanes.
+    const targets = await listTargets(source, remoteSource(api, stop), kinds);
+    for (const lane of new Set(due.map(({ kind }) => lanes.of(kind)))) {
+      // Without a consumer, every row of a snapshot would seem to be lost.
+      if (passes.has(lane) || (await options.readQueue(laneQueue(lane)).catch(logFailure))?.consumers === 0) continue;
+      const own = due.filter(({ kind }) => lanes.of(kind) === lane);
+      const pass = runPass(lane, own, targets).catch(logFailure);
+      passes.set(
+        lane,
+        pass.then(() => passes.delete(lane)),
+      );
+    }
+  }
+
+  /** Has rows processed again whose keys have changed their spelling. */
+  async function repeatSuccessors(tables: readonly Named[]): Promise<void> {
+    const rows = await findSuccessors(pool, source, tables.flatMap(kindsOf));
+    if (rows.length === 0) return;
+    await forgetContents(
+      pool,
+      rows.map((row) => row.message_id),
+    );
+    const failed: string[] = [];
+    for (const table of tables)
+      if ((await request(table, rowsOf(table, rows))) === undefined) failed.push(...kindsOf(table));
+    await forgetSuccessors(
+      pool,
+      rows.filter(({ kind }) => !failed.includes(kind)),
+    );
+  }
+
+  async function healLargeRows(tables: readonly Named[]): Promise<void> {
+    if (Date.now() < healAt) return;
+    for await (const rows of findOnceTooLarge(pool, source))
+      for (const table of tables) await request(table, rowsOf(table, rows));
+    healAt = Date.now() + TIMES.healing;
+  }
+
+  /** Resolves with the milliseconds until the next round. */
+  async function runRound(): Promise<number> {
+    const began = performance.now();
+    const { tables = [], stopped = [], rabbitmq_prefix: theirs = '' } = await readSource(api);
+    const rest = REST * (performance.now() - began);
+    // A source has no connection to the destination, so it cannot notice this itself.
+    if (theirs !== prefix) {
+      logger.error(
+        { source },
+        `a source publishes to queues that no consumer reads, because it has ${describePrefix(theirs)}. Restart it with ` +
+          `${describePrefix(prefix)}, and publish its rows again with POST /v0/process/clear`,
+      );
+      return TIMES.round.longest;
+    }
+    if (tables.length > 0 && tables.every(({ kind }) => ofPlugins.includes(kind))) return TIMES.round.longest;
+    const working = tables.filter(
+      ({ table, kind }) => !ofPlugins.includes(kind) && !stopped.some((one) => one.table === table),
+    );
+    if (working.length > 0)
+      for (const step of [startPasses, repeatSuccessors, healLargeRows]) await step(working).catch(logFailure);
+    return rest;
+  }
+
+  for (let rest = 0; ; rest = (await runRound().catch(logFailure)) ?? 0) {
+    await pause(Math.min(TIMES.round.longest, Math.max(TIMES.round.shortest, rest)), stop);
+    if (stop.aborted) break;
+  }
+  await Promise.all(passes.values());
+}
+
+const Accepted = Type.Object({ rows: Type.Number() });
+const nameOf = ({ table, kind }: Named): string => `${table} ${kind}`;

@@ -1,0 +1,127 @@
+// Counts the messages that wait in the lines, once for the balance, the list of lanes and the metrics.
+import { type Backlog, readBacklogs } from '../../../db/destination/scheduler/backlogs.ts';
+import { type BlockedCount, countBlocked } from '../../../db/destination/scheduler/blocked.ts';
+import { countScheduled, type ScheduledCount } from '../../../db/destination/scheduler/scheduled.ts';
+import type { Pool } from '../../../db/pool.ts';
+import type { Kinds } from '../../../messages/kind.ts';
+import type { Lanes } from '../../../messages/lanes.ts';
+import { usesLine } from '../../../messages/placement.ts';
+import { inTime, shareReading } from '../../../runtime/abort.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
+import type { WebMetrics } from '../metrics.ts';
+
+export interface LineCounts {
+  backlogs: readonly Backlog[];
+  scheduled: readonly ScheduledCount[];
+  blocked: readonly BlockedCount[];
+}
+
+/** Once so many messages wait in the lines, the counts are shared for `RESTS` times as long as they took, up to `LONGEST_REST` ms. */
+const MANY = 10_000;
+const RESTS = 10;
+const LONGEST_REST = 30_000;
+
+/** `countingPool` needs a timeout that allows reading all blocked messages. The function rejects with the error of the database. */
+export function createLineCounter(pool: Pool, countingPool = pool): () => Promise<LineCounts> {
+  let queued = 0;
+  return shareReading(
+    async () => {
+      const suitable = queued < MANY ? pool : countingPool;
+      // If the statement times out, the next one gets more time.
+      queued = Infinity;
+      const backlogs = await readBacklogs(suitable);
+      queued = backlogs.reduce((sum, backlog) => sum + backlog.queued, 0);
+      const scheduled = await countScheduled(suitable);
+      const blocked = backlogs.some(({ hasBlocked }) => hasBlocked) ? await countBlocked(countingPool) : [];
+      return { backlogs, scheduled, blocked };
+    },
+    (took) => (queued < MANY ? 0 : Math.min(took * RESTS, LONGEST_REST)),
+  );
+}
+
+const sumOf = (counts: readonly { messages: number }[]): number =>
+  counts.reduce((sum, { messages }) => sum + messages, 0);
+
+/**
+ * Says how many of the waiting messages of a source are not in flight. The counts are from another snapshot than `waiting`, so they are
+ * limited to it. Otherwise, they could hide or invent a difference in the books.
+ */
+export function restingOf({ source, waiting }: { source: string; waiting: number }, counts: LineCounts | undefined) {
+  const own = (all: readonly { source: string; messages: number }[] = []) =>
+    sumOf(all.filter((one) => one.source === source));
+  const scheduled = Math.min(waiting, own(counts?.scheduled));
+  const blocked = Math.min(waiting - scheduled, own(counts?.blocked.flatMap(({ sources }) => sources)));
+  return { source, scheduled, blocked };
+}
+
+export interface LineCount {
+  running: number;
+  backlog: number;
+  readySince: Date | null;
+  scheduled: number;
+  blocked: number;
+  blockedGroups: number;
+  blockedSince: Date | null;
+  heldGroups: number;
+}
+
+/** Returns the numbers of each lane whose kinds use the line, or whose line has messages. */
+export function linesOf(counts: LineCounts, { kinds, lanes }: { kinds: Kinds; lanes: Lanes }) {
+  const configured = [...kinds.values()].flatMap((kind) => (usesLine(kind, lanes) ? lanes.of(kind.name) : []));
+  const names = [
+    ...configured,
+    ...counts.backlogs.flatMap(({ lane, running, queued }) => (running + queued > 0 ? lane : [])),
+    ...counts.scheduled.map(({ kind }) => lanes.of(kind)),
+  ];
+  const countOf = (name: string): LineCount => {
+    const {
+      running = 0,
+      queued = 0,
+      readySince = null,
+      heldGroups = 0,
+    } = counts.backlogs.find(({ lane }) => lane === name) ?? {};
+    const { groups = 0, since = null, sources = [] } = counts.blocked.find(({ lane }) => lane === name) ?? {};
+    const blocked = sumOf(sources);
+    return {
+      running,
+      backlog: Math.max(0, queued - groups - blocked),
+      readySince,
+      scheduled: sumOf(counts.scheduled.filter(({ kind }) => lanes.of(kind) === name)),
+      blocked,
+      blockedGroups: groups,
+      blockedSince: since,
+      heldGroups,
+    };
+  };
+  return new Map([...new Set(names)].map((name) => [name, countOf(name)]));
+}
+
+/** How long a scrape waits for the counts, in milliseconds. After that, it gets the previous values. */
+const SCRAPE_TIMEOUT = 2_000;
+
+/** Reads the counts for each scrape. */
+export function exportLines(services: {
+  kinds: Kinds;
+  lanes: Lanes;
+  metrics: WebMetrics;
+  readLines: () => Promise<LineCounts>;
+}): void {
+  const { line } = services.metrics;
+  const secondsSince = (time: Date | null) => (time ? Math.max(0, Date.now() - time.getTime()) / 1000 : 0);
+  const update = shareReading(
+    async () => {
+      const counts = await services.readLines().catch(() => undefined);
+      if (counts === undefined) return;
+      for (const gauge of Object.values(line)) gauge.reset();
+      for (const [lane, count] of linesOf(counts, services)) {
+        for (const name of ['backlog', 'scheduled', 'blocked', 'blockedGroups', 'heldGroups'] as const)
+          line[name].set({ lane }, count[name]);
+        line.readyFor.set({ lane }, secondsSince(count.readySince));
+        line.blockedFor.set({ lane }, secondsSince(count.blockedSince));
+      }
+    },
+    () => 0,
+  );
+  for (const gauge of Object.values(line))
+    Object.assign(gauge, { collect: () => inTime(update(), responseTimeout(SCRAPE_TIMEOUT)) });
+}

@@ -1,0 +1,129 @@
+import Type from 'typebox';
+import { cancelMessage, runMessageNow } from '../../../db/destination/scheduler/later.ts';
+import { readScheduled } from '../../../db/destination/scheduler/scheduled.ts';
+import { retentionHint } from '../../../messages/retention.ts';
+import { maxAttemptsOf } from '../../../messages/retries.ts';
+import { ApiError, errorAnswers } from '../../http/errors.ts';
+import type { HttpServer } from '../../http/http-server.ts';
+import { namesAsked } from '../by-kind.ts';
+import { onDestination, pageOf, writeCursor } from '../requests.ts';
+import { After, Limit, MessageParams, named, Next, strict, Time } from '../schemas.ts';
+import type { Services } from '../services.ts';
+import { GroupKey, keysFor, LISTED_FIELDS, readTimeCursor, shownListed } from './listed.ts';
+
+const tags = ['desk'];
+
+export const ScheduledQuery = strict('ScheduledQuery', {
+  kind: Type.Optional(
+    Type.String({ minLength: 1, maxLength: 255, description: 'The name of a kind of message. Its aliases match too.' }),
+  ),
+  after: After,
+  limit: Limit,
+});
+export const ScheduledPage = named('ScheduledPage', {
+  messages: Type.Array(
+    named('ScheduledMessage', {
+      ...LISTED_FIELDS,
+      lane: Type.String(),
+      group: GroupKey,
+      due_at: Time('When it is due'),
+    }),
+    { description: 'Soonest first.' },
+  ),
+  next: Next,
+  kinds: Type.Array(Type.Object({ kind: Type.String(), count: Type.Integer() }), {
+    description: 'The number of scheduled messages of each kind, regardless of the filter. Sorted by name.',
+  }),
+});
+const listSchema = {
+  tags,
+  summary: 'List the messages that were sent for later and are not due yet, soonest first',
+  querystring: ScheduledQuery,
+  response: { 200: ScheduledPage },
+};
+
+export const WaitingChange = named('WaitingChange', {
+  message_id: Type.String(),
+  result: Type.Enum(['canceled', 'due']),
+});
+const CHANGES = {
+  cancel: {
+    change: cancelMessage,
+    summary: 'Cancel a waiting message',
+    description: 'It becomes discarded with the reason `canceled`, and cannot be restored.',
+  },
+  run: {
+    change: runMessageNow,
+    summary: 'Make a waiting message due now',
+    description: 'It does not overtake the messages of its group, and the limits of its lane still apply.',
+  },
+};
+const response = {
+  200: WaitingChange,
+  ...errorAnswers({
+    404: 'There is no such message.',
+    409: 'The message is running, no longer waits, or brings a row of a table.',
+  }),
+};
+
+type ScheduledServices = Pick<Services, 'pool' | 'kinds' | 'lanes' | 'guard' | 'readLines' | 'record' | 'maxAttempts'>;
+
+/** `GET /v0/scheduled-messages`; `POST /v0/messages/{message_id}/cancel` and `run`. */
+export function registerScheduled(app: HttpServer, services: ScheduledServices): void {
+  const { pool, kinds, lanes, guard, readLines, record, maxAttempts } = services;
+
+  app.get('/v0/scheduled-messages', { onRequest: guard.reading, schema: listSchema }, async (request) => {
+    const { kind, limit } = request.query;
+    const asked = { kinds: namesAsked(kind, kinds), limit: limit + 1, after: readTimeCursor(request.query.after) };
+    const keyOf = await keysFor(request, services);
+    const [rows, { scheduled }] = await onDestination(() => Promise.all([readScheduled(pool, asked), readLines()]));
+    const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.due, last.messageId));
+    const counts = new Map<string, number>();
+    for (const one of scheduled) counts.set(one.kind, (counts.get(one.kind) ?? 0) + one.messages);
+    return {
+      messages: page.map((one) => ({
+        ...shownListed(one, kinds),
+        lane: one.lane,
+        group: keyOf(one),
+        due_at: one.dueAt.toISOString(),
+      })),
+      next,
+      kinds: [...counts].map(([name, count]) => ({ kind: name, count })),
+    };
+  });
+
+  const context = {
+    pool,
+    kinds,
+    lanes,
+    record,
+    maxAttemptsOf: (kind: string) => maxAttemptsOf(kinds, kind, maxAttempts),
+  };
+  for (const [name, { change, ...texts }] of Object.entries(CHANGES)) {
+    const options = {
+      onRequest: guard.requireRole('operator'),
+      schema: { tags, ...texts, params: MessageParams, response },
+    };
+    app.post(`/v0/messages/:message_id/${name}`, options, async (request) => {
+      const id = request.params.message_id.toLowerCase();
+      const result = await onDestination<Awaited<ReturnType<typeof change>>>(() =>
+        change(id, guard.actorOf(request).name, context),
+      );
+      if (result === 'unknown')
+        throw new ApiError(404, 'MESSAGE_UNKNOWN', `There is no message ${id}. Check the ID.${retentionHint(kinds)}`);
+      if (result === 'table_row')
+        throw new ApiError(
+          409,
+          'MESSAGE_OF_TABLE',
+          'This message brings a row of a table, and canceling it would also discard all later changes. Change or delete the row at its source.',
+        );
+      if (result === 'too_late')
+        throw new ApiError(
+          409,
+          'MESSAGE_NOT_WAITING',
+          `Message ${id} is running, or no longer waits. GET /v0/messages/${id} shows its state.`,
+        );
+      return { message_id: id, result };
+    });
+  }
+}

@@ -1,0 +1,37 @@
+// The field `line` in the details of a message and of a dead letter.
+import type { FastifyRequest } from 'fastify';
+import Type, { type Static } from 'typebox';
+import { readStanding, STATUSES } from '../../../db/destination/scheduler/standing.ts';
+import type { KeptMessage } from '../../../messages/message.ts';
+import { onDestination } from '../requests.ts';
+import { nullable } from '../schemas.ts';
+import type { Services } from '../services.ts';
+import { GroupKey, keysFor } from './listed.ts';
+
+export const Standing = Type.Object(
+  {
+    lane: Type.String(),
+    group: GroupKey,
+    status: Type.Enum([...STATUSES], {
+      description:
+        'scheduled: it was sent for later. ready: it waits for a consumer, or for the limits of its lane or group. retry: its next ' +
+        'attempt is not due yet. behind: an earlier message of its ordered group is not finished. held: a handler has held its group. ' +
+        'blocked: it waits behind a dead letter. blocking: it is that dead letter.',
+    }),
+    behind: nullable(Type.String(), 'The ID of the first message of its ordered group, if that is another one.'),
+    waiting: nullable(Type.Integer(), 'Number of messages behind it. Null unless it is blocking.'),
+    service: nullable(Type.String(), 'The service for which its group is held.'),
+  },
+  { title: 'Standing', description: 'Missing unless the message waits in the line of its lane, or blocks its group.' },
+);
+export type Standing = Static<typeof Standing>;
+
+/** Rejects with an `ApiError`. Messages outside the line need no query. */
+export async function readShownStanding(
+  message: KeptMessage | undefined,
+  request: FastifyRequest,
+  services: Pick<Services, 'pool' | 'guard' | 'kinds' | 'lanes'>,
+): Promise<{ line?: Standing }> {
+  const standing = message?.placement && (await onDestination(() => readStanding(services.pool, message.messageId)));
+  return standing ? { line: { ...standing, group: (await keysFor(request, services))(standing) } } : {};
+}

@@ -1,0 +1,138 @@
+// The response of `GET /v0/overview`.
+import Type, { type Static } from 'typebox';
+import { Addition } from '../../../tables/read/table-state.ts';
+import { named, nullable, OutcomeCounts, Time } from '../schemas.ts';
+
+const count = (description: string) => Type.Integer({ description });
+
+const Verdict = Type.Enum(['ok', 'unknown', 'warning', 'problem'], {
+  description: 'The worst severity of the problems, or ok if there are none.',
+});
+export type Verdict = Static<typeof Verdict>;
+
+export const Problem = named('Problem', {
+  code: Type.Enum([
+    'broker_unavailable',
+    'source_unavailable',
+    'source_outdated',
+    'queue_unavailable',
+    'no_consumer',
+    'lane_held',
+    'lane_paused',
+    'groups_held',
+    'dead_letters',
+    'blocked',
+    'failing',
+    'late',
+    'not_configured',
+    'table_stopped',
+    'column_waiting',
+    'differences',
+    'drift',
+    'lagging',
+    'not_watched',
+  ]),
+  severity: Type.Enum(['unknown', 'warning', 'problem']),
+  text: Type.String({ description: 'Describes the problem in English.' }),
+  name: Type.Optional(Type.String({ description: 'The source, queue, lane or table.' })),
+  count: Type.Optional(count('Messages, attempts, groups, rows or seconds, depending on the code.')),
+  since: Type.Optional(Time('When it began or was found')),
+  detail: Type.Optional(Type.String({ description: 'The service, the operator, or the reason and its remedy.' })),
+});
+export type Problem = Static<typeof Problem>;
+
+const judged = { verdict: Verdict, problems: Type.Array(Problem, { description: 'Worst first.' }) };
+
+const LaneOverview = Type.Object({
+  name: Type.String(),
+  shared: Type.Boolean({ description: 'True if other kinds use it, too. Its numbers include their messages.' }),
+  queued: nullable(
+    Type.Integer(),
+    'Deliveries that are ready in its queues. One of them can be a list of up to 50 messages, or a ticket for retries. Null if unknown.',
+  ),
+  consumers: nullable(Type.Integer(), 'Null if the broker does not respond.'),
+  oldest_waiting_at: nullable(Time('The earliest `oldest_waiting_at` of its kinds'), 'Null if none of them has one.'),
+  paused_at: nullable(Time('When an operator paused it'), 'Null if it is not paused.'),
+  paused_by: nullable(Type.String(), 'The operator who paused it.'),
+  waits_for: nullable(Type.String(), 'The service or table that is unavailable.'),
+  waits_since: nullable(Time('When a consumer began to wait for it'), 'Null if the lane does not wait.'),
+});
+export type LaneOverview = Static<typeof LaneOverview>;
+
+export const KindOverview = named('KindOverview', {
+  kind: Type.String(),
+  configured: Type.Boolean({ description: 'False if the config lacks it, but it has dead or waiting messages.' }),
+  ...judged,
+  rate: nullable(
+    Type.Number(),
+    'Successes per second in the last 10 seconds. Null if no consumer has ever reported it.',
+  ),
+  last_minute: nullable(OutcomeCounts, 'The attempts of the last minute. Null if no consumer has ever reported them.'),
+  last_active_at: nullable(Time('When its latest attempt ended'), 'Null if no consumer has reported one.'),
+  backlog: count(
+    'Messages that are due in the destination, or that consumers have received and not finished. It does not include `lane.queued`.',
+  ),
+  oldest_waiting_at: nullable(
+    Time('When the oldest message of the backlog became due or was published'),
+    'Null if there is no backlog.',
+  ),
+  retries: count('Messages that wait for a later attempt, which is not due yet.'),
+  scheduled: count('Messages that were sent for later and are not due yet.'),
+  blocked: count('Messages that wait behind a dead letter of their group.'),
+  stored: count('It includes messages that retention has deleted.'),
+  dead: Type.Integer(),
+  discarded: count('It includes messages that retention has deleted.'),
+  top_cause: nullable(
+    Type.Object({ cause_key: Type.String(), cause: Type.String(), count: Type.Integer() }),
+    'The most frequent cause of its dead letters.',
+  ),
+  tables: Type.Array(Type.Object({ source: Type.String(), table: Type.String() })),
+  lane: nullable(LaneOverview, 'Null if the config lacks the kind.'),
+});
+export type KindOverview = Static<typeof KindOverview>;
+
+export const TableOverview = named('TableOverview', {
+  source: Type.String(),
+  table: Type.String(),
+  kind: nullable(Type.String(), 'Null if the source could not open the table.'),
+  ...judged,
+  state: Type.Enum(['copying', 'following', 'stopped', 'dropped', 'unknown'], {
+    description:
+      'copying: all rows are being published. following: only changes are. unknown: its source does not say.',
+  }),
+  copy: nullable(
+    Type.Object({
+      first: Type.Boolean({ description: 'False if all rows have been published before.' }),
+      rows: count('Rows that have been published so far.'),
+      rate: count('Rows per second.'),
+      seconds_left: nullable(Type.Integer(), 'Null if it is not known yet.'),
+    }),
+    'Null unless the state is copying.',
+  ),
+  rows: nullable(Type.Integer(), 'Rows in the source. An estimate during the first copy. Null if unknown.'),
+  unpublished: nullable(
+    Type.Integer(),
+    'Rows whose insertion, change or deletion waits in the source. Null if unknown.',
+  ),
+  lag_seconds: nullable(
+    Type.Number(),
+    'How long the oldest change has waited in the source. Null if unknown, or if the source only publishes on request.',
+  ),
+  added: Type.Optional(
+    Type.Array(Addition, { description: 'The table or its columns, if they are new or wait for a decision.' }),
+  ),
+  stored: count('Stored messages of this kind and source.'),
+  dead: count('Dead letters of this kind and source.'),
+  verified_at: nullable(Time('When it was last compared with the destination'), 'Null if it never was.'),
+  differences: nullable(Type.Integer(), 'Rows that differed then, without dead letters. Null if unknown.'),
+});
+export type TableOverview = Static<typeof TableOverview>;
+
+export const Overview = named('Overview', {
+  as_of: Time('When it was read'),
+  verdict: Verdict,
+  problems: Type.Array(Problem, { description: 'Those of the whole system. Kinds and tables list their own.' }),
+  kinds: Type.Array(KindOverview, { description: 'Sorted by name.' }),
+  tables: Type.Array(TableOverview, { description: 'Once for each of their kinds. Sorted by source, name and kind.' }),
+});
+export type Overview = Static<typeof Overview>;

@@ -1,0 +1,100 @@
+import { registerPrefix, WrongPrefixError } from '../../db/destination/prefix.ts';
+import { prepareDestination } from '../../db/destination/prepare.ts';
+import { probeDestination } from '../../db/destination/probes.ts';
+import { RetryTransportUnavailableError } from '../../rabbitmq/tickets.ts';
+import { keepRunning } from '../../runtime/keep-running.ts';
+import { explainFailure, isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
+import { createClaims } from '../claims.ts';
+import { createStrays } from '../late-attempts.ts';
+import { createBells } from '../scheduler/wake-ups.ts';
+import { createLeaseKeeper } from '../scheduler/keeper.ts';
+import { createRuleKeeper } from '../scheduler/rules.ts';
+import { runSession, type SessionContext } from '../session.ts';
+import { createTables } from '../tables.ts';
+
+/** Size of the first batch of a process. After an outage, batches start smaller. */
+const FIRST_BATCH = 300;
+
+/** The parts of a session's context that the outage gate adds. */
+type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 'bells' | 'keeper' | 'claims';
+
+/**
+ * The outage gate. It opens a session only while the destination database accepts writes and the broker responds. Nothing is
+ * fetched between sessions. `stop` ends it once everything in flight is settled, `cutOff` ends it immediately. Rejects only
+ * with a `RetryTransportUnavailableError`, if the broker does not support the configured transport, with a `WrongPrefixError`, or with a
+ * programming error before it has first consumed. A later one only ends its session, because a single message may have caused it.
+ */
+export function consumeWhilePossible(
+  context: Omit<SessionContext, Provided> & {
+    /** Called whenever one of the reasons changes: why no messages are being stored, and why those of some tables are not. */
+    onState: (outage: string | undefined, blocked: string | undefined) => void;
+  },
+): Promise<void> {
+  const { configuration, pool, kinds, lanes, logger, stop, metrics, onState } = context;
+  const { migrates } = configuration;
+  let outage: string | undefined = 'starting';
+  const onChange = () => onState(outage, tables.notReady());
+  const tables = createTables({ pool, kinds, lanes, logger, migrates, served: configuration.lanes, onChange });
+  const served = [...kinds.values()].filter(
+    ({ name }) => configuration.lanes.length === 0 || configuration.lanes.includes(lanes.of(name)),
+  );
+  const strays = createStrays();
+  const bells = createBells();
+  const keeper = createLeaseKeeper(configuration);
+  const rules = createRuleKeeper(context);
+  // The rules are also confirmed between sessions, so that an outage of the broker does not let another config loosen them.
+  const ended = new AbortController();
+  void rules.run(ended.signal);
+  const claims = createClaims(context);
+  const claiming = claims.run(ended.signal);
+  let hasStarted = false;
+  const report = (reason: string | undefined, isOutage = reason !== undefined) => {
+    hasStarted ||= reason === undefined;
+    metrics.outage.set(Number(isOutage));
+    keeper.onOutage(reason !== undefined);
+    outage = reason;
+    onChange();
+  };
+  // Database errors such as a refused connection do not name the database.
+  let prefix = '';
+  let firstBatch: number | undefined = FIRST_BATCH;
+  return keepRunning(
+    async (works) => {
+      prefix = 'destination: ';
+      // After an outage, this may be a different database.
+      // A table that was dropped must neither stop the other kinds here, nor come back empty without an operator.
+      const working = new Map([...kinds].filter(([name]) => !tables.isBlocked(name)));
+      await prepareDestination(configuration.destinationUrl, working, logger, migrates);
+      await probeDestination(pool);
+      await registerPrefix(pool, configuration.prefixes);
+      await tables.check(served, context.attached);
+      await rules.register();
+      prefix = '';
+      // A session that opens but always fails at its first messages still needs a backoff.
+      await runSession({
+        ...context,
+        tables,
+        strays,
+        bells,
+        keeper,
+        claims,
+        firstBatch,
+        onSettled: works,
+        onOutage: report,
+      });
+    },
+    {
+      stop,
+      onFailure: (error) => {
+        firstBatch = undefined;
+        if (error instanceof RetryTransportUnavailableError || error instanceof WrongPrefixError) throw error;
+        if (isProgrammingError(error) && !hasStarted) throw error;
+        report(explainFailure(error, prefix), !isProgrammingError(error));
+        logFailure(logger, { err: error }, 'consuming is paused until the destination database and the broker respond');
+      },
+    },
+  ).finally(() => {
+    ended.abort();
+    return claiming;
+  });
+}

@@ -1,0 +1,50 @@
+// A publisher reschedules a message by canceling it and sending another one with the same key, and therefore with the same ID.
+import { replaceCanceled } from '../../db/destination/scheduler/later.ts';
+import { readMessages } from '../../db/destination/messages/messages.ts';
+import type { Pool } from '../../db/pool.ts';
+import { contentOf } from '../../messages/content.ts';
+import type { Kinds } from '../../messages/kind.ts';
+import type { Lanes } from '../../messages/lanes.ts';
+import { placeInLine } from '../../messages/placement.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import type { Member } from '../deliveries.ts';
+import { type OtherKinds, placeUnread } from '../other-kinds.ts';
+import type { OutageHold } from '../outage/hold.ts';
+
+export interface CanceledContext {
+  kinds: Kinds;
+  lanes: Lanes;
+  pool: Pool;
+  logger: Logger;
+  hold: OutageHold;
+}
+
+/**
+ * Takes the members of deliveries that name a canceled message. One that was issued after the cancel takes its place in the line. The
+ * others are duplicates, so a redelivery never revives what was canceled.
+ */
+export async function replaceIfNewer(
+  members: readonly Member[],
+  context: CanceledContext,
+  others: OtherKinds,
+): Promise<void> {
+  const { kinds, lanes, pool, hold, logger } = context;
+  for (const { message, issued = 0, mayHaveRun } of members) {
+    const content = message && !message.version ? contentOf(message, kinds) : undefined;
+    if (!message || !content || !('message' in content || others.has(message.kind))) continue;
+    const placement =
+      'message' in content ? placeInLine(message.kind, content, lanes, content.sendAt) : placeUnread(message);
+    const isReplaced = await hold(() => replaceCanceled(pool, message, issued, placement));
+    if (isReplaced && others.has(message.kind)) {
+      // Its row may have begun another cycle.
+      const rows = await hold(() => readMessages(pool, [message.messageId]));
+      await others.sendTickets([...rows.values()]);
+    }
+    if (isReplaced || mayHaveRun) continue;
+    logger.warn(
+      { message_id: message.messageId, kind: message.kind },
+      'ignoring a message, because it has the ID of a canceled one. A key is only free for a send that follows a cancel of the publisher, ' +
+        'by the clocks of the senders. If this is a new message, send it with another key',
+    );
+  }
+}

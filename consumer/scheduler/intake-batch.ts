@@ -1,0 +1,110 @@
+// Places the messages of an intake queue in the line, in the order of their deliveries. No handler runs here.
+import type { ConsumeMessage } from 'amqplib';
+import { insertAllWaiting } from '../../db/destination/messages/messages.ts';
+import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
+import { refusalOf } from '../../db/errors.ts';
+import { isolateRefused } from '../../db/pool.ts';
+import { MOST_IN_LIST, parsedOf } from '../../messages/body.ts';
+import { contentOf } from '../../messages/content.ts';
+import { writeJson } from '../../messages/json.ts';
+import { laneOf } from '../../messages/lanes.ts';
+import { placementOf } from '../../messages/placement.ts';
+import type { Message } from '../../messages/message.ts';
+import { HEADERS } from '../../rabbitmq/headers.ts';
+import { heartbeatIn } from '../../rabbitmq/heartbeats.ts';
+import type { Publish } from '../../rabbitmq/publisher.ts';
+import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
+import { readDelivery } from '../deliveries.ts';
+import type { SharedContext } from '../lane.ts';
+import { bellsFor } from './wake-ups.ts';
+import { type OtherKinds, placeUnread } from '../other-kinds.ts';
+import type { OutageHold } from '../outage/hold.ts';
+import { copyInLane } from '../quarantine/suspects.ts';
+
+export interface IntakeContext extends Pick<SharedContext, 'kinds' | 'lanes' | 'trust' | 'pool' | 'logger'> {
+  hold: OutageHold;
+  publish: Publish;
+  otherKinds: OtherKinds;
+  /** Called with the kind of each readable message that continues without an order. */
+  onUnordered: (kind: string) => void;
+}
+
+/**
+ * Resolves when the deliveries may be acknowledged. If one has a message that cannot join the line, a copy of it goes to the queue of its
+ * lane, where an invalid message becomes a dead letter like any other. The accepted messages of that copy only ring the bell.
+ */
+export async function acceptDeliveries(raws: readonly ConsumeMessage[], context: IntakeContext): Promise<void> {
+  const { kinds, lanes, trust, publish, pool, hold, otherKinds } = context;
+  for (const { properties, content } of raws) {
+    const heartbeat = properties.type === TICKET_TYPE && trust.sources.has(properties.userId) && heartbeatIn(content);
+    if (heartbeat) await hold(() => noteHeartbeat(pool, heartbeat));
+  }
+  // Senders publish other tickets only to find out whether a kind is ordered.
+  const deliveries = raws
+    .filter(({ properties }) => properties.type !== TICKET_TYPE)
+    .flatMap(partsOf)
+    .map((raw) => ({
+      raw,
+      messages: readDelivery(raw, kinds, trust.sources, otherKinds.has).members.flatMap(({ message }) => message ?? []),
+    }));
+  const placed = deliveries.flatMap(({ messages }) => messages.filter((message) => place(message, context)));
+  const { accepted, inserted } = await insertInOrder(placed, context);
+  // A duplicate needs no second ticket. If a crash has prevented the first one, the sweeper finds the message.
+  const passedOn = placed.filter(({ kind, messageId }) => otherKinds.has(kind) && inserted.has(messageId));
+  if (passedOn.length > 0) await otherKinds.sendTickets(passedOn);
+  await publish(
+    deliveries.flatMap(({ raw, messages }) => {
+      const left = messages.find((message) => !accepted.has(message));
+      return left ? copyInLane(raw, { lane: laneOf(lanes.of(left.kind)), trust }) : [];
+    }),
+  );
+  const inLine = [...accepted].filter(({ kind }) => !otherKinds.has(kind));
+  // A lost bell costs a second, so nothing waits for these. During a memory alarm, the intake queue has to keep shrinking.
+  publish(bellsFor(inLine, trust.user)).catch(() => undefined);
+}
+
+/** Splits a list whose messages have different kinds into a delivery for each. */
+export function partsOf(raw: ConsumeMessage): ConsumeMessage[] {
+  const header: unknown = raw.properties.headers?.[HEADERS.types];
+  if (typeof header !== 'string') return [raw];
+  const [types, list] = [parsedOf(Buffer.from(header)), parsedOf(raw.content)];
+  const isList = Array.isArray(list) && list.length > 0 && list.length <= MOST_IN_LIST;
+  if (!isList || !Array.isArray(types) || types.length !== list.length || !types.every(isType)) return [raw];
+  const headers = { ...raw.properties.headers, [HEADERS.types]: undefined, [HEADERS.members]: undefined };
+  return types.map((type, n) => ({
+    fields: raw.fields,
+    properties: { ...raw.properties, headers, type, messageId: undefined },
+    content: Buffer.from(writeJson(list[n])),
+  }));
+}
+
+/** AMQP limits the type of a message to 255 bytes. */
+const isType = (type: unknown): type is string =>
+  typeof type === 'string' && type !== TICKET_TYPE && Buffer.byteLength(type) <= 255;
+
+/** Gives a message its placement, and returns whether it has one. Only a lane compares the versions of a row. */
+function place(message: Message, { kinds, lanes, otherKinds, onUnordered }: IntakeContext): boolean {
+  if (otherKinds.has(message.kind) && !message.version) {
+    message.placement = placeUnread(message);
+    return true;
+  }
+  const content = contentOf(message, kinds);
+  if (!('message' in content)) return false;
+  message.placement = message.version ? undefined : placementOf(content, lanes, content.sendAt);
+  if (!message.placement) onUnordered(message.kind);
+  return message.placement !== undefined;
+}
+
+/** Resolves with the messages that are in the destination now, and the IDs of the new ones. A refused one does not stop those behind it. */
+async function insertInOrder(messages: Message[], { pool, hold, logger }: IntakeContext) {
+  const inserted = new Set<string>();
+  const insert = async (some: readonly Message[]) => {
+    for (const messageId of await hold(() => insertAllWaiting(pool, some))) inserted.add(messageId);
+  };
+  const accepted = new Set(messages);
+  for (const { item, reason } of await isolateRefused(messages, insert, refusalOf)) {
+    accepted.delete(item);
+    logger.warn({ messageId: item.messageId, reason }, 'the destination refuses a message, which loses its place');
+  }
+  return { accepted, inserted };
+}

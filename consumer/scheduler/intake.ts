@@ -1,0 +1,151 @@
+// Consumes the intake queues. The broker delivers each one to a single consumer, which accepts a batch at a time and then acknowledges it.
+// A successor begins at the first unacknowledged delivery and skips duplicates, so the order holds even if its predecessor still commits.
+import { readLanes, registerIntake } from '../../db/destination/lanes.ts';
+import { type Lane, PRIMARY_LANE } from '../../messages/lanes.ts';
+import { openConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
+import { declareTopology } from '../../rabbitmq/declare.ts';
+import { readQueueDepth } from '../../rabbitmq/management.ts';
+import { type OrderedSubscription, subscribeInOrder } from '../../rabbitmq/subscription.ts';
+import { intakeQueue, intakeTopology, orderedKey, realName } from '../../rabbitmq/topology.ts';
+import { follow, pause } from '../../runtime/abort.ts';
+import type { Closers } from '../../runtime/lifecycle.ts';
+import { publishContextOf, type SharedContext } from '../lane.ts';
+import { createOtherKinds } from '../other-kinds.ts';
+import type { OutageHold } from '../outage/hold.ts';
+import { type IntakeContext, partsOf } from './intake-batch.ts';
+import { acceptWithCommands, type CommandsContext, createReplier } from './commands.ts';
+
+/** Milliseconds between looks at a queue that delivers nothing. */
+const LOOK_INTERVAL = 10_000;
+
+/** Milliseconds until a consumer that has left a queue to the others subscribes again. */
+const STEP_BACK = 1_000;
+
+type Context = SharedContext & { hold: OutageHold; stop: AbortSignal; onSettled: () => void };
+
+/**
+ * Subscribes to the intake queues of these lanes, and returns a function for each that consumes it until `stop` or `cutOff` is aborted. It
+ * does so while the lane is paused, too, and after the lane has stopped being ordered. It rejects if a server fails.
+ */
+export async function openIntakes(
+  served: readonly Lane[],
+  context: Context,
+  closers: Closers,
+): Promise<(() => Promise<void>)[]> {
+  const { pool, logger } = context;
+  const earlier = new Set((await readLanes(pool)).flatMap(({ name, hasIntake }) => (hasIntake ? name : [])));
+  const wanted = served.filter(({ name, ordered }) => ordered || name === PRIMARY_LANE || earlier.has(name));
+  const opened = wanted.map(async (lane) => {
+    const run = await openIntake(lane, context, closers).catch((error: unknown) => {
+      // A project without ordered kinds may have a user who has permissions only for the queues of earlier releases.
+      if (lane.ordered || replyCodeOf(error) !== 403) throw error;
+      const queue = realName(context.configuration.rabbitmq, intakeQueue(lane.name));
+      logger.warn(
+        { err: error },
+        `the RabbitMQ user may not use queue ${queue}, so messages cannot be scheduled or canceled through the broker. To allow that, grant all three permissions on it and restart the consumer`,
+      );
+    });
+    if (run && !earlier.has(lane.name)) await registerIntake(pool, lane.name);
+    return run ?? [];
+  });
+  // Each one has to register its connection before the session closes them.
+  await Promise.allSettled(opened);
+  return (await Promise.all(opened)).flat();
+}
+
+async function openIntake({ name, ordered }: Lane, context: Context, closers: Closers): Promise<() => Promise<void>> {
+  const { configuration, broker, lanes, logger, cutOff } = context;
+  const { rabbitmq } = configuration;
+  const connection = await openConnection(broker.url, { ...rabbitmq, name: `consumer: intake of ${name}` });
+  closers.push(`connection of the intake of ${name}`, () => connection.close());
+  // Every consumer declares those of ordered lanes together with the other queues.
+  if (!ordered)
+    await declareTopology(connection, intakeTopology(connection, lanes, [name]), logger, rabbitmq.replication);
+  const { signal: stop, release } = follow(context.stop, cutOff);
+  closers.push(`signal of the intake of ${name}`, release);
+  const queue = intakeQueue(name);
+  let subscription = await subscribeInOrder(connection, queue, stop);
+
+  const { reply, close } = createReplier(() =>
+    openConnection(broker.url, { ...rabbitmq, name: `consumer: replies of ${name}` }),
+  );
+  closers.push(`replies of the intake of ${name}`, close);
+  const publishing = { ...publishContextOf(context, cutOff), ...context };
+  const accepting = {
+    ...publishing,
+    lane: name,
+    otherKinds: createOtherKinds(publishing),
+    reply,
+    onUnordered: createWarning(context),
+  };
+  const depth = () => readQueueDepth(connection, queue);
+  return async () => {
+    for (;;) {
+      try {
+        await consumeUntilStalled(subscription, depth, accepting);
+      } finally {
+        // The next consumer takes over at once, while the lanes of this one finish their work.
+        await subscription.close();
+      }
+      await pause(STEP_BACK, stop);
+      if (stop.aborted) return;
+      logger.debug(`messages wait in ${realName(connection, queue)}: subscribing again`);
+      subscription = await subscribeInOrder(connection, queue, stop);
+    }
+  };
+}
+
+/**
+ * Resolves when the subscription is stopped, or if the queue has a backlog that does not shrink while nothing arrives. RabbitMQ 4.3 can be left
+ * without an active consumer until one subscribes again. A consumer on standby cannot tell that from a busy queue, and loses nothing by leaving.
+ * It also leaves if another consumer of the queue has an ordered kind that this one lacks, because only that one can keep the order.
+ */
+async function consumeUntilStalled(
+  subscription: OrderedSubscription,
+  readDepth: () => Promise<number | undefined>,
+  context: CommandsContext & Pick<Context, 'onSettled'> & { lane: string },
+): Promise<void> {
+  const done = new AbortController();
+  /** The backlog at the last look. It is 0 if something has arrived since. */
+  let backlog = 0;
+  let isBusy = false;
+  const watch = async () => {
+    for (;;) {
+      await pause(LOOK_INTERVAL, done.signal);
+      if (done.signal.aborted) return;
+      const ready = isBusy ? 0 : ((await readDepth()) ?? 0);
+      if (backlog > 0 && ready >= backlog) subscription.leave();
+      backlog = ready;
+    }
+  };
+  void watch();
+  try {
+    for (let batch = await subscription.next(); batch.length > 0; batch = await subscription.next()) {
+      isBusy = true;
+      const parts = batch.flatMap(partsOf);
+      await context.otherKinds.refreshFor(parts);
+      const others = parts.flatMap(({ properties }) => context.otherKinds.get(properties.type) ?? []);
+      if (others.some(({ lane, ordered, isServed }) => lane === context.lane && ordered && isServed)) return;
+      await acceptWithCommands(batch, context);
+      subscription.acknowledge(batch);
+      context.onSettled();
+      isBusy = false;
+      backlog = 0;
+    }
+  } finally {
+    done.abort();
+  }
+}
+
+/** Returns a function that warns once for each kind. */
+function createWarning({ logger }: Context): IntakeContext['onUnordered'] {
+  const warned = new Set<string>();
+  return (kind) => {
+    if (warned.has(kind)) return;
+    warned.add(kind);
+    logger.warn(
+      `messages of kind "${kind}" arrive through an intake queue, but continue without an order, because this config has none for them. ` +
+        `If the kind is no longer ordered, restart its senders and remove the binding ${orderedKey(kind)}`,
+    );
+  };
+}

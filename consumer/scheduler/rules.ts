@@ -1,0 +1,147 @@
+// Keeps the stored rules of lanes in line with the config. During a rolling restart, consumers with different configs run side by side. The
+// limits of the one that started last apply, and the strictest order that any of them has.
+import { isDeepStrictEqual } from 'node:util';
+import { strictnessOf, warnOfOrderChanges } from '../../db/destination/scheduler/changes.ts';
+import { findMoves, kindsOf, moveMessages, placeAgain, sampleMoves } from '../../db/destination/scheduler/regroup.ts';
+import {
+  confirmRules,
+  hasOrderedMessages,
+  limitsOf,
+  readRules,
+  registerRules,
+  type StoredRules,
+} from '../../db/destination/scheduler/rules.ts';
+import type { Pool } from '../../db/pool.ts';
+import type { Kinds } from '../../messages/kind.ts';
+import { type Lane, laneOf, type Lanes } from '../../messages/lanes.ts';
+import type { Listener } from '../../messages/listener.ts';
+import type { Attempt } from '../../messages/message.ts';
+import { pause } from '../../runtime/abort.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import { createWarningLimit } from './warnings.ts';
+
+/** Milliseconds between two rounds, in which a consumer confirms the rules that its config has. */
+const INTERVAL = 3_000;
+/** After this many rounds without a confirmation, no consumer has those rules any more. Rounds are counted, because an outage stops them. */
+export const SILENT_ROUNDS = 4;
+
+interface Context {
+  pool: Pool;
+  kinds: Kinds;
+  lanes: Lanes;
+  logger: Logger;
+  stop: AbortSignal;
+}
+
+/** Create it once for each process, and call `register` before each session. */
+export function createRuleKeeper(context: Context) {
+  const { pool, lanes, logger } = context;
+  const startedAt = performance.now();
+  /** The lanes that have rules in the config or in the destination. A project that has none runs no rounds. */
+  const watched = new Set<Lane>();
+  const isOrderAbandoned = createSilence();
+  const areLimitsAbandoned = createSilence();
+  let hasStarted = false;
+
+  async function register(): Promise<void> {
+    const stored = await readRules(pool);
+    if (!hasStarted) for (const warning of await warnOfOrderChanges(pool, { ...context, stored })) logger.warn(warning);
+    const changed = [...lanes.all.values()].filter((lane) => !hasRulesOf(lane, stored.get(lane.name)));
+    await registerRules(pool, changed);
+    for (const lane of lanes.all.values())
+      if (changed.includes(lane) || !hasRulesOf(lane, undefined)) watched.add(lane);
+    // A consumer that only reconnects may have an older config than the messages.
+    if (!hasStarted) await regroup(context, stored);
+    hasStarted = true;
+  }
+
+  async function loosen(lane: Lane): Promise<void> {
+    if (!lane.ordered && (await hasOrderedMessages(pool, lane.name, performance.now() - startedAt))) return;
+    await registerRules(pool, [lane], { mayLoosen: true });
+    logger.info(
+      { lane: lane.name },
+      lane.ordered ? 'dead letters no longer block their groups' : 'the lane is no longer ordered',
+    );
+  }
+
+  async function round(): Promise<void> {
+    if (watched.size === 0) return;
+    const stored = await readRules(pool);
+    const confirmed = { order: [] as string[], limits: [] as string[] };
+    const changes: (() => Promise<void>)[] = [];
+    for (const lane of watched) {
+      const rules = stored.get(lane.name);
+      if (!rules) continue;
+      const stricter = strictnessOf(lane) - strictnessOf(rules);
+      const hasLimits = isDeepStrictEqual(rules.limits, limitsOf(lane));
+      if (lane.ordered && stricter >= 0) confirmed.order.push(lane.name);
+      if (hasLimits) confirmed.limits.push(lane.name);
+      if (stricter < 0 && isOrderAbandoned(lane, rules.orderConfirmed)) changes.push(() => loosen(lane));
+      if (stricter > 0 || (!hasLimits && areLimitsAbandoned(lane, rules.limitsConfirmed)))
+        changes.push(() => registerRules(pool, [lane]));
+    }
+    await confirmRules(pool, confirmed);
+    for (const change of changes) await change();
+  }
+
+  return {
+    register,
+    round,
+    /** Runs rounds until `stop` is aborted, and never rejects. */
+    async run(stop: AbortSignal): Promise<void> {
+      for (;;) {
+        await pause(INTERVAL, stop);
+        if (stop.aborted) return;
+        await round().catch((err: unknown) => logger.debug({ err }, 'the rules of lanes could not be confirmed'));
+      }
+    },
+  };
+}
+
+/** A lane without a row has no order and no limits. */
+const hasRulesOf = (lane: Lane, stored: StoredRules | undefined): boolean =>
+  strictnessOf(lane) === (stored ? strictnessOf(stored) : 0) &&
+  isDeepStrictEqual(limitsOf(lane), stored?.limits ?? limitsOf(laneOf(lane.name)));
+
+/** Returns a function that is true whenever a lane's confirmation has stayed the same for another `SILENT_ROUNDS` calls. */
+function createSilence() {
+  const seen = new Map<Lane, { confirmation: string | null; rounds: number }>();
+  return (lane: Lane, confirmation: string | null): boolean => {
+    const before = seen.get(lane);
+    const rounds = before?.confirmation === confirmation ? before.rounds + 1 : 0;
+    seen.set(lane, { confirmation, rounds });
+    return rounds > 0 && rounds % SILENT_ROUNDS === 0;
+  };
+}
+
+async function regroup({ pool, kinds, lanes, logger, stop }: Context, stored: Map<string, StoredRules>): Promise<void> {
+  const placing = { kinds, lanes, stored };
+  const sampled = await sampleMoves(pool, placing);
+  if (sampled.length === 0) return;
+  logger.warn(
+    `the config gives waiting messages of ${kindsOf(sampled)} another group or lane, so they are moved before this consumer starts. ` +
+      'Stop all processes that have the previous config, because the messages that they accept are not ordered with the others',
+  );
+  const moves = await findMoves(pool, placing, stop);
+  await moveMessages(pool, moves);
+  logger.info({ messages: moves.length }, 'moved the waiting messages to their new groups and lanes');
+}
+
+/** Returns a listener that warns if an ordered message has run in another group or lane than the config gives it, or none if no kind is ordered. */
+export function warnOfMisplaced({ kinds, lanes, logger }: Pick<Context, 'kinds' | 'lanes' | 'logger'>): Listener[] {
+  const mayWarn = createWarningLimit();
+  const placing = { kinds, lanes, stored: lanes.all };
+  const check = ({ message }: Attempt): void => {
+    const { messageId, kind, placement } = message;
+    if (!kinds.get(kind)?.ordered || !placeAgain(message, placing)) return;
+    if (!mayWarn(kind)) return;
+    logger.warn(
+      { message_id: messageId, kind, lane: placement?.lane },
+      'a message ran in another group or lane than this config gives it, and so possibly out of order. Unless it was edited, a process ' +
+        'with another config has accepted it: give all processes the same config, and then restart a consumer',
+    );
+  };
+  return [...lanes.all.values()].some(({ ordered }) => ordered)
+    ? [{ settled: (attempts) => attempts.forEach(check) }]
+    : [];
+}

@@ -1,0 +1,92 @@
+// A message whose leases keep lapsing may be what crashes its consumers. It runs in the quarantine, under a lease like any other, so it keeps
+// its place and its group waits. The lane renews that lease while a ticket takes its number to the quarantine, which releases it.
+import type { ConsumeMessage } from 'amqplib';
+import type { Pool } from '../../db/pool.ts';
+import type { Lane } from '../../messages/lanes.ts';
+import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
+import type { Publish } from '../../rabbitmq/publisher.ts';
+import { MOST_NAMED } from '../../rabbitmq/tickets.ts';
+import { inParts } from '../../runtime/parts.ts';
+import type { Delivery, Member, Trust } from '../deliveries.ts';
+import type { OutageHold } from '../outage/hold.ts';
+import { ticketInQuarantine } from '../quarantine/suspects.ts';
+import type { Bells } from './wake-ups.ts';
+import type { LeaseKeeper } from './keeper.ts';
+import { createLeases, type Held, type Leases } from './leases.ts';
+
+const SUSPICIOUS_LAPSES = 2;
+/** Milliseconds for which a lane renews the lease of a suspect. If its ticket was lost, the lease lapses then, and it gets another. */
+const LONGEST_WAIT = 10 * 60_000;
+
+export const isSuspect = ({ lapses }: Held): boolean => lapses >= SUSPICIOUS_LAPSES;
+
+export interface SuspectsContext {
+  lane: Pick<Lane, 'name'>;
+  trust: Trust;
+  publish: Publish;
+  /** Called with the number of deliveries that have moved to the quarantine. */
+  onQuarantined: (deliveries: number) => void;
+}
+
+/** Sends the suspects of one turn to the quarantine, without reading them. */
+export async function handOver(suspects: readonly Held[], context: SuspectsContext): Promise<void> {
+  // The release in the quarantine must not interrupt the other handlers of this turn.
+  const lost = new AbortController();
+  for (const lease of suspects) lease.lost = lost;
+  const members = suspects.map(({ messageId, number }) => ({ messageId, cycle: 0, attempt: 0, lease: number }));
+  // Messages that have been in the quarantine before may have crashed it, so they come one by one.
+  const isRepeated = suspects.some(({ lapses }) => lapses > SUSPICIOUS_LAPSES);
+  const parts = inParts(members, isRepeated ? 1 : MOST_NAMED);
+  await context.publish(parts.map((some) => ticketInQuarantine(some, context, isRepeated)));
+  for (const lease of suspects) [lease.isHandedOver, lease.endsAt] = [true, performance.now() + LONGEST_WAIT];
+  context.onQuarantined(suspects.length);
+}
+
+export interface SuspectLeasesContext extends Pick<SuspectsContext, 'lane' | 'trust'> {
+  pool: Pool;
+  hold: OutageHold;
+  bells: Bells;
+  keeper: LeaseKeeper;
+}
+
+/** Holds the leases of the delivery that a quarantine is working on. */
+export function createSuspectLeases({ lane, pool, hold, trust, bells, keeper }: SuspectLeasesContext) {
+  const turn = () => leases.turn(0);
+  const leases: Leases = createLeases({
+    lane: lane.name,
+    pool,
+    // The leases of others are left to the lane.
+    keeper: { ...keeper, endedIn: () => ({ release: [], giveBack: [] }), lapseRules: () => ({ takesBack: false }) },
+    // If renewals keep failing, the handler is interrupted.
+    onDue: () => void turn().catch(() => undefined),
+  });
+
+  return {
+    leases,
+    /** Returns a delivery without the members whose leases are lost. They have been leased again, and come in another ticket. */
+    async takeOver(delivery: Delivery): Promise<Delivery> {
+      const number = leaseIn(delivery.raw, trust);
+      if (number === 0) return delivery;
+      leases.takeOver(delivery.members.map(({ messageId }) => ({ messageId, number })));
+      await hold(turn);
+      const held = delivery.members.filter(({ messageId }) => leases.get(messageId));
+      return { ...delivery, members: held.map((member) => ({ ...member, lease: number, mayHaveRun: false })) };
+    },
+    /** Ends the leases of the delivery, except for those of `unfinished` members, which continue in other tickets. */
+    async release(unfinished: readonly Member[]): Promise<void> {
+      for (const lease of leases.all()) {
+        // The lane may have managed to renew it. Giving it back brings another ticket at once.
+        if (lease.lost.signal.aborted) leases.giveBack(lease);
+        else if (unfinished.some(({ messageId }) => messageId === lease.messageId)) leases.forget(lease);
+        else leases.release(lease);
+      }
+      if (!leases.needsTurn()) return;
+      await hold(turn);
+      bells.ring(lane.name);
+    },
+  };
+}
+
+/** Returns 0 unless a consumer has given the delivery the number of a lease. */
+const leaseIn = ({ properties }: ConsumeMessage, { sources }: Trust): number =>
+  sources.has(properties.userId) ? readCount(properties.headers, HEADERS.lease) : 0;

@@ -1,0 +1,201 @@
+import { learnTables } from '../../tables/schema/descriptions.ts';
+import { readLanes } from '../../db/destination/lanes.ts';
+import { advanceHorizons, type Passage } from '../../db/destination/retention/horizons.ts';
+import { PARTS, type Rules } from '../../db/destination/retention/parts.ts';
+import { type Pass, resumePass, takeStep } from '../../db/destination/retention/step.ts';
+import { grantFor } from '../../db/grants.ts';
+import { type Pool, withClient } from '../../db/pool.ts';
+import { idOfName } from '../../messages/body.ts';
+import { type AnyKind, type AttachedTable, hasTable, type Kinds, namesOf } from '../../messages/kind.ts';
+import { lanesOf, PRIMARY_LANE } from '../../messages/lanes.ts';
+import {
+  auditRetentionOf,
+  hasRetention,
+  heartbeatIntervalOf,
+  retentionOf,
+  shortestRetentionOf,
+} from '../../messages/retention.ts';
+import { BrokerUnavailableError, replyCodeOf } from '../../rabbitmq/connection.ts';
+import { intakeQueue, laneQueue, type Name, quarantineQueue } from '../../rabbitmq/topology.ts';
+import { pause } from '../../runtime/abort.ts';
+import { keepRunning } from '../../runtime/keep-running.ts';
+import type { Closers } from '../../runtime/lifecycle.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import type { ConsumerMetrics } from '../observers/metrics.ts';
+import type { OutageHold } from '../outage/hold.ts';
+
+/** Milliseconds. A failure that needs an operator, such as a missing permission, is logged once a minute. */
+const BACKOFF = { shortest: 1_000, longest: 60_000 };
+/** The shortest pause before checking a pass that is not due, or that another consumer works on, in milliseconds. */
+const SHORTEST_PAUSE = 1_000;
+/** Milliseconds after which a round that does not end is logged, and logged again. */
+const WARNING_INTERVAL = 600_000;
+/** A pass begins ten times within the shortest retention, and at least once a day. */
+const PASSES = { perRetention: 10, longestInterval: 24 * 3_600_000 };
+
+interface RetentionContext {
+  pool: Pool;
+  kinds: Kinds;
+  attached: readonly AttachedTable[];
+  /** The names of the sources with attached databases. */
+  sources: readonly string[];
+  readQueue: (queue: Name) => Promise<{ ready: number; consumers: number }>;
+  metrics: Pick<ConsumerMetrics, 'retentionDeleted' | 'retentionEnded'>;
+  stop: AbortSignal;
+  logger: Logger;
+}
+
+/**
+ * Deletes what is older than `keep` allows, in turns with the other consumers. Without a retention, it runs no statement. Resolves when `stop`
+ * is aborted and never rejects.
+ */
+export async function runRetention(context: RetentionContext): Promise<void> {
+  const { pool, kinds, attached, metrics, stop, logger } = context;
+  if (!hasRetention(kinds)) return;
+  const pass = passOf(kinds, attached);
+  const interval = heartbeatIntervalOf(kinds);
+  const checkHorizons = createHorizonCheck(pass, context);
+  for (const table of PARTS) metrics.retentionDeleted.inc({ table }, 0);
+  const session = async (works: () => void) => {
+    while (!stop.aborted) {
+      const step = await checkHorizons()
+        .then(() => takeStep(pool, pass))
+        .catch((error: unknown) => explain(error, pool));
+      works();
+      const { deleted, endedAt, dueIn = 0 } = step ?? {};
+      if (deleted) metrics.retentionDeleted.inc({ table: deleted.part }, deleted.rows);
+      if (step) metrics.retentionEnded.set((endedAt?.getTime() ?? 0) / 1_000);
+      await pause(Math.min(Math.max(dueIn, deleted ? 1 : SHORTEST_PAUSE), interval), stop);
+    }
+  };
+  await keepRunning(session, {
+    stop,
+    backoff: BACKOFF,
+    onFailure: (err) => logger.warn({ err }, 'deleting old messages failed and will be repeated'),
+  });
+}
+
+/** Returns a function that advances the horizons if that is due. When one has caught up, the pass does not wait for its usual time. */
+function createHorizonCheck(pass: Pass, context: RetentionContext): () => Promise<void> {
+  const { pool, kinds, sources, logger } = context;
+  const [interval, shortest] = [heartbeatIntervalOf(kinds), shortestRetentionOf(kinds)];
+  let [checkedAt, warnedAt, wereBehind] = [-Infinity, -Infinity, 0];
+  return async () => {
+    const now = performance.now();
+    if (now - checkedAt < interval) return;
+    const horizons = await advanceHorizons(pool, await readPassages(context), sources, interval);
+    checkedAt = performance.now();
+    const behind = horizons.filter(({ age }) => age === null || age > shortest);
+    if (behind.length < wereBehind) await resumePass(pool, pass);
+    wereBehind = behind.length;
+    const stuck = behind.filter(({ waited }) => waited > Math.min(shortest, WARNING_INTERVAL));
+    if (stuck.length === 0 || now - warnedAt < WARNING_INTERVAL) return;
+    warnedAt = now;
+    logger.warn(
+      { waits_for: stuck.map(({ lane, source }) => (source ? { lane, source } : { lane })) },
+      'retention keeps messages that may still be delivered again. Let these lanes catch up, and run these sources with the same keep, or retire them',
+    );
+  };
+}
+
+/** A message may be in the queues of its lane, of an earlier lane of its kind, or of the primary lane. */
+export async function readPassages({
+  pool,
+  kinds,
+  readQueue,
+}: Pick<RetentionContext, 'pool' | 'kinds' | 'readQueue'>): Promise<Passage[]> {
+  const lanes = lanesOf(kinds);
+  const read = (queue: Name) =>
+    readQueue(queue).catch((error: unknown) => {
+      if (replyCodeOf(error) !== 404) throw error;
+      return { ready: 0, consumers: 0 };
+    });
+  const passages: Passage[] = [];
+  for (const { name, kinds: users, hasIntake } of await readLanes(pool)) {
+    const moved = users.filter((kind) => kinds.get(kind)).map(lanes.of);
+    const affected = [...lanes.all.keys()].filter(
+      (lane) => [lane, PRIMARY_LANE].includes(name) || moved.includes(lane),
+    );
+    if (affected.length === 0) continue;
+    const inIntake = hasIntake ? (await read(intakeQueue(name))).ready : 0;
+    const hasBacklog = (await read(laneQueue(name))).ready > 0;
+    const quarantine = await read(quarantineQueue(name));
+    const isBlocked = inIntake + quarantine.ready + quarantine.consumers > 0;
+    passages.push(...affected.map((lane) => ({ lane, kinds: lanes.kindsIn(name), hasBacklog, isBlocked })));
+  }
+  return passages;
+}
+
+/**
+ * Refuses all work in the destination once the process was frozen for longer than the shortest retention. Other consumers may have finished and
+ * deleted its messages meanwhile, so only a new session can tell which of them are left.
+ */
+export function unlessFrozen(hold: OutageHold, kinds: Kinds, closers: Closers): OutageHold {
+  if (!hasRetention(kinds)) return hold;
+  const shortest = shortestRetentionOf(kinds);
+  let aliveAt = Date.now();
+  let wasFrozen = false;
+  const check = () => {
+    wasFrozen ||= Date.now() - aliveAt > shortest;
+    aliveAt = Date.now();
+    return wasFrozen;
+  };
+  const timer = setInterval(check, heartbeatIntervalOf(kinds));
+  closers.push('check for a frozen process', () => clearInterval(timer));
+  return (operation) =>
+    check()
+      ? Promise.reject(
+          new BrokerUnavailableError('the consumer was frozen for longer than keep, so it gives up its deliveries'),
+        )
+      : hold(operation);
+}
+
+/** Rejects with the error, and adds the remedy if a permission is missing. */
+async function explain(cause: unknown, pool: Pool): Promise<never> {
+  const grant = await withClient(pool, (client) => grantFor(cause, client));
+  throw grant === undefined ? cause : new Error(`retention lacks a permission: ${grant}`, { cause });
+}
+
+/** A change of the config begins a new pass at once. A table that a pattern has matched does not. */
+export function passOf(kinds: Kinds, attached: readonly AttachedTable[]): Pass {
+  const configured = [...kinds.values()].filter(({ matched }) => !matched);
+  let matched: AttachedTable[] | undefined;
+  return {
+    id: idOfName(JSON.stringify(rulesOf(kinds, configured, attached))),
+    interval: Math.min(shortestRetentionOf(kinds) / PASSES.perRetention, PASSES.longestInterval),
+    async rules(client, isFirst) {
+      if (isFirst || !matched) matched = await learnTables(client, kinds);
+      return rulesOf(kinds, [...kinds.values()], [...attached, ...matched]);
+    },
+  };
+}
+
+function rulesOf(kinds: Kinds, some: readonly AnyKind[], targets: readonly AttachedTable[]): Rules {
+  const lanes = lanesOf(kinds);
+  const finite = (time: number) => (time === Infinity ? null : time);
+  return {
+    kinds: some.flatMap((kind) => {
+      const { stored, discarded } = retentionOf(kinds, kind);
+      const stays = kind.plugins?.some(({ keepsMessages }) => keepsMessages);
+      return namesOf(kind).map((name) => ({
+        kind: name,
+        lane: lanes.of(name),
+        stored: stays ? null : finite(stored),
+        deleted: stays || keepsDeletedRows(kind, targets) ? null : finite(stored),
+        discarded: stays ? null : finite(discarded),
+        history: finite(stored),
+      }));
+    }),
+    unknown: finite(retentionOf(kinds).discarded),
+    audit: finite(auditRetentionOf(kinds)),
+  };
+}
+
+/**
+ * If the table of a kind keeps a row after its deletion, so must `messages`. Otherwise, `verify` would report the row as surplus, and a
+ * new row with the same key would collide with it.
+ */
+function keepsDeletedRows(kind: AnyKind, targets: readonly AttachedTable[]): boolean {
+  const own = targets.filter((target) => target.kind.name === kind.name);
+  return hasTable(kind) && (own.length === 0 || own.some(({ deletes }) => deletes === 'keep'));
+}

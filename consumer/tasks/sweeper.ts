@@ -1,0 +1,100 @@
+import { readLanes } from '../../db/destination/lanes.ts';
+import { forgetBodies } from '../../db/destination/messages/bodies.ts';
+import { forgetChunks } from '../../tables/copy/chunks.ts';
+import { sweepOverdue } from '../../db/destination/messages/messages.ts';
+import type { Pool } from '../../db/pool.ts';
+import { PRIMARY_LANE } from '../../messages/lanes.ts';
+import { recordLastAttempts } from '../../messages/record.ts';
+import type { BrokerConnection } from '../../rabbitmq/connection.ts';
+import { BACKLOG_THAT_EXPLAINS, readQueueDepth } from '../../rabbitmq/management.ts';
+import { MOST_NAMED } from '../../rabbitmq/tickets.ts';
+import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
+import { pause } from '../../runtime/abort.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import { type PublishContext, ticketsOf } from '../after-settling.ts';
+import type { ConsumerMetrics } from '../observers/metrics.ts';
+
+/** Longest time in milliseconds that the body of a stored message is kept, in case its consumer crashed before publishing. */
+const LONGEST_KEPT = 60 * 60_000;
+/** Minimum milliseconds between cleanups. */
+const CLEANUP_INTERVAL = 10 * 60_000;
+
+interface SweeperContext extends PublishContext {
+  pool: Pool;
+  publishing: BrokerConnection;
+  interval: number;
+  overdue: number;
+  /** Replaces `overdue` in lanes whose messages wait for their turn in a consumer, where the depth of the queue does not show them. */
+  overdueInBacklog: number;
+  /** How long the attempt log keeps a record, in milliseconds. */
+  ttl: number;
+  stop: AbortSignal;
+  logger: Logger;
+  metrics: ConsumerMetrics;
+}
+
+/**
+ * Recovers messages whose ticket was lost. Every `interval` ms it publishes new tickets for messages that are more than
+ * `overdue` ms late, unless their lane explains the delay. It records their last attempt first, in case the
+ * consumer crashed before doing so. It also deletes bodies that are no longer needed. Resolves when `stop` is aborted and
+ * never rejects.
+ */
+export async function runSweeper(context: SweeperContext): Promise<void> {
+  const { pool, stop, logger } = context;
+  const kept = Math.min(LONGEST_KEPT, context.ttl);
+  const cleanupInterval = Math.max(CLEANUP_INTERVAL, kept);
+  let forgetAt = Date.now() + cleanupInterval;
+  for (;;) {
+    await pause(context.interval, stop);
+    if (stop.aborted) return;
+    try {
+      for (let swept = MOST_NAMED; swept >= MOST_NAMED;) {
+        const late = await findLateKinds(context);
+        if (late === undefined) break;
+        swept = await sweep(context, context.overdue, [...late.skipped, ...late.inBacklog]);
+        if (late.inBacklog.length > 0) swept += await sweep(context, context.overdueInBacklog, late.skipped);
+      }
+      if (Date.now() >= forgetAt) {
+        forgetAt = Date.now() + cleanupInterval;
+        await forgetBodies(pool, kept, stop);
+        await forgetChunks(pool);
+      }
+    } catch (error) {
+      logger.warn({ err: error }, 'the search for overdue messages failed and will be repeated');
+    }
+  }
+}
+
+/** Resolves with the number of messages that got a new ticket. */
+async function sweep(context: SweeperContext, overdue: number, except: readonly string[]): Promise<number> {
+  const swept = await sweepOverdue(context.pool, { overdue, limit: MOST_NAMED, except }, async (messages) => {
+    await recordLastAttempts(messages, context);
+    await context.publish(ticketsOf(messages, context));
+  });
+  context.metrics.swept.inc(swept);
+  if (swept > 0) context.logger.warn({ messages: swept }, 'published new tickets for overdue messages');
+  return swept;
+}
+
+/**
+ * Finds the kinds of messages that have a reason to be late. A second ticket would let two consumers run the same attempt. Resolves with
+ * undefined if the primary lane has suspects, because they can be of any kind.
+ */
+async function findLateKinds({ pool, publishing, lanes, overdue }: SweeperContext) {
+  /** Their lane is paused or held, has a long queue or suspects, or belongs to consumers with another config. */
+  const skipped: string[] = [];
+  const inBacklog: string[] = [];
+  for (const lane of lanes.all.keys()) {
+    const depth = (await readQueueDepth(publishing, laneQueue(lane))) ?? Infinity;
+    const hasSuspects = (await readQueueDepth(publishing, quarantineQueue(lane))) !== 0;
+    if (hasSuspects && lane === PRIMARY_LANE) return undefined;
+    if (hasSuspects || depth >= BACKLOG_THAT_EXPLAINS) skipped.push(...lanes.namesIn(lane));
+  }
+  for (const { name, pausedAt, service, sinceBacklog, kinds } of await readLanes(pool)) {
+    if (!lanes.all.has(name)) skipped.push(...lanes.unknownAmong(kinds));
+    else if (pausedAt || service) skipped.push(...lanes.namesIn(name));
+    // The last message of a backlog still has to run.
+    else if (sinceBacklog !== null && sinceBacklog < overdue) inBacklog.push(...lanes.namesIn(name));
+  }
+  return { skipped, inBacklog };
+}

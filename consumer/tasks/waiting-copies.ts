@@ -1,0 +1,192 @@
+import { type Group, joined, orderCopies } from '../../tables/copy/order.ts';
+import { copiesAmong, usesCopySink } from '../../tables/copy/parts.ts';
+import { hasUnfinished, readWaiting, retryRefused, SELECTIONS, writeAhead } from '../../tables/copy/waiting.ts';
+import { probeCopy } from '../../tables/copy/write.ts';
+import { withSessionLock } from '../../db/destination/pool.ts';
+import { retireOutdatedLetters } from '../../db/destination/messages/replaced-keys.ts';
+import { isTableError, refusalOf } from '../../db/errors.ts';
+import { inTransaction, isolateRefused, type Pool } from '../../db/pool.ts';
+import { contentOf } from '../../messages/content.ts';
+import { type Kinds, namesOf, type Row } from '../../messages/kind.ts';
+import type { Attempt, Message } from '../../messages/message.ts';
+import { ticketsNow } from '../../rabbitmq/tickets.ts';
+import { pause } from '../../runtime/abort.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import type { PublishContext } from '../after-settling.ts';
+import { attemptOf } from '../handlers.ts';
+import { recordBeforeNewCycle } from '../supersede.ts';
+
+/** Knows when the copies last made progress in this consumer. Its start counts as progress. */
+export function createCopyProgress() {
+  let movedAt = Date.now();
+  let snapshotAt = movedAt;
+  let settledAt = movedAt;
+  return {
+    note(settled: readonly Attempt[]): void {
+      const now = Date.now();
+      for (const { message, outcome } of settled) {
+        if (!message.content || !('kind' in message.content) || !usesCopySink(message.content.kind)) continue;
+        settledAt = now;
+        if (message.attempt === 0 || !outcome.error) movedAt = now;
+        if (message.version?.isWalk) snapshotAt = now;
+      }
+    },
+    /** When the last attempt of a copy was settled, even if it failed. */
+    settledAt: (): number => settledAt,
+    /** Milliseconds without progress. A source may never be idle, so after many attempts only the rows of a snapshot count. */
+    idleFor: (attempt: number): number => Date.now() - (attempt < MOST_ATTEMPTS ? movedAt : snapshotAt),
+  };
+}
+export type CopyProgress = ReturnType<typeof createCopyProgress>;
+
+const MOST_ATTEMPTS = 100;
+
+export interface WaitingCopiesContext extends Pick<
+  PublishContext,
+  'kinds' | 'lanes' | 'trust' | 'maxAttemptsOf' | 'publish'
+> {
+  pool: Pool;
+  /** How long the attempt log keeps a record, in milliseconds. */
+  ttl: number;
+  stop: AbortSignal;
+  logger: Logger;
+}
+
+/** Milliseconds between two searches, with and without attempts of copies in between. */
+const INTERVAL = 1_000;
+const LONGEST_INTERVAL = 60_000;
+/** After a search that achieved nothing, the pause is at least this many times as long as the search. Dead letters may stay for weeks. */
+const REST = { waiting: 4, dead: 20 };
+/** The rows of one transaction, unless more of them need each other. */
+const ROWS_AT_ONCE = 2_000;
+
+/**
+ * Rows of copies that need each other can arrive in different groups or at different consumers, and would then fail in turns forever. So
+ * after attempts of copies, one consumer looks at all rows that wait for others, and writes those that have become possible.
+ * Resolves when `stop` is aborted, and never rejects.
+ */
+export async function runWaitingCopies(context: WaitingCopiesContext, progress: CopyProgress): Promise<void> {
+  const { pool, kinds, stop, logger } = context;
+  if (![...kinds.values()].some((kind) => kind.standsFor ?? usesCopySink(kind))) return;
+  let searchedAt = 0;
+  let rest = INTERVAL;
+  let turn = 0;
+  for (;;) {
+    await pause(rest, stop);
+    if (stop.aborted) return;
+    const began = Date.now();
+    rest = INTERVAL;
+    try {
+      await retryAfterChanges(context);
+      if (progress.settledAt() < searchedAt && began - searchedAt < LONGEST_INTERVAL) continue;
+      const found = (await hasUnfinished(pool, namesOfCopies(kinds)))
+        ? await withSessionLock(pool, 'order-ingestion waiting copies', () => writeWaitingCopies(context, turn))
+        : { written: 0, isAll: true, areDead: false };
+      if (found?.isAll) searchedAt = began;
+      if (found?.written === 0) {
+        turn += 1;
+        rest = Math.max(INTERVAL, (found.areDead ? REST.dead : REST.waiting) * (Date.now() - began));
+      }
+    } catch (error) {
+      logger.warn({ err: error }, 'the search for copied rows that wait for each other failed and will be repeated');
+      rest = Math.max(10 * INTERVAL, REST.waiting * (Date.now() - began));
+    }
+  }
+}
+
+const namesOfCopies = (kinds: Kinds): string[] => copiesAmong(kinds).flatMap(namesOf);
+
+/** Gives the rows that a table has refused another attempt once it has followed a migration of its source. */
+async function retryAfterChanges(context: WaitingCopiesContext): Promise<void> {
+  const { pool, kinds, stop } = context;
+  const names = copiesAmong(kinds).flatMap((kind) => (kind.copying?.create ? namesOf(kind) : []));
+  while (names.length > 0 && !stop.aborted) {
+    const begun = await retryRefused(pool, names, (before) => recordBeforeNewCycle(before, context));
+    if (begun.length === 0) return;
+    await publishTickets(context, begun);
+  }
+}
+
+/** Starts the next cycle of messages. If these tickets are lost, the sweeper replaces them. */
+async function publishTickets(
+  { lanes, trust, publish }: Pick<WaitingCopiesContext, 'lanes' | 'trust' | 'publish'>,
+  begun: readonly Message[],
+): Promise<void> {
+  const due = begun.map(({ messageId: id, cycle, kind }) => ({
+    id,
+    cycle: cycle + 1,
+    attempt: 0,
+    lane: lanes.of(kind),
+  }));
+  await publish(ticketsNow(due, trust.user));
+}
+
+/** One search. Resolves with the number of rows that it wrote, whether it saw all messages, and whether those were all dead. */
+export async function writeWaitingCopies(
+  context: Omit<WaitingCopiesContext, 'logger'>,
+  turn = 0,
+): Promise<{ written: number; isAll: boolean; areDead: boolean }> {
+  const { pool, kinds, stop } = context;
+  await retireOutdatedLetters(pool);
+  const selection = SELECTIONS[turn % SELECTIONS.length] ?? SELECTIONS[0];
+  const { messages, isAll } = await readWaiting(pool, namesOfCopies(kinds), selection);
+  let written = 0;
+  const write = async (groups: readonly Group[]): Promise<void> => {
+    if (stop.aborted) return;
+    const begun = await writeAhead(pool, joined(groups), kinds, (before) => recordBeforeNewCycle(before, context));
+    written += begun.length;
+    await publishTickets(context, begun);
+  };
+  // A row that the database refuses goes on waiting, and its own next attempt reports the error.
+  await isolateRefused(
+    await inWorkingTables(
+      pool,
+      messages.flatMap((message) => successOf(message, kinds) ?? []),
+    ),
+    async (attempts) => {
+      const { groups } = await orderCopies(pool, attempts, kinds);
+      for (const some of inTransactions(groups)) await isolateRefused(some, write, refusalOf);
+    },
+    refusalOf,
+  );
+  return { written, isAll, areDead: messages.every(({ state }) => state === 'dead') };
+}
+
+/** The attempt that would store or delete the row of a message. It is never settled. */
+export function successOf(message: Message, kinds: Kinds): Attempt | undefined {
+  const content = contentOf(message, kinds);
+  if ('unreadable' in content) return undefined;
+  if ('deletion' in content) return attemptOf(message, { state: 'deleted', ...content });
+  const { kind } = content;
+  // The handler of a copy only picks the columns, so it needs no context.
+  const row = kind.handle(content.message, undefined as never) as Row;
+  return attemptOf(message, { state: 'stored', kind, row });
+}
+
+/** A table that lacks a column or a permission must not hold up the others. The attempts of its messages report the error. */
+async function inWorkingTables(pool: Pool, attempts: readonly Attempt[]): Promise<Attempt[]> {
+  const kindOf = ({ outcome }: Attempt) => ('kind' in outcome && usesCopySink(outcome.kind) ? outcome.kind : undefined);
+  const broken = new Set<unknown>();
+  for (const kind of new Set(attempts.flatMap((attempt) => kindOf(attempt) ?? []))) {
+    const deletes = attempts.some((attempt) => kindOf(attempt) === kind && attempt.outcome.state === 'deleted');
+    await inTransaction(pool, (client) => probeCopy(client, kind, deletes)).catch((error: unknown) => {
+      if (!isTableError(error)) throw error;
+      broken.add(kind);
+    });
+  }
+  return attempts.filter((attempt) => !broken.has(kindOf(attempt)));
+}
+
+function inTransactions(groups: readonly Group[]): Group[][] {
+  const transactions: Group[][] = [];
+  let rows = Infinity;
+  for (const group of groups) {
+    if (rows >= ROWS_AT_ONCE) {
+      transactions.push([]);
+      rows = 0;
+    }
+    transactions.at(-1)?.push(group);
+    rows += group.attempts.length;
+  }
+  return transactions;
+}

@@ -1,0 +1,50 @@
+import { hasRow, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+
+export const TOKEN_ROLES = ['sender', 'viewer', 'operator'] as const;
+
+export interface ApiToken {
+  name: string;
+  role: (typeof TOKEN_ROLES)[number];
+  state: 'valid' | 'expired' | 'revoked';
+  createdAt: Date;
+  expiresAt: Date;
+  /** Accurate to a minute. */
+  lastUsedAt: Date | null;
+}
+export type NewToken = Pick<ApiToken, 'name' | 'role' | 'expiresAt'>;
+
+const SELECT = `
+  select name, role, created_at as "createdAt", expires_at as "expiresAt", last_used_at as "lastUsedAt",
+         case when revoked_at is not null then 'revoked' when expires_at <= now() then 'expired' else 'valid' end as state
+    from ingestion.api_tokens`;
+
+export const listTokens = (pool: Pool): Promise<ApiToken[]> =>
+  rowsOf(pool, `${SELECT} order by lower(name), created_at`);
+
+/** Finds a token by its hash. If it is valid, this also notes its use, at most once a minute. */
+export async function useToken(pool: Pool, hash: Buffer): Promise<ApiToken | undefined> {
+  const text = `
+    with used as (
+      update ingestion.api_tokens set last_used_at = now()
+       where hash = $1 and revoked_at is null and expires_at > now()
+         and (last_used_at is null or last_used_at < now() - interval '1 minute'))
+    ${SELECT} where hash = $1`;
+  return (await rowsOf<ApiToken>(pool, { name: 'use_token', text, values: [hash] }))[0];
+}
+
+/** Returns false if a valid token has this name, even in another case. An expired one gives up its name. */
+export async function addToken(client: PoolClient, hash: Buffer, token: NewToken): Promise<boolean> {
+  const { name, role, expiresAt } = token;
+  await client.query(
+    `update ingestion.api_tokens set revoked_at = now() where lower(name) = lower($1) and revoked_at is null and expires_at <= now()`,
+    [name],
+  );
+  const text = `insert into ingestion.api_tokens (hash, name, role, expires_at) values ($1, $2, $3, $4) on conflict do nothing`;
+  return hasRow(client, text, [hash, name, role, expiresAt]);
+}
+
+/** Resolves with the name as it is stored, or undefined if there is no such token. */
+export async function markRevoked(client: PoolClient, name: string): Promise<string | undefined> {
+  const text = `update ingestion.api_tokens set revoked_at = now() where lower(name) = lower($1) and revoked_at is null returning name`;
+  return (await rowsOf<{ name: string }>(client, text, [name]))[0]?.name;
+}

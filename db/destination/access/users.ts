@@ -1,0 +1,166 @@
+import { hasRow, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+
+type Client = Pool | PoolClient;
+
+/** Sorted by permissions: each role includes the previous ones. Customers only see their own orders. */
+export const USER_ROLES = ['customer', 'viewer', 'operator'] as const;
+export type UserRole = (typeof USER_ROLES)[number];
+
+export interface User {
+  name: string;
+  role: UserRole;
+  passwordHash: string;
+  createdAt: Date;
+  /** When the login was disabled. */
+  disabledAt: Date | null;
+}
+
+/** The table has the same check. */
+export const USER_NAME = '^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$';
+
+const SELECT = `select name, role, password_hash as "passwordHash", created_at as "createdAt", disabled_at as "disabledAt" from ingestion.users`;
+
+/** Finds a user whose name may be spelled in another case. If earlier releases stored several such names, the exact one wins. */
+export async function findUser(client: Client, name: string): Promise<User | undefined> {
+  const text = `${SELECT} where lower(name) = lower($1) order by name <> $1, created_at limit 1`;
+  return (await rowsOf<User>(client, { name: 'find_user', text, values: [name] }))[0];
+}
+
+export const listUsers = (client: Client): Promise<User[]> =>
+  rowsOf(client, `${SELECT} where role <> 'customer' order by name`);
+
+export const hasUsers = (client: Client): Promise<boolean> =>
+  hasRow(client, `select from ingestion.users where role <> 'customer' limit 1`);
+
+/** Returns false if the name is taken, even in another case. Locks the users until the transaction ends. */
+export async function addUser(
+  client: PoolClient,
+  { name, role, passwordHash }: Pick<User, 'name' | 'role' | 'passwordHash'>,
+): Promise<boolean> {
+  await lockUsers(client);
+  const text = `
+    insert into ingestion.users (name, role, password_hash)
+    select $1, $2, $3 where not exists (select from ingestion.users where lower(name) = lower($1))`;
+  return hasRow(client, text, [name, role, passwordHash]);
+}
+
+/** Customers keep their role. Open sessions continue until `endSessions`. Returns false if the user does not exist. */
+export const changeUser = (
+  client: Client,
+  name: string,
+  { passwordHash, role, disabled }: { passwordHash?: string; role?: UserRole; disabled?: boolean },
+): Promise<boolean> =>
+  hasRow(
+    client,
+    `update ingestion.users
+        set password_hash = coalesce($2, password_hash), role = coalesce($3, role),
+            disabled_at = case when $4::boolean is null then disabled_at
+                               when $4 then coalesce(disabled_at, clock_timestamp()) end
+      where name = $1 and ($3::text is null or role <> 'customer')`,
+    [name, passwordHash, role, disabled],
+  );
+
+/** Removes customers with this name in any case. */
+export async function removeCustomers(client: Client, name: string): Promise<void> {
+  await client.query(`delete from ingestion.users where lower(name) = lower($1) and role = 'customer'`, [name]);
+}
+
+/** Locks until the transaction of `client` ends, so that web processes that start together do not each create the first user. */
+export async function lockUsers(client: PoolClient): Promise<void> {
+  await client.query(`select pg_advisory_xact_lock(hashtext('order-ingestion users'))`);
+}
+
+export interface SessionOfUser {
+  id: string;
+  name: string;
+  role: UserRole;
+  expiresAt: Date;
+  renewableUntil: Date;
+  /** False after a logout, and if the user is disabled. */
+  isOpen: boolean;
+}
+
+/**
+ * Returns false if the user was disabled or the password changed since it was checked. Such a change ends all sessions, and must
+ * not miss one that is being opened at the same time.
+ */
+export function openSession(
+  client: Client,
+  session: Omit<SessionOfUser, 'role' | 'isOpen'> & { passwordHash: string; issuedAt: Date },
+): Promise<boolean> {
+  const { id, name, passwordHash, issuedAt, expiresAt, renewableUntil } = session;
+  const text = `
+    insert into ingestion.sessions (id, user_name, issued_at, expires_at, renewable_until)
+    select $1, name, $4, $5, $6 from ingestion.users where name = $2 and password_hash = $3 and disabled_at is null for share`;
+  return hasRow(client, text, [id, name, passwordHash, issuedAt, expiresAt, renewableUntil]);
+}
+
+export async function readSession(client: Client, id: string): Promise<SessionOfUser | undefined> {
+  const text = `
+    select s.id, s.user_name as name, u.role, s.expires_at as "expiresAt", s.renewable_until as "renewableUntil",
+           s.revoked_at is null and u.disabled_at is null as "isOpen"
+      from ingestion.sessions s join ingestion.users u on u.name = s.user_name where s.id = $1`;
+  return (await rowsOf<SessionOfUser>(client, { name: 'read_session', text, values: [id] }))[0];
+}
+
+/** Records that another token was issued, which expires at `expiresAt`. Returns false if the session has ended. */
+export function renewSession(client: Client, id: string, expiresAt: Date): Promise<boolean> {
+  const text =
+    'update ingestion.sessions set expires_at = greatest(expires_at, $2) where id = $1 and revoked_at is null';
+  return hasRow(client, text, [id, expiresAt]);
+}
+
+export async function endSession(client: Client, id: string): Promise<void> {
+  await client.query(
+    'update ingestion.sessions set revoked_at = clock_timestamp() where id = $1 and revoked_at is null',
+    [id],
+  );
+}
+
+/** Resolves with the number of sessions that it ended. */
+export async function endSessions(client: Client, name: string): Promise<number> {
+  const text = `
+    update ingestion.sessions set revoked_at = clock_timestamp() where user_name = $1 and revoked_at is null and expires_at > now()`;
+  return (await client.query(text, [name])).rowCount ?? 0;
+}
+
+/** Deletes at most `limit` sessions. Tokens without a session are refused. */
+export async function forgetSessions(client: Client, endedBefore: Date, limit: number): Promise<void> {
+  const text = `delete from ingestion.sessions where id in (select id from ingestion.sessions where expires_at < $1 order by expires_at limit $2)`;
+  await client.query(text, [endedBefore, limit]);
+}
+
+export interface AuditEntry {
+  /** Name of the user. Empty if the request had no login. */
+  actor: string;
+  /** For example `login`, `redrive`, `discard` or `refused`. */
+  action: string;
+  /** Details of the action. Must not contain secrets or message bodies. */
+  detail: Record<string, unknown>;
+}
+
+export async function writeAudit(client: Client, { actor, action, detail }: AuditEntry): Promise<void> {
+  await client.query('insert into ingestion.audit (actor, action, detail) values ($1, $2, $3)', [
+    actor,
+    action,
+    detail,
+  ]);
+}
+
+/** Newest first, starting after the entry with ID `before`. */
+export const readAudit = (client: Pool, limit: number, before: string | undefined) =>
+  rowsOf<AuditEntry & { id: string; at: Date }>(
+    client,
+    `select id, at, actor, action, detail from ingestion.audit
+      where id < coalesce($2::bigint, 9223372036854775807) order by id desc limit $1`,
+    [limit, before],
+  );
+
+/** Deletes at most `limit` refusals. All other entries are kept forever. */
+export async function forgetRefusals(client: Pool, before: Date, limit: number): Promise<void> {
+  await client.query(
+    `delete from ingestion.audit where id in (
+       select id from ingestion.audit where action in ('refused', 'login_refused') and at < $1 order by at limit $2)`,
+    [before, limit],
+  );
+}

@@ -1,0 +1,28 @@
+import { type Pool, rowsOf } from '../../pool.ts';
+
+interface LetterBody {
+  errorStack: string | null;
+  /** Null if the body was deleted. */
+  bodyBytes: number | null;
+  body: Buffer | null;
+}
+
+/**
+ * Reads the bodies and stacks of the first of these messages, in the given order, until the bodies have `bytes.all` bytes. A body with more
+ * than `bytes.each` is left out.
+ */
+export const readLetterBodies = (
+  pool: Pool,
+  messageIds: readonly string[],
+  bytes: { each: number; all: number },
+): Promise<LetterBody[]> =>
+  rowsOf(
+    pool,
+    `select (select error_stack from ingestion.messages m where m.message_id = s.message_id) as "errorStack", size as "bodyBytes",
+            (select body from ingestion.message_bodies b where b.message_id = s.message_id and size <= $2) as body
+       from (select *, sum(size) filter (where size <= $2) over (order by place rows between unbounded preceding and 1 preceding) as before
+               from (select i.*, (select octet_length(body) from ingestion.message_bodies b where b.message_id = i.message_id) as size
+                       from unnest($1::uuid[]) with ordinality as i (message_id, place) offset 0) sized) s
+      where coalesce(before, 0) < $3 order by place`,
+    [messageIds, bytes.each, bytes.all],
+  );

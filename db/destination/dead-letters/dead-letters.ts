@@ -1,0 +1,299 @@
+import { causeUnder } from '../../../messages/cause.ts';
+import type { DeadLetterReason, KeptMessage } from '../../../messages/message.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
+import { MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
+import { TOTALS_NOW } from '../totals.ts';
+
+export type LetterState = 'dead' | 'discarded';
+
+/** Selects the dead letters that match all given fields. Stored with each operation in this form. */
+export interface DeadLetterFilter {
+  state?: LetterState;
+  source?: string;
+  /** The name of a kind, followed by its aliases. */
+  kinds?: readonly string[];
+  reason?: DeadLetterReason;
+  cause_key?: string;
+  /** Beginnings of words in the title. Operations store their filter, and workers of earlier releases would ignore any other name. */
+  product?: string;
+  /** Time range of the death in ISO 8601. The end is exclusive. */
+  died_from?: string;
+  died_before?: string;
+}
+
+type Condition = DeadLetterFilter & { message_ids?: readonly string[] | null | undefined };
+
+const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => string> = {
+  state: (value) => `m.state = ${value}`,
+  source: (value) => `m.source = ${value}`,
+  // With `any`, the index would not return the letters in the order of their death.
+  kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
+  reason: (value) => `m.reason = ${value}`,
+  cause_key: (value) => `m.cause_key = ${value}::uuid`,
+  product: (value) => `array_to_tsvector(ingestion.words_of(m.title)) @@ ingestion.words_query(${value})`,
+  died_from: (value) => `m.died_at >= ${value}::timestamptz`,
+  died_before: (value) => `m.died_at < ${value}::timestamptz`,
+  message_ids: (value) => `m.message_id = any (${value}::uuid[])`,
+};
+
+export interface LetterCondition {
+  sql: string;
+  values: unknown[];
+  /** The condition without the words of the title. Undefined if it has none. */
+  withoutWords: string | undefined;
+}
+
+/** Returns a condition on `messages m` with its parameter values. Parameter numbers start at `first`. */
+export function conditionOf(asked: Condition, first: number): LetterCondition {
+  const fields = (Object.keys(CONDITIONS) as (keyof Condition)[]).filter((field) => (asked[field] ?? null) !== null);
+  const conditions = fields.map((field, index) => CONDITIONS[field](`$${first + index}`, asked));
+  const all = (some: string[]) => ['m.died_at is not null', ...some].join(' and ');
+  const words = fields.indexOf('product');
+  return {
+    sql: all(conditions),
+    values: fields.map((field) => asked[field]),
+    withoutWords: words < 0 ? undefined : all(conditions.filter((_, index) => index !== words)),
+  };
+}
+
+/** Words count as common if one in this many letters has them. */
+const COMMON = 20;
+
+/**
+ * Returns a query for `died_at` and `message_id` of the first `limit` letters in the order of death. `range` is a further condition.
+ *
+ * The planner cannot tell common words from rare ones, and would split the titles of all letters in search of a rare one. So the query tries
+ * the nearest letters, and uses the index of words if too few of them match.
+ */
+export function firstLetters(
+  { sql, withoutWords }: LetterCondition,
+  { sort, limit, range = 'true' }: { sort: 'asc' | 'desc'; limit: string; range?: string },
+): string {
+  const sorted = `order by m.died_at ${sort}, m.message_id ${sort}`;
+  const first = (from: string) => `select m.died_at, m.message_id from ${from} ${sorted} limit ${limit}`;
+  const among = (condition: string) => `ingestion.messages m where ${condition} and ${range}`;
+  if (withoutWords === undefined) return first(among(sql));
+  const nearest = `(select * from ${among(withoutWords)} ${sorted} limit ${limit}::bigint * ${COMMON}) m where ${sql}`;
+  const isEnough = `(select count(*) from near) = ${limit}`;
+  return `with near as materialized (${first(nearest)})
+          select * from near where ${isEnough}
+           union all (${first(`(select * from ${among(sql)} offset 0) m where not ${isEnough}`)})`;
+}
+
+/** Returns a filter with the field names of the API. */
+export function askedFilter({ product: title, kinds: [kind] = [], ...others }: DeadLetterFilter) {
+  return { ...others, ...(kind !== undefined && { kind }), ...(title !== undefined && { title }) };
+}
+
+export interface Death {
+  cycle: number;
+  attempt: number;
+  reason: DeadLetterReason;
+  errorKind: string;
+  errorMessage: string;
+}
+
+export interface DeadLetterRow extends Death {
+  messageId: string;
+  state: LetterState;
+  source: string;
+  kind: string;
+  causeKey: string;
+  title: string | null;
+  firstSeenAt: Date;
+  diedAt: Date;
+  died: string;
+}
+
+/** A position in the order of death. `died` is in microseconds since 1970, as a string because a `Date` would round it. */
+export interface LetterPlace {
+  died: string;
+  messageId: string;
+}
+
+const COLUMNS = `m.message_id as "messageId", m.state, m.source, m.kind, m.reason, m.error_kind as "errorKind",
+  m.error_message as "errorMessage", m.cause_key as "causeKey", m.title, m.cycle, m.attempt,
+  m.first_seen_at as "firstSeenAt", m.died_at as "diedAt", (extract(epoch from m.died_at) * 1000000)::bigint::text as died`;
+
+export async function readDeadLetters(
+  pool: Pool,
+  filter: DeadLetterFilter,
+  { order, limit, after }: { order: 'newest' | 'oldest'; limit: number; after: LetterPlace | undefined },
+): Promise<DeadLetterRow[]> {
+  const condition = conditionOf(filter, 4);
+  const [beyond, sort] = order === 'newest' ? (['<', 'desc'] as const) : (['>', 'asc'] as const);
+  const range = `($1::text is null
+    or (m.died_at, m.message_id) ${beyond} (timestamptz 'epoch' + $1::float8 * interval '1 microsecond', $2::uuid))`;
+  // The index covers most filters, so rows that do not match are not read.
+  return rowsOf(
+    pool,
+    `with page as materialized (${firstLetters(condition, { sort, limit: '$3', range })})
+     select ${COLUMNS} from page p join ingestion.messages m using (message_id) where m.died_at is not null
+      order by p.died_at ${sort}, p.message_id ${sort}`,
+    [after?.died ?? null, after?.messageId ?? null, limit, ...condition.values],
+  );
+}
+
+export async function findDeadLetter(
+  pool: Pool,
+  messageId: string,
+  filter: DeadLetterFilter,
+): Promise<DeadLetterRow | undefined> {
+  const { sql, values } = conditionOf(filter, 2);
+  const text = `select ${COLUMNS} from ingestion.messages m where m.message_id = $1::uuid and ${sql}`;
+  return (await rowsOf<DeadLetterRow>(pool, text, [messageId, ...values]))[0];
+}
+
+type LetterCount = Pick<DeadLetterRow, 'kind' | 'source' | 'state' | 'reason'> & { letters: number };
+
+/** Counts the letters that can be opened, of the given kinds or of all. In the totals, those that retention has deleted have no cause. */
+export const countLetters = (pool: Pool, kinds?: readonly string[]): Promise<LetterCount[]> =>
+  rowsOf(pool, {
+    name: 'count_letters',
+    text: `select kind, source, state, reason, sum(messages)::float8 as letters from ${TOTALS_NOW} t
+            where (state = 'dead' or state = 'discarded' and cause_key is not null) and ($1::text[] is null or kind = any ($1))
+            group by 1, 2, 3, 4 having sum(messages) > 0`,
+    values: [kinds],
+  });
+
+export interface LetterGroup {
+  causeKey: string;
+  cause: string;
+  letters: number;
+  /** Its letters by source and kind. */
+  parts: { source: string; kind: string; letters: number }[];
+  reason: DeadLetterReason;
+  errorKind: string;
+  firstDiedAt: Date;
+  lastDiedAt: Date;
+  example: { messageId: string; title: string | null; errorMessage: string };
+}
+
+export interface GroupPlace {
+  letters: number;
+  causeKey: string;
+}
+
+type CountedGroup = Pick<LetterGroup, 'causeKey' | 'letters' | 'parts'>;
+
+/** Largest first. Reads the totals, unless the filter contains times or words. In that case it counts the matching letters. */
+export async function readLetterGroups(
+  pool: Pool,
+  filter: DeadLetterFilter,
+  limit: number,
+  after: GroupPlace | undefined,
+): Promise<LetterGroup[]> {
+  const isTotal = [filter.product, filter.died_from, filter.died_before].every((field) => field === undefined);
+  const { sql, values } = conditionOf(filter, 4);
+  const counted = isTotal
+    ? `select cause_key, source, kind, sum(messages) as letters from ${TOTALS_NOW} m
+        where m.cause_key is not null and ${sql.replace('m.died_at is not null', 'true')} group by 1, 2, 3 having sum(messages) > 0`
+    : `select m.cause_key, m.source, m.kind, count(*) as letters from ingestion.messages m where ${sql} group by 1, 2, 3`;
+  const { rows: groups } = await pool.query<CountedGroup>(
+    `select cause_key as "causeKey", sum(letters)::float8 as letters,
+            json_agg(json_build_object('source', source, 'kind', kind, 'letters', letters) order by source, kind) as parts
+       from (${counted}) c group by cause_key
+     having $1::float8 is null or (-sum(letters), cause_key) > (-$1::float8, $2::uuid)
+      order by sum(letters) desc, cause_key limit $3`,
+    [after?.letters ?? null, after?.causeKey ?? null, limit, ...values],
+  );
+  const described = await Promise.all(groups.map((group) => describeGroup(pool, group, filter)));
+  return described.filter((group) => group !== undefined);
+}
+
+/** Returns undefined if the last letter has just left the group. */
+async function describeGroup(
+  pool: Pool,
+  group: CountedGroup,
+  filter: DeadLetterFilter,
+): Promise<LetterGroup | undefined> {
+  const condition = conditionOf({ ...filter, cause_key: group.causeKey }, 1);
+  const end = (sort: 'asc' | 'desc') => `(${firstLetters(condition, { sort, limit: '1' })})`;
+  const text = `select ${COLUMNS}, f.died_at as "firstDiedAt"
+                  from ${end('desc')} l join ingestion.messages m using (message_id), ${end('asc')} f`;
+  const [last] = await rowsOf<DeadLetterRow & { firstDiedAt: Date }>(pool, text, condition.values);
+  return (
+    last && {
+      ...group,
+      cause: causeUnder(group.causeKey, last),
+      reason: last.reason,
+      errorKind: last.errorKind,
+      firstDiedAt: last.firstDiedAt,
+      lastDiedAt: last.diedAt,
+      example: { messageId: last.messageId, title: last.title, errorMessage: last.errorMessage },
+    }
+  );
+}
+
+/** What happened to a dead letter, with the death that preceded it. */
+export interface LetterEvent extends Death {
+  at: Date;
+  actor: string;
+  /** `update`: the row changed at its source. */
+  act: 'redrive' | 'edit' | 'discard' | 'restore' | 'update';
+  operationId: string | null;
+  comment: string | null;
+  diedAt: Date;
+  /** Both have at most `MOST_BODY_BYTES`. */
+  bodyBefore: Buffer | null;
+  bodyAfter: Buffer | null;
+}
+
+/** Number of bytes that are read of a body, because a dead letter may have any size. */
+export const MOST_BODY_BYTES = 1_048_576;
+
+export type LetterDetails = KeptMessage & {
+  title: string | null;
+  causeKey: string | null;
+  errorStack: string | null;
+  firstSeenAt: Date;
+  /** Size of the complete body, while `body` contains at most `MOST_BODY_BYTES`. Null if the body was deleted. */
+  bodyBytes: number | null;
+  /** Oldest first. */
+  events: LetterEvent[];
+};
+
+/** Returns undefined if the message never was a dead letter. */
+export async function readLetterDetails(pool: Pool, messageId: string): Promise<LetterDetails | undefined> {
+  type Columns = [
+    title: string | null,
+    causeKey: string | null,
+    errorStack: string | null,
+    firstSeenAt: Date,
+    bodyBytes: number | null,
+  ];
+  const [[row], events] = await Promise.all([
+    rowsOf<[...Columns, ...MessageColumns]>(pool, {
+      name: 'read_letter_details',
+      rowMode: 'array',
+      text: `
+        select m.title, m.cause_key, m.error_stack, m.first_seen_at, b.size, ${MESSAGE_COLUMNS}
+          from ingestion.messages m left join lateral (
+                 select traceparent, progress, substring(body from 1 for ${MOST_BODY_BYTES}) as body, octet_length(body) as size
+                   from ingestion.message_bodies where message_id = m.message_id) b on true
+         where m.message_id = $1::uuid`,
+      values: [messageId],
+    }),
+    rowsOf<LetterEvent>(pool, {
+      name: 'read_letter_events',
+      text: `
+        select a.at, coalesce(o.actor, '') as actor, coalesce(o.act, 'update') as act, o.id as "operationId", o.comment, a.cycle, a.attempt, a.reason,
+               a.error_kind as "errorKind", a.error_message as "errorMessage", a.died_at as "diedAt",
+               substring(a.body_before from 1 for ${MOST_BODY_BYTES}) as "bodyBefore",
+               substring(o.body from 1 for ${MOST_BODY_BYTES}) as "bodyAfter"
+          from ingestion.acts a left join ingestion.operations o on o.id = a.operation where a.message_id = $1::uuid order by a.at, o.ordered_at`,
+      values: [messageId],
+    }),
+  ]);
+  if (row === undefined) return undefined;
+  const [title, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
+  const message = messageReader()(...columns);
+  if (events.length === 0 && message.state !== 'dead' && message.state !== 'discarded') return undefined;
+  // An update leaves its body in the next event that replaces it, or in the message.
+  let bodyAfter = message.body() ?? null;
+  for (const event of events.toReversed()) {
+    if (event.act === 'update') event.bodyAfter = bodyAfter;
+    bodyAfter = event.bodyBefore ?? bodyAfter;
+  }
+  return { ...message, title, causeKey, errorStack, firstSeenAt, bodyBytes, events };
+}

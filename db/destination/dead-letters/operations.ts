@@ -1,0 +1,395 @@
+import type { KeptMessage, Placement } from '../../../messages/message.ts';
+import { inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf, transactionOn } from '../../pool.ts';
+import { conditionOf, type DeadLetterFilter, type Death, firstLetters, type LetterState } from './dead-letters.ts';
+import { lookAgain } from '../scheduler/pending.ts';
+import {
+  BEGINS_CYCLE,
+  byMessageId,
+  joinBodies,
+  MESSAGE_COLUMNS,
+  type MessageColumns,
+  messageReader,
+} from '../messages/messages.ts';
+import { lettersOf, resetSending } from './sent-back.ts';
+import { TOTALS_NOW } from '../totals.ts';
+import { writeAudit } from '../access/users.ts';
+import { countBlockedOf } from '../scheduler/blocked.ts';
+
+/** Actions on dead letters. `rebuild` only refills `dlq_queue` and does not change them. */
+export type Act = 'redrive' | 'edit' | 'discard' | 'restore' | 'rebuild';
+export type OperationState = 'running' | 'paused' | 'stopped' | 'cancelled' | 'done';
+
+export const TAKES: Record<Act, LetterState> = {
+  redrive: 'dead',
+  edit: 'dead',
+  discard: 'dead',
+  restore: 'discarded',
+  rebuild: 'dead',
+};
+
+/** The condition on `messages m` for the letters that an act takes. A canceled or erased message must never run, so it cannot be restored. */
+export function conditionOfAct(
+  act: Act,
+  asked: Parameters<typeof conditionOf>[0],
+  first: number,
+): ReturnType<typeof conditionOf> {
+  const { sql, ...rest } = conditionOf({ ...asked, state: TAKES[act] }, first);
+  return { sql: act === 'restore' ? `${sql} and coalesce(m.reason, '') not in ('canceled', 'erased')` : sql, ...rest };
+}
+
+export const isSentAgain = (act: Act): boolean => act === 'redrive' || act === 'edit';
+
+export interface Operation {
+  id: string;
+  act: Act;
+  state: OperationState;
+  /** The error that the operation waits out, for example while the broker is unavailable. */
+  waitsFor: string | null;
+  actor: string;
+  comment: string | null;
+  /** The kinds of the letters that matched at the start. */
+  kinds: string[];
+  filter: DeadLetterFilter | null;
+  messageIds: string[] | null;
+  body: Buffer | null;
+  /** It takes stored letters of other programs, and sends them back once more. */
+  again?: boolean;
+  /** Messages per second. */
+  rate: number | null;
+  /** Null unless the operation has a canary. */
+  maxDeadShare: number | null;
+  canaryStep: number | null;
+  /** How many messages were sent, and how many had died again, before the current canary step. */
+  canaryTaken: number;
+  canaryDead: number;
+  orderedAt: Date;
+  finishedAt: Date | null;
+  /** Number of messages that matched at the start, and number of messages processed so far. */
+  total: number;
+  taken: number;
+  /** Outcomes of the messages that were sent again. */
+  stored: number;
+  underWay: number;
+  deadAgain: number;
+}
+
+/** The totals count the messages that are stored or in progress since the operation. All others died again. */
+const SELECT = `
+  select o.id, o.act, o.state, o.waits_for as "waitsFor", o.actor, o.comment, o.kinds, o.filter, o.message_ids as "messageIds", o.body,
+         o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
+         o.canary_dead as "canaryDead", o.ordered_at as "orderedAt", o.finished_at as "finishedAt", o.total, o.taken,
+         coalesce(p.stored, 0) as stored, coalesce(p.under_way, 0) as "underWay",
+         case when o.act in ('redrive', 'edit')
+              then greatest(o.taken - coalesce(p.stored, 0) - coalesce(p.under_way, 0), 0) else 0 end as "deadAgain",
+         o.ordered_at::text as place
+    from ingestion.operations o left join (
+           select operation, sum(messages) filter (where state = 'stored')::float8 as stored,
+                  sum(messages) filter (where state = 'waiting')::float8 as under_way
+             from ${TOTALS_NOW} t where operation is not null group by operation
+         ) p on p.operation = o.id`;
+
+export async function readOperation(client: Pool | PoolClient, id: string): Promise<Operation | undefined> {
+  const text = `${SELECT} where o.id = $1`;
+  return (await rowsOf<Operation>(client, { name: 'read_operation', text, values: [id] }))[0];
+}
+
+/** Newest first. `after.at` is the time as formatted by the database, because a JavaScript `Date` loses the microseconds. */
+export const readOperations = (
+  pool: Pool,
+  limit: number,
+  after: { at: string; id: string } | undefined,
+  kinds?: readonly string[],
+): Promise<(Operation & { place: string })[]> =>
+  rowsOf(pool, {
+    name: 'read_operations',
+    text: `${SELECT}
+     where (o.ordered_at, o.id) < (coalesce($1::timestamptz, 'infinity'), coalesce($2::uuid, '${LAST_ID}'))
+       and ($4::text[] is null or o.kinds && $4)
+     order by o.ordered_at desc, o.id desc limit $3`,
+    values: [after?.at, after?.id, limit, kinds],
+  });
+
+export async function readRunning(pool: Pool, limit: number): Promise<string[]> {
+  const text = `select id from ingestion.operations where finished_at is null and state = 'running' order by ordered_at limit $1`;
+  const rows = await rowsOf<{ id: string }>(pool, { name: 'read_running_operations', text, values: [limit] });
+  return rows.map(({ id }) => id);
+}
+
+export type StateChange = 'pause' | 'resume' | 'cancel';
+const CHANGES: Record<StateChange, { to: OperationState; from: OperationState[] }> = {
+  pause: { to: 'paused', from: ['running'] },
+  resume: { to: 'running', from: ['paused', 'stopped'] },
+  cancel: { to: 'cancelled', from: ['running', 'paused', 'stopped'] },
+};
+
+/** `changed` is false if the operation is in another state. Resolves with undefined if the operation does not exist. */
+export function changeOperation(
+  pool: Pool,
+  id: string,
+  change: StateChange,
+  actor: string,
+): Promise<{ operation: Operation; changed: boolean } | undefined> {
+  const { to, from } = CHANGES[change];
+  return inTransaction(pool, async (client) => {
+    await client.query('select from ingestion.operations where id = $1 for update', [id]);
+    const operation = await readOperation(client, id);
+    if (operation === undefined || !from.includes(operation.state)) return operation && { operation, changed: false };
+    if (operation.state === 'stopped' && to === 'running') await beginNextStep(client, operation);
+    await client.query(
+      `update ingestion.operations set state = $2, waits_for = null, finished_at = case when $2 = 'cancelled' then clock_timestamp() end
+        where id = $1`,
+      [id, to],
+    );
+    await writeAudit(client, { actor, action: change, detail: { operation: id } });
+    return { operation: { ...operation, state: to, waitsFor: null }, changed: true };
+  });
+}
+
+export type ActedState = 'sent' | 'stored' | 'dead_again' | 'marked';
+
+/** A message that an operation changed, and how it had died before. */
+export interface ActedMessage extends Death {
+  messageId: string;
+  state: ActedState;
+  at: Date;
+}
+
+/** Sorted by message ID. */
+export const readActed = (
+  pool: Pool,
+  id: string,
+  { state, after, limit }: { state: ActedState | undefined; after: string | undefined; limit: number },
+): Promise<ActedMessage[]> =>
+  rowsOf(
+    pool,
+    `select * from (
+       select a.message_id as "messageId", a.cycle, a.attempt, a.reason, a.error_kind as "errorKind",
+              a.error_message as "errorMessage", a.at,
+              case when o.act in ('discard', 'restore') then 'marked'
+                   when m.operation = o.id and m.state = 'stored' then 'stored'
+                   when m.operation = o.id and m.state = 'waiting' then 'sent'
+                   else 'dead_again' end as state
+         from ingestion.operations o join ingestion.acts a on a.operation = o.id left join ingestion.messages m using (message_id)
+        where o.id = $1 and a.message_id > coalesce($2::uuid, '00000000-0000-0000-0000-000000000000')
+     ) acted
+      where $3::text is null or state = $3 order by "messageId" limit $4`,
+    [id, after ?? null, state ?? null, limit],
+  );
+
+/** Returns the most frequent error among the messages that died again. */
+export async function readWorstError(pool: Pool, id: string): Promise<string | undefined> {
+  const { rows } = await pool.query<{ error: string }>(
+    `select m.error_message as error
+       from (select cause_key from ${TOTALS_NOW} t where operation = $1 and state = 'dead'
+              group by cause_key order by sum(messages) desc limit 1) worst,
+            lateral (select error_message from ingestion.messages m
+                      where m.cause_key = worst.cause_key and m.state = 'dead' and m.died_at is not null
+                      order by m.died_at desc limit 1) m`,
+    [id],
+  );
+  return rows[0]?.error;
+}
+
+/** `reason` is null once the operation continues. */
+export async function noteWaiting(client: PoolClient, id: string, reason: string | null): Promise<void> {
+  const text = 'update ingestion.operations set waits_for = $2 where id = $1 and waits_for is distinct from $2';
+  await client.query(text, [id, reason]);
+}
+
+/** Starts a rebuild. Consumers publish the letters that die from now on. */
+export async function beginRebuild(client: PoolClient, id: string): Promise<void> {
+  await client.query('update ingestion.operations set until = clock_timestamp() where id = $1', [id]);
+}
+
+export async function finishOperation(client: PoolClient, id: string): Promise<void> {
+  await client.query(
+    `update ingestion.operations set state = 'done', waits_for = null, finished_at = clock_timestamp()
+      where id = $1 and state in ('running', 'paused')`,
+    [id],
+  );
+}
+
+export type TakenLetter = KeptMessage & { revision: number; diedAt: string };
+
+const ofOperation = (value: string) => `(select ${value} from ingestion.operations where id = $1)`;
+/**
+ * The letters that operation `$1` has not reached. With a join or an `or`, each step would scan the index from its beginning. Before the first
+ * step, any ID will do.
+ */
+const REMAINING = `m.died_at <= ${ofOperation('until')} and (m.died_at, m.message_id) >
+  (${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
+
+/** Returns the next letters in the order of death: at least one, and no more than fit into `bytes` bytes. Empty at the end. */
+export async function readNextLetters(
+  client: PoolClient,
+  operation: Operation,
+  limit: number,
+  bytes: number,
+): Promise<TakenLetter[]> {
+  const { id, act, filter, messageIds, again } = operation;
+  const condition = conditionOfAct(act, filter ?? { message_ids: messageIds }, 4);
+  const next = again
+    ? `select * from ${lettersOf(operation)} m where ${condition.sql} and ${REMAINING} order by died_at, message_id limit $2`
+    : firstLetters(condition, { sort: 'asc', limit: '$2', range: REMAINING });
+  const { rows } = await client.query<[revision: number, diedAt: string, ...MessageColumns]>({
+    rowMode: 'array',
+    text: `with next as materialized (${next}), sized as materialized (
+       -- Reads only the bodies of the selected letters.
+       select n.message_id, n.died_at, row_number() over oldest as place, sum(octet_length(b.body)) over oldest as size
+         from next n left join ingestion.message_bodies b using (message_id)
+       window oldest as (order by n.died_at, n.message_id rows unbounded preceding)
+     )
+     select m.revision, s.died_at::text, ${MESSAGE_COLUMNS}
+       from sized s join ingestion.messages m using (message_id) ${joinBodies()}
+      where coalesce(s.size, 0) <= $3 or s.place = 1 order by s.place`,
+    values: [id, limit, bytes, ...condition.values],
+  });
+  const messageOf = messageReader();
+  return rows.map(([revision, diedAt, ...columns]) => ({ ...messageOf(...columns), revision, diedAt }));
+}
+
+const WHAT: Record<Exclude<Act, 'rebuild'>, string> = {
+  redrive: BEGINS_CYCLE,
+  edit: `${BEGINS_CYCLE}, source = coalesce($5, m.source)`,
+  discard: `state = 'discarded'`,
+  restore: `state = 'dead'`,
+};
+
+/**
+ * Resolves with the letters that it changed. Skips letters that were changed since they were read. `ownIds` maps letters to the IDs under
+ * which they continue, and `placements` to the line and group in which they do.
+ */
+export function actOn(
+  client: PoolClient,
+  { id, act, body, again = false }: Operation,
+  letters: readonly TakenLetter[],
+  source: string | null,
+  ownIds: ReadonlyMap<string, string> = new Map(),
+  placements: ReadonlyMap<string, Placement> = new Map(),
+): Promise<{ id: string; cycle: number }[]> {
+  const sorted = letters.toSorted(byMessageId);
+  return transactionOn(client, async () => {
+    let changed: { id: string; cycle: number }[] = [];
+    // The operation may have been paused or canceled while the broker was publishing.
+    const running = await client.query(
+      `select from ingestion.operations where id = $1 and state = 'running' for update`,
+      [id],
+    );
+    if (running.rowCount === 0) return changed;
+    if (act !== 'rebuild') {
+      // The statement sees the table as it was before, so each act records how its letter had died.
+      changed = await rowsOf(
+        client,
+        `with changed as (
+           update ingestion.messages m set ${WHAT[act]}, operation = $1, revision = m.revision + 1, changed_at = now()
+             from (select * from unnest($2::uuid[], $3::int[]) as i (message_id, revision) order by 1) i
+            where m.message_id = i.message_id and m.state = $4 and m.revision = i.revision
+           returning m.message_id, m.cycle
+         ), noted as (
+           insert into ingestion.acts (operation, message_id, cycle, attempt, reason, error_kind, error_message, died_at, body_before)
+           select $1, m.message_id, m.cycle, m.attempt, m.reason, m.error_kind, m.error_message, m.died_at, b.body
+             from changed c join ${lettersOf({ again })} m using (message_id)
+                  left join ingestion.message_bodies b on b.message_id = m.message_id and ${act === 'edit' ? 'true' : 'false'}
+           -- If the clock was set back, a message may be selected twice.
+           on conflict do nothing
+         )
+         select message_id as id, cycle from changed`,
+        [
+          id,
+          sorted.map(({ messageId }) => messageId),
+          sorted.map(({ revision }) => revision),
+          again ? 'stored' : TAKES[act],
+          ...(act === 'edit' ? [source] : []),
+        ],
+      );
+      const ids = changed.map((one) => one.id);
+      if (again) await resetSending(client, ids);
+      if (act === 'edit' && body !== null) {
+        await client.query('update ingestion.message_bodies set body = $2 where message_id = any ($1::uuid[])', [
+          ids,
+          body,
+        ]);
+      }
+    }
+    await placeLetters(
+      client,
+      changed.flatMap(({ id }) => (placements.has(id) ? { id, ...placements.get(id) } : [])),
+    );
+    const moved = await moveLetters(
+      client,
+      changed.flatMap(({ id: from }) => (ownIds.has(from) ? { from, to: ownIds.get(from) } : [])),
+    );
+    const changedIds = new Set(changed.map((one) => one.id));
+    // Letters that have left the line join it again in the order in which they died.
+    const inLine = letters.flatMap(({ messageId, placement }) =>
+      changedIds.has(messageId) && (placement || placements.has(messageId)) ? (moved.get(messageId) ?? messageId) : [],
+    );
+    if (inLine.length > 0) await lookAgain(client, inLine);
+    const last = letters.at(-1);
+    await client.query({
+      name: 'note_taken',
+      text: `update ingestion.operations set taken = taken + $2, after_died_at = $3, after_message_id = $4 where id = $1`,
+      values: [id, act === 'rebuild' ? letters.length : changed.length, last?.diedAt, last?.messageId],
+    });
+    return changed.map((one) => ({ ...one, id: moved.get(one.id) ?? one.id }));
+  });
+}
+
+/** A letter that still has a place in a group keeps it, because the messages behind it rely on that. */
+async function placeLetters(client: PoolClient, placements: readonly object[]): Promise<void> {
+  if (placements.length === 0) return;
+  await client.query(
+    `update ingestion.messages m set lane = i.lane, group_key = i."group"
+       from json_to_recordset($1) as i (id uuid, lane text, "group" text)
+      where m.message_id = i.id
+        and not exists (select from ingestion.line e where e.message_id = i.id and e.group_key <> '')`,
+    [JSON.stringify(placements)],
+  );
+}
+
+/** Gives letters other IDs, unless a message already has that ID. Resolves with the new IDs by the old ones. */
+async function moveLetters(client: PoolClient, moves: readonly object[]): Promise<Map<string, string>> {
+  if (moves.length === 0) return new Map();
+  const moved = await rowsOf<{ from: string; to: string }>(
+    client,
+    `with moved as (
+       update ingestion.messages m set message_id = i."to"
+         from (select distinct on ("to") * from json_to_recordset($1) as i ("from" uuid, "to" uuid)) i
+        where m.message_id = i."from" and not exists (select from ingestion.messages o where o.message_id = i."to")
+       returning i."from", i."to"
+     ), bodies as (update ingestion.message_bodies set message_id = "to" from moved where message_id = "from"),
+        acts as (update ingestion.acts set message_id = "to" from moved where message_id = "from")
+     select * from moved`,
+    [JSON.stringify(moves)],
+  );
+  return new Map(moved.map(({ from, to }) => [from, to]));
+}
+
+/** Number of letters left to send in the current canary step. */
+export const leftOfCanary = ({ canaryStep, canaryTaken, taken }: Operation): number =>
+  canaryStep === null ? Infinity : canaryStep - (taken - canaryTaken);
+
+/**
+ * Once all messages of a canary step have an outcome, starts the next step, or stops the operation if too many died again. Messages that wait
+ * behind another dead letter do not count, and a step that has no others is repeated. Resolves with false while it has to wait.
+ */
+export async function judgeCanary(client: PoolClient, operation: Operation): Promise<boolean> {
+  const { id, taken, canaryTaken, canaryDead, deadAgain, underWay, maxDeadShare } = operation;
+  const sent = taken - canaryTaken;
+  const blocked = underWay === 0 ? 0 : await countBlockedOf(client, id, sent);
+  if (blocked === undefined || maxDeadShare === null) return false;
+  // A message may have died since the operation was read.
+  if (underWay > 0 && (await readOperation(client, id))?.underWay !== underWay) return false;
+  if ((deadAgain - canaryDead) / Math.max(1, sent - blocked) > maxDeadShare)
+    await client.query(`update ingestion.operations set state = 'stopped' where id = $1 and state = 'running'`, [id]);
+  else await beginNextStep(client, operation, blocked < sent ? 10 : 1);
+  return true;
+}
+
+async function beginNextStep(client: PoolClient, { id, taken, deadAgain }: Operation, growth = 10): Promise<void> {
+  await client.query(
+    `update ingestion.operations set canary_step = least(canary_step::bigint * $4, 1000000000), canary_taken = $2, canary_dead = $3
+      where id = $1`,
+    [id, taken, deadAgain, growth],
+  );
+}

@@ -1,0 +1,178 @@
+// Table `sent_letters` remembers the dead letters of other programs that were sent back, so that they are recognized if they die again.
+import type { Arrived, Dead, KeptMessage } from '../../../messages/message.ts';
+import { causeKey } from '../../../messages/cause.ts';
+import type { Query } from '../../../messages/steps.ts';
+import { bulkOf } from '../../bulk.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { replaceBodies } from '../messages/bodies.ts';
+import { escapeDead, writeOrEscape } from '../messages/encoding.ts';
+import { failureLineOf, withFailure } from '../messages/failures.ts';
+
+/** Hashes in the form of UUIDs. */
+export interface LetterHashes {
+  body: string;
+  /** Undefined if the message has no AMQP message ID. */
+  id: string | undefined;
+  /** Two deliveries of the same death have the same hash. */
+  death: string;
+}
+
+/** The queue of a letter, and how it had arrived there, as far as that is known. */
+export interface Route {
+  queue: string;
+  /** Why we believe that this is its queue: a header names it, it is its routing key, it has expired there, or nothing confirms it. */
+  basis?: 'named' | 'routingKey' | 'expiry' | 'guess' | undefined;
+  exchange?: string | undefined;
+  routingKey?: string | undefined;
+  /** The further routing keys in the header `CC`. */
+  cc?: readonly string[] | undefined;
+}
+
+export interface SentLetter {
+  messageId: string;
+  /** The cycle in which it was last sent. */
+  cycle: number;
+  hashes: LetterHashes;
+  route: Route;
+}
+
+/** An erasure relies on the queue being first. */
+const bytesOf = ({ queue, ...rest }: Route): Buffer => Buffer.from(JSON.stringify({ queue, ...rest }));
+
+/** Also keeps the body for `keepFor` ms. Resolves with the cycle of the message, or with undefined unless it waits after a redrive. */
+export async function noteSending(
+  query: Query,
+  { messageId, hashes, route }: Omit<SentLetter, 'cycle'>,
+  keepFor: number,
+): Promise<number | undefined> {
+  const [row] = await query<{ cycle: number }>(
+    `with letter as (
+       select message_id, cycle from ingestion.messages where message_id = $1 and state = 'waiting' and cycle > 0 for update
+     ), kept as (
+       update ingestion.message_bodies b set kept_until = coalesce(now() + $6::float8 * interval '1 ms', 'infinity')
+         from letter where b.message_id = letter.message_id
+     )
+     insert into ingestion.sent_letters (message_id, cycle, body_hash, id_hash, death_hash, route)
+     select message_id, cycle, $2, $3, $4, $5 from letter
+         on conflict (message_id) do update set cycle = excluded.cycle, route = excluded.route
+     returning cycle`,
+    [messageId, hashes.body, hashes.id ?? null, hashes.death, bytesOf(route), keepFor === Infinity ? null : keepFor],
+  );
+  return row?.cycle;
+}
+
+/** Reads the letters of some kinds that have one of these IDs, or the same AMQP message ID and body as one of `alike`. */
+export async function readSentLetters(
+  pool: Pool,
+  kinds: readonly string[],
+  messageIds: readonly string[],
+  alike: readonly LetterHashes[],
+): Promise<SentLetter[]> {
+  const rows = await rowsOf<[string, number, string, string | null, string, Buffer]>(pool, {
+    rowMode: 'array',
+    text: `
+      select message_id, s.cycle, s.body_hash, s.id_hash, s.death_hash, s.route
+        from (select * from ingestion.sent_letters where message_id = any ($2::uuid[])
+              union select s.* from unnest($3::uuid[], $4::uuid[]) as i (id_hash, body_hash)
+                                    join ingestion.sent_letters s using (id_hash, body_hash)) s
+        join ingestion.messages m using (message_id) where m.kind = any ($1::text[]) order by message_id`,
+    values: [kinds, messageIds, alike.map(({ id }) => id ?? null), alike.map(({ body }) => body)],
+  });
+  return rows.map(([messageId, cycle, body, id, death, route]) => ({
+    messageId,
+    cycle,
+    hashes: { body, id: id ?? undefined, death },
+    route: JSON.parse(route.toString()) as Route,
+  }));
+}
+
+const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it again';
+
+/**
+ * The stored letters that can be sent again, in the form of rows of `messages` that have died when they were stored. Filters for dead
+ * letters therefore apply to them.
+ */
+const SENT_BACK = `(
+  select message_id, m.source, m.kind, m.title, m.cycle, m.attempt, 'dead' as state, m.changed_at as died_at, 'attempts_exhausted' as reason,
+         'transient' as error_kind, '${ASKED_AGAIN}' as error_message,
+         '${causeKey('attempts_exhausted', 'transient', ASKED_AGAIN)}'::uuid as cause_key
+    from ingestion.messages m join ingestion.message_bodies b using (message_id) where m.state = 'stored' and b.kept_until > now())`;
+
+/** The table from which a command or an operation takes its letters. */
+export const lettersOf = ({ again }: { again?: boolean }): string => (again ? SENT_BACK : 'ingestion.messages');
+
+/** Lets the next cycle of these letters begin with sending. */
+export async function resetSending(client: PoolClient, messageIds: readonly string[]): Promise<void> {
+  const text = `update ingestion.message_bodies set progress = null, kept_until = 'infinity' where message_id = any ($1::uuid[])`;
+  await client.query(text, [messageIds]);
+}
+
+export interface NextDeath extends Omit<SentLetter, 'cycle' | 'messageId'> {
+  /** The letter as it was read. */
+  before: KeptMessage;
+  /** Its new body. */
+  arrived: Arrived;
+  dead: Dead;
+}
+
+const DEATHS = bulkOf<NextDeath>({
+  message_id: ['uuid', ({ before }) => before.messageId],
+  was: ['text', ({ before }) => before.state],
+  cycle: ['int4', ({ before }) => before.cycle],
+  attempt: ['int4', ({ before }) => before.attempt],
+  reason: ['text', ({ dead }) => dead.reason],
+  error_kind: ['text', ({ dead }) => dead.error.kind],
+  error_message: ['text', ({ dead }) => dead.error.message],
+  error_stack: ['text', ({ dead }) => dead.error.stack],
+  cause_key: ['uuid', ({ dead }) => causeKey(dead.reason, dead.error.kind, dead.error.message)],
+  title: ['text', ({ dead }) => dead.title],
+  failure: [
+    'text',
+    ({ before, dead }) =>
+      failureLineOf({
+        message: before,
+        outcome: { state: 'dead', ...dead },
+        endedAt: new Date(),
+        durationMs: undefined,
+      }),
+  ],
+  body_hash: ['uuid', ({ hashes }) => hashes.body],
+  id_hash: ['uuid', ({ hashes }) => hashes.id],
+  death_hash: ['uuid', ({ hashes }) => hashes.death],
+  route: ['bytea', ({ route }) => bytesOf(route)],
+});
+
+/**
+ * Makes letters dead again, as the result of another attempt. An attempt that is still running can then no longer be settled. Resolves with
+ * the IDs of the letters that it changed. The others have moved on since they were read.
+ */
+export const settleDeaths = (pool: Pool, deaths: readonly NextDeath[]): Promise<string[]> =>
+  writeOrEscape(deaths, escapeDeath, (some) =>
+    inTransaction(pool, async (client) => {
+      const rows = await rowsOf<[string]>(client, {
+        rowMode: 'array',
+        text: `
+          with given as (select * from ${DEATHS.unnest()} order by message_id), died as (
+            update ingestion.messages m
+               set state = 'dead', attempt = m.attempt + 1, deaths = 0, revision = m.revision + 1, changed_at = now(), due_at = null,
+                   died_at = now(), reason = g.reason, error_kind = g.error_kind, error_message = g.error_message,
+                   error_stack = g.error_stack, cause_key = g.cause_key, title = g.title,
+                   failures = ${withFailure('g.failure')}
+              from given g where m.message_id = g.message_id and m.state = g.was and m.cycle = g.cycle and m.attempt = g.attempt
+            returning m.message_id
+          )
+          update ingestion.sent_letters s set body_hash = g.body_hash, id_hash = g.id_hash, death_hash = g.death_hash, route = g.route
+            from died join given g using (message_id) where s.message_id = g.message_id returning s.message_id`,
+        values: DEATHS.values(some),
+      });
+      const ids = new Set(rows.flat());
+      // This also deletes the progress, so that the next redrive begins with sending.
+      await replaceBodies(
+        client,
+        some.map(({ arrived }) => arrived).filter(({ messageId }) => ids.has(messageId)),
+      );
+      return [...ids];
+    }),
+  );
+
+const escapeDeath = (death: NextDeath): NextDeath => ({ ...death, dead: escapeDead(death.dead) });

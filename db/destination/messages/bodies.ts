@@ -1,0 +1,97 @@
+import { fieldsOf, parsedOf } from '../../../messages/body.ts';
+import type { Attempt, Message } from '../../../messages/message.ts';
+import { bulkOf } from '../../bulk.ts';
+import { type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import type { Statement } from '../../together.ts';
+
+/** Table `message_bodies` stores the data for the next attempt of a message, because tickets contain only IDs. */
+
+type WithBody = Pick<Message, 'messageId' | 'traceparent' | 'body'>;
+
+const BODIES = bulkOf<WithBody>({
+  message_id: ['uuid', ({ messageId }) => messageId],
+  traceparent: ['text', ({ traceparent }) => traceparent],
+  body: ['bytea', ({ body }) => body() ?? Buffer.alloc(0)],
+});
+
+/** Fails with a unique violation if one of the messages already has a body. */
+export const copyBodies = (messages: readonly WithBody[]): Statement =>
+  BODIES.copy('ingestion.message_bodies', messages);
+
+const writeBodies =
+  (name: string, onConflict: string) =>
+  async (client: PoolClient, messages: readonly WithBody[]): Promise<void> => {
+    if (messages.length === 0) return;
+    await client.query({
+      name,
+      text: `
+        insert into ingestion.message_bodies (${BODIES.names}) select * from ${BODIES.unnest()}
+        on conflict (message_id) do ${onConflict}`,
+      values: BODIES.values(messages),
+    });
+  };
+
+/** Leaves existing bodies as they are. */
+export const keepBodies = writeBodies('keep_bodies', 'nothing');
+
+/** Writes the bodies of newer versions. */
+export const replaceBodies = writeBodies(
+  'replace_bodies',
+  'update set traceparent = excluded.traceparent, body = excluded.body, progress = null',
+);
+
+/** Deletes the bodies of older versions, which must not pass for those of newer ones. */
+export async function dropBodies(client: PoolClient, messages: readonly WithBody[]): Promise<void> {
+  if (messages.length === 0) return;
+  await client.query({
+    name: 'drop_bodies',
+    text: 'delete from ingestion.message_bodies where message_id = any ($1::uuid[])',
+    values: [messages.map(({ messageId }) => messageId)],
+  });
+}
+
+export async function keepProgress(client: PoolClient, attempts: readonly Attempt[]): Promise<void> {
+  const advanced = [];
+  for (const { message, outcome } of attempts)
+    if (outcome.state === 'waiting' && outcome.progress)
+      advanced.push({ message_id: message.messageId, progress: outcome.progress });
+  if (advanced.length === 0) return;
+  await client.query({
+    name: 'keep_progress',
+    text: `
+      update ingestion.message_bodies b set progress = i.progress
+        from json_to_recordset($1) as i (message_id uuid, progress json) where b.message_id = i.message_id`,
+    values: [JSON.stringify(advanced)],
+  });
+}
+
+/** Reads the field `origin` from the beginning of the body of a large row. */
+export async function readOrigin(pool: Pool, messageId: string): Promise<unknown> {
+  const text = 'select substring(body for 4096) as start from ingestion.message_bodies where message_id = $1';
+  const [row] = await rowsOf<{ start: Buffer }>(pool, text, [messageId]);
+  const [beforeKey = ''] = row?.start.toString().split(',"key":{') ?? [];
+  return fieldsOf(parsedOf(Buffer.from(`${beforeKey}}`))).origin;
+}
+
+const BODIES_AT_ONCE = 5_000;
+
+/** Deletes the bodies of messages that were stored more than `after` ms ago, except for those that are kept for repeats or for sending again. */
+export async function forgetBodies(pool: Pool, after: number, stop: AbortSignal): Promise<void> {
+  for (let from: string | undefined = '00000000-0000-0000-0000-000000000000'; from !== undefined && !stop.aborted;) {
+    const found: { rows: { last: string; looked: number }[] } = await pool.query({
+      name: 'forget_bodies',
+      text: `
+        with page as materialized (
+          select message_id from ingestion.message_bodies where message_id > $1 order by message_id limit ${BODIES_AT_ONCE}
+        ), gone as (
+          delete from ingestion.message_bodies b using page p join ingestion.messages m using (message_id)
+           where b.message_id = p.message_id and m.state in ('stored', 'deleted') and m.changed_at < now() - $2 * interval '1 ms'
+             and b.kept_cycle is distinct from m.cycle and (b.kept_until > now()) is not true
+        )
+        select message_id as last, (select count(*)::int from page) as looked from page order by message_id desc limit 1`,
+      values: [from, after],
+    });
+    const [page] = found.rows;
+    from = page?.looked === BODIES_AT_ONCE ? page.last : undefined;
+  }
+}

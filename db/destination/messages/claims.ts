@@ -1,0 +1,35 @@
+// A claim tells other consumers that an attempt is running. The compare-and-swap does not depend on it.
+import type { Message } from '../../../messages/message.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
+
+/** Migration 0035 describes the fields. */
+export type ClaimsRow = Record<'attempts' | 'disconnected', string[]>;
+
+/** Names the next attempt of a message. Two versions of a row have the same position until one of them is settled. */
+export const claimOf = ({ messageId, cycle, attempt, version }: Message): string =>
+  `${messageId} ${cycle} ${attempt} ${version?.digest ?? ''}`;
+
+/** The claims of a consumer that has died end soon after its connection. Those of one that hangs or is cut off last `until` their time. */
+const CURRENT = `
+  select attempts, disconnected from ingestion.claims
+   where until > now() and (seen_at > now() - interval '2 s' or exists (select from pg_catalog.pg_stat_get_activity(backend)))`;
+
+/** SQL for the IDs of the messages whose attempts are running. */
+export const CLAIMED_IDS = `select left(unnest(attempts), 36)::uuid from (${CURRENT}) c`;
+
+export const readClaims = (pool: Pool): Promise<ClaimsRow[]> => rowsOf(pool, { name: 'read_claims', text: CURRENT });
+
+/** Replaces the claims of a consumer. They last for up to `time` ms. */
+export async function writeClaims(pool: Pool, consumer: string, row: ClaimsRow, time: number): Promise<void> {
+  await pool.query(
+    `insert into ingestion.claims values ($1, $2, $3, pg_backend_pid(), now(), now() + $4 * interval '1 ms')
+     on conflict (consumer) do update
+       set attempts = $2, disconnected = $3, backend = excluded.backend, seen_at = now(), until = excluded.until`,
+    [consumer, row.attempts, row.disconnected, time],
+  );
+}
+
+/** Also deletes the rows that dead consumers have left behind. */
+export async function deleteClaims(pool: Pool, consumer: string): Promise<void> {
+  await pool.query(`delete from ingestion.claims where consumer = $1 or until < now() - interval '1 hour'`, [consumer]);
+}

@@ -1,0 +1,72 @@
+import { escapeUnicode, type Failure } from '../../../messages/failure.ts';
+import type { Arrived, Attempt, Dead } from '../../../messages/message.ts';
+import { keptTitleOf } from '../../../messages/title.ts';
+import { lacksCharacter } from '../../errors.ts';
+
+/**
+ * A destination with an encoding such as LATIN1 lacks most characters. Our own tables have to take every message all the same, or a single one
+ * would stop its lane.
+ */
+
+/** Escapes the texts of an item, and with `withNames` also the names of its kind and source, under which it is counted. */
+type Escape<Item> = (item: Item, withNames: boolean) => Item;
+
+/** Writes items. If the database lacks a character, they are split until its item stands alone, and that one is escaped. */
+export async function writeOrEscape<Item, Result>(
+  items: readonly Item[],
+  escape: Escape<Item>,
+  write: (items: readonly Item[]) => Promise<Result[]>,
+): Promise<Result[]> {
+  const orElse = (next: () => Promise<Result[]>) => (error: unknown) => {
+    if (!lacksCharacter(error)) throw error;
+    return next();
+  };
+  const escaped = (withNames: boolean) => () => write(items.map((item) => escape(item, withNames)));
+  if (items.length <= 1)
+    return write(items)
+      .catch(orElse(escaped(false)))
+      .catch(orElse(escaped(true)));
+  return write(items).catch(
+    orElse(async () => {
+      const middle = items.length >> 1;
+      const first = await writeOrEscape(items.slice(0, middle), escape, write);
+      return [...first, ...(await writeOrEscape(items.slice(middle), escape, write))];
+    }),
+  );
+}
+
+/** The key of a version is JSON, so it keeps its meaning. */
+export function escapeMessage<Some extends Omit<Arrived, 'messageId' | 'body'>>(
+  message: Some,
+  withNames: boolean,
+): Some {
+  const { kind, source, version, placement } = message;
+  const title = keptTitleOf(message);
+  return {
+    ...message,
+    keptTitle: title && escapeUnicode(title),
+    ...(withNames && { kind: escapeUnicode(kind), source: escapeUnicode(source) }),
+    version: version && { ...version, key: version.key && escapeUnicode(version.key) },
+    placement: placement && { ...placement, group: escapeUnicode(placement.group) },
+  };
+}
+
+const escapeFailure = ({ kind, message, stack }: Failure): Failure => ({
+  kind,
+  message: escapeUnicode(message),
+  ...(stack && { stack: escapeUnicode(stack) }),
+});
+
+export const escapeDead = (dead: Dead): Dead => ({
+  ...dead,
+  error: escapeFailure(dead.error),
+  title: dead.title && escapeUnicode(dead.title),
+});
+
+/** The row stays as it is, so the database refuses it if it has the character. */
+export const escapeAttempt: Escape<Attempt> = (attempt, withNames) => {
+  const outcome = { ...attempt.outcome };
+  if (outcome.error) outcome.error = escapeFailure(outcome.error);
+  if (outcome.state === 'dead') outcome.title &&= escapeUnicode(outcome.title);
+  return { ...attempt, message: escapeMessage(attempt.message, withNames), outcome };
+};

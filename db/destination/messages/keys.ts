@@ -1,0 +1,80 @@
+// Finds messages by their keys. The ID of a message is derived from its key, so this needs no index besides the primary key.
+import { timeOrderedId } from '../../../messages/body.ts';
+import { type Kinds, namesFor } from '../../../messages/kind.ts';
+import { HTTP_SOURCE, idOfKey, idOfReceived, idOfRequest, numberOfRow } from '../../../messages/outgoing.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
+import { TOTALS_NOW } from '../totals.ts';
+
+/** Each user has idempotency keys of their own, so each one adds an ID to look up. */
+const MOST_OWNERS = 5_000;
+
+/**
+ * Resolves with the IDs of the messages that a publisher, a handler, an HTTP request, a webhook or another program's queue has sent with
+ * this key. If an idempotency key was used again after it had expired, it finds the first and the latest message.
+ */
+export async function findByKey(pool: Pool, kinds: Kinds, key: string): Promise<string[]> {
+  return findExisting(pool, await possibleIdsOf(pool, kinds, key));
+}
+
+/** The IDs that a message with this key would have, for each kind and source in the books. `only` limits the names of the kinds. */
+export async function possibleIdsOf(
+  pool: Pool,
+  kinds: Kinds,
+  key: string,
+  only?: readonly string[],
+): Promise<string[]> {
+  const senders = await rowsOf<{ kind: string; source: string }>(
+    pool,
+    `select distinct kind, source from ${TOTALS_NOW} t where $1::text[] is null or kind = any ($1)`,
+    [only],
+  );
+  const owners = senders.some(({ source }) => source === HTTP_SOURCE) ? await readOwners(pool) : [];
+  const candidates = senders.flatMap(({ kind: stored, source }) =>
+    namesFor(stored, kinds).flatMap((kind) =>
+      source === HTTP_SOURCE
+        ? [undefined, ...owners].map((owner) => idOfRequest(kind, owner, { key }))
+        : [idOfKey({ system: source, kind, key }), idOfReceived(kind, key)],
+    ),
+  );
+  return [...new Set(candidates)];
+}
+
+/** Resolves with those of the IDs that a message has, and with the messages that have used their idempotency keys again. */
+export async function findExisting(pool: Pool, candidates: readonly string[]): Promise<string[]> {
+  const rows = await rowsOf<(string | null)[]>(pool, {
+    rowMode: 'array',
+    text: 'select message_id, reused_as from ingestion.messages where message_id = any ($1::uuid[])',
+    values: [candidates],
+  });
+  return rows.flat().filter((id) => id !== null);
+}
+
+/** Skips through the index from one owner to the next. Retention may have deleted all messages of a token. */
+async function readOwners(pool: Pool): Promise<string[]> {
+  const text = `
+    with recursive owners (owner) as (
+      select min(owner) from ingestion.messages
+      union all select (select min(owner) from ingestion.messages where owner > o.owner) from owners o where o.owner is not null
+    )
+    (select owner from owners where owner is not null limit ${MOST_OWNERS}) union select 'token:' || name from ingestion.api_tokens`;
+  return (await rowsOf<[string]>(pool, { rowMode: 'array', text })).flat();
+}
+
+/** SQL for the values of the key of `messages m`, separated by spaces. */
+export const ROW_KEY_TEXT = `(select string_agg(value, ' ') from json_each_text(m.row_key::json))`;
+
+/**
+ * Resolves with the IDs of the source rows of all tables whose key has these values. It only finds keys that begin with a positive integer,
+ * because their IDs begin with it. Other IDs are only known to the source.
+ */
+export async function findRows(pool: Pool, values: readonly string[]): Promise<string[]> {
+  const number = numberOfRow(values);
+  if (number === 0) return [];
+  const start = timeOrderedId(number, '').slice(0, 13);
+  const rows = await rowsOf<[string]>(pool, {
+    rowMode: 'array',
+    text: `select message_id from ingestion.messages m where message_id between $1 and $2 and ${ROW_KEY_TEXT} = $3`,
+    values: [`${start}-0000-0000-000000000000`, `${start}-ffff-ffff-ffffffffffff`, values.join(' ')],
+  });
+  return rows.flat();
+}

@@ -1,0 +1,327 @@
+import { isAscii } from 'node:buffer';
+import { MAX_BODY_BYTES, MAX_KEPT_BYTES } from '../../../messages/body.ts';
+import type { FailureKind } from '../../../messages/failure.ts';
+import { NO_GROUP } from '../../../messages/placement.ts';
+import type { Arrived, DeadLetterReason, KeptMessage, Message, MessageState } from '../../../messages/message.ts';
+import type { Progress } from '../../../messages/steps.ts';
+import { keptTitleOf } from '../../../messages/title.ts';
+import { rememberingAll } from '../../../runtime/remembering.ts';
+import { bulkOf, type Columns } from '../../bulk.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClient } from '../../pool.ts';
+import { selectionOf } from '../../selection.ts';
+import { runTogether, type Statement } from '../../together.ts';
+import { keepBodies } from './bodies.ts';
+import { CLAIMED_IDS } from './claims.ts';
+import { escapeMessage, writeOrEscape } from './encoding.ts';
+import { addArrivals, PLACEMENT, PLACED_VALUES } from '../scheduler/pending.ts';
+
+/**
+ * Table `messages` is the only authority on the state of a message. Every change is a compare-and-swap on the previous position, so
+ * duplicates, repeated statements and late processes change nothing.
+ */
+
+const MESSAGE = selectionOf<MessageColumns>([
+  ['m.message_id', 'text'],
+  ['m.kind', 'text'],
+  ['m.source', 'text'],
+  ['m.state', 'text'],
+  ['m.cycle', 'int4'],
+  ['m.attempt', 'int4'],
+  ['coalesce(m.died_at, m.changed_at)', 'timestamptz'],
+  ['m.due_at', 'timestamptz'],
+  ['(select clock_timestamp())', 'timestamptz'],
+  ['m.reason', 'text'],
+  ['m.error_kind', 'text'],
+  ['m.error_message', 'text'],
+  ['b.traceparent', 'text'],
+  ['b.body', 'bytea'],
+  ['b.size', 'int4'],
+  ['b.progress', 'json'],
+  ['m.version', 'float8'],
+  [`encode(uuid_send(m.content), 'hex')`, 'text'],
+  ['m.row_key', 'text'],
+  ['m.follows_failure', 'int4'],
+  ['m.lane', 'text'],
+  ['m.group_key', 'text'],
+  ['m.erased_cycle', 'int4'],
+]);
+
+/** Columns of `messages m` and `joinBodies`. They are read with `rowMode: 'array'`, which is much cheaper than an object for each row. */
+export const MESSAGE_COLUMNS = MESSAGE.list;
+
+/** A row with `MESSAGE_COLUMNS`. */
+export type MessageColumns = Parameters<ReturnType<typeof messageReader>>;
+
+/**
+ * Returns a function that converts the rows of one result to messages. This is the only place that converts the nulls of the database.
+ * Messages share their equal values, because every object that lives as long as an attempt is copied by the garbage collector.
+ */
+export function messageReader() {
+  /** Read after the clock of the database, so that a due time can be late but not early. */
+  let now: number | undefined;
+  const dateOf = rememberingAll((time: number) => new Date(time));
+  const shared = rememberingAll((text: string) => text);
+  const errorsOf = rememberingAll((kind: FailureKind) => rememberingAll((message: string) => ({ kind, message })));
+  return (
+    messageId: string,
+    kind: string,
+    source: string,
+    state: MessageState,
+    cycle: number,
+    attempt: number,
+    settledAt: number,
+    dueAt: number | null,
+    clock: number,
+    reason: DeadLetterReason | null,
+    errorKind: FailureKind | null,
+    errorMessage: string | null,
+    traceparent: string | null,
+    bytes: Buffer | null,
+    size: number | null,
+    progress: Progress | null,
+    version: number | null,
+    digest: string | null,
+    key: string | null,
+    followsFailure: number | null,
+    lane: string | null,
+    group: string | null,
+    erasedCycle: number | null,
+  ) => {
+    now ??= Date.now();
+    // The driver may overwrite the bytes, so they need a copy. A text is cheaper to collect than a buffer that outlives an attempt.
+    const text = bytes?.toString('latin1');
+    return {
+      messageId,
+      kind: shared(kind),
+      source: shared(source),
+      cycle,
+      attempt,
+      traceparent: traceparent ?? undefined,
+      body: () => (text === undefined ? undefined : Buffer.from(text, 'latin1')),
+      asciiBody: bytes && isAscii(bytes) ? text : undefined,
+      largeBytes: bytes || size === null ? undefined : size,
+      version: version === null ? undefined : { number: version, digest: digest ?? undefined, key: key ?? undefined },
+      placement: lane === null ? undefined : { lane: shared(lane), group: group ?? NO_GROUP },
+      content: undefined,
+      progress: progress ?? undefined,
+      followsFailure: followsFailure === 1 || undefined,
+      isErased: erasedCycle === cycle || undefined,
+      state: shared(state),
+      settledAt: dateOf(settledAt),
+      dueAt: dueAt === null ? undefined : dateOf(now + dueAt - clock),
+      reason: reason ?? undefined,
+      error: errorKind === null ? undefined : errorsOf(errorKind)(errorMessage ?? ''),
+    } as KeptMessage;
+  };
+}
+
+/** Changes a row of `messages m` so that it waits for the first attempt of a new cycle. */
+export const BEGINS_CYCLE = `state = 'waiting', cycle = m.cycle + 1, attempt = 0, deaths = 0, due_at = now(), died_at = null, reason = null,
+               error_kind = null, error_message = null, error_stack = null, cause_key = null,
+               follows_failure = nullif(m.error_kind is not null or (m.state = 'waiting' and m.follows_failure), false)`;
+
+/** In bytes. It is the most that RabbitMQ 4 delivers by default. */
+const LARGEST_BODY = 16 * 1024 * 1024;
+
+/** Table `message_bodies` with the size of each body. Bodies above the limits, which are in bytes, are null, and so are large rows (see `limitOfKept`). */
+const bodiesUpTo = (largest: number, largestReceived: number): string => `
+  select message_id, traceparent, progress, octet_length(body) as size,
+         case when octet_length(body) > case when is_received then ${largestReceived} else ${largest} end then null
+              when octet_length(body) <= ${Math.max(MAX_BODY_BYTES, largestReceived)} then body
+              when encode(substring(body for 51), 'escape') <> '{"message_id":"' || message_id then body end as body
+    from ingestion.message_bodies`;
+
+/** Joins the bodies of `messages m` as `b`. Larger ones than these limits are left for `withLargeBody`. */
+export const joinBodies = (largest = LARGEST_BODY, largestReceived = MAX_BODY_BYTES): string =>
+  `left join (${bodiesUpTo(largest, largestReceived)}) b on b.message_id = m.message_id`;
+
+const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });
+
+/** For fewer rows than this, planning the COPY takes longer than it saves. */
+const FEWEST_READ_BY_COPY = 100;
+
+/**
+ * `expected` is how many of the messages probably have a row. It only affects the speed. Received messages with more than `largestReceived`
+ * bytes come without their bodies.
+ */
+export async function readMessages(
+  pool: Pool,
+  messageIds: readonly string[],
+  expected = messageIds.length,
+  largestReceived = MAX_BODY_BYTES,
+): Promise<Map<string, KeptMessage>> {
+  const messages = new Map<string, KeptMessage>();
+  if (messageIds.length === 0) return messages;
+  const messageOf = messageReader();
+  const add = (row: MessageColumns) => void messages.set(row[0], messageOf(...row));
+  if (expected >= FEWEST_READ_BY_COPY) {
+    await withClient(pool, (client) => runTogether(client, copyMessages(messageIds, largestReceived, add)));
+  } else {
+    const text = `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(LARGEST_BODY, largestReceived)}
+                   where m.message_id = any ($1::uuid[])`;
+    const query = { name: `read_messages_${largestReceived}`, rowMode: 'array', text, values: IDS.values(messageIds) };
+    for (const row of await rowsOf<MessageColumns>(pool, query)) add(row);
+  }
+  return messages;
+}
+
+/** COPY takes no parameters, so it reads the IDs from a setting that lasts until the end of the round trip. */
+const setIds = (messageIds: readonly string[]): Statement => ({
+  name: 'set_message_ids',
+  text: `select from set_config('ingestion.message_ids', $1, true)`,
+  values: [`{${messageIds.join()}}`],
+});
+
+const copyMessages = (
+  messageIds: readonly string[],
+  largestReceived: number,
+  onRow: (row: MessageColumns) => void,
+): Statement[] => [
+  setIds(messageIds),
+  // A full join reads each index in one pass, while a left join searches for each body separately. `num_nulls` drops bodies without a
+  // message. With `is not null`, the planner would use a left join.
+  MESSAGE.copy(
+    (list) => `
+      with wanted as materialized (select current_setting('ingestion.message_ids')::uuid[])
+      select ${list} from (select * from ingestion.messages where message_id = any ((table wanted)::uuid[])) m
+        full join (${bodiesUpTo(LARGEST_BODY, largestReceived)}
+                    where message_id = any ((table wanted)::uuid[])) b using (message_id)
+       where num_nulls(m.message_id) = 0`,
+    onRow,
+  ),
+];
+
+const BODY = selectionOf<[body: Buffer]>([['b.body', 'bytea']]);
+
+/**
+ * Resolves with a copy of a message that has its body, if that was too large to be read with its row. The body stays missing if the message
+ * has begun another cycle since, because an edit may have replaced it.
+ */
+export async function withLargeBody<Some extends Message>(pool: Pool, message: Some): Promise<Some> {
+  const { messageId, cycle, largeBytes } = message;
+  if (largeBytes === undefined || largeBytes > MAX_KEPT_BYTES) return message;
+  let body: Buffer | undefined;
+  // An ordinary query would return hexadecimal text, which takes several times as much memory.
+  const copy = BODY.copy(
+    (list) => `
+      select ${list} from ingestion.messages m join ingestion.message_bodies b using (message_id)
+       where message_id = (current_setting('ingestion.message_ids')::uuid[])[1] and m.cycle = ${cycle}`,
+    ([bytes]) => void (body = Buffer.from(bytes)),
+  );
+  await withClient(pool, (client) => runTogether(client, [setIds([messageId]), copy]));
+  return { ...message, body: () => body, content: undefined };
+}
+
+/** To avoid deadlocks, every process changes rows in this order. */
+export const byMessageId = (a: { messageId: string }, b: { messageId: string }): number =>
+  a.messageId < b.messageId ? -1 : 1;
+
+/** The columns that are set when a message arrives. Every statement that inserts messages writes all of them. */
+export const ARRIVED: Columns<Arrived> = {
+  message_id: ['uuid', ({ messageId }) => messageId],
+  kind: ['text', ({ kind }) => kind],
+  source: ['text', ({ source }) => source],
+  version: ['int8', ({ version }) => version?.number],
+  content: ['uuid', ({ version }) => version?.digest],
+  row_key: ['text', ({ version }) => version?.key],
+};
+
+/** Gives a row of `messages` these columns of a newer version `i`. */
+export const REPLACES_ARRIVED = Object.keys(ARRIVED)
+  .flatMap((column) => (column === 'message_id' ? [] : `${column} = i.${column}`))
+  .join(', ');
+
+/** The additional fields are for messages that arrived by HTTP. */
+type Waiting = Arrived & { owner?: string | undefined; requestHash?: string; title?: string | undefined };
+const REQUESTED: Columns<Waiting> = {
+  ...ARRIVED,
+  owner: ['text', ({ owner }) => owner],
+  request_hash: ['uuid', ({ requestHash }) => requestHash],
+  title: ['text', (message) => message.title ?? keptTitleOf(message)],
+};
+const WAITING = bulkOf<Waiting>({ ...REQUESTED, ...PLACEMENT });
+const REQUESTED_NAMES = Object.keys(REQUESTED).join(', ');
+
+/**
+ * Inserts messages that wait for their first attempt, and leaves those that exist as they are. Resolves with the IDs of the new ones.
+ * Those with a placement join the line in the order of the list. `client` must be in a transaction.
+ */
+export async function insertWaiting(client: PoolClient, messages: readonly Waiting[]): Promise<string[]> {
+  const distinct = withoutRepeats(messages);
+  const sorted = distinct.toSorted(byMessageId);
+  const inserted = await rowsOf<{ message_id: string }>(client, {
+    name: 'insert_waiting',
+    text: `
+      insert into ingestion.messages (${REQUESTED_NAMES}, state, lane, group_key, due_at)
+      select ${REQUESTED_NAMES}, 'waiting', ${PLACED_VALUES} from ${WAITING.unnest()}
+      on conflict (message_id) do nothing returning message_id`,
+    values: WAITING.values(sorted),
+  });
+  const ids = new Set(inserted.map((row) => row.message_id));
+  const fresh = distinct.filter(({ messageId }) => ids.has(messageId));
+  await keepBodies(client, fresh);
+  await addArrivals(client, fresh);
+  return fresh.map(({ messageId }) => messageId);
+}
+
+/** Keeps the first of the messages that have the same ID. */
+function withoutRepeats<Some extends Arrived>(messages: readonly Some[]): Some[] {
+  const seen = new Set<string>();
+  return messages.filter(({ messageId }) => !seen.has(messageId) && seen.add(messageId));
+}
+
+/** Runs `insertWaiting` in its own transaction. */
+export const insertAllWaiting = (pool: Pool, messages: readonly Arrived[]): Promise<string[]> =>
+  writeOrEscape(messages, escapeMessage, (some) => inTransaction(pool, (client) => insertWaiting(client, some)));
+
+const POSITIONS = bulkOf<Message>({
+  message_id: ['uuid', ({ messageId }) => messageId],
+  cycle: ['int4', ({ cycle }) => cycle],
+  attempt: ['int4', ({ attempt }) => attempt],
+});
+
+/** Makes the next attempt of messages due after `delay` ms. Those that have moved on stay as they are. */
+export async function postponeMessages(pool: Pool, messages: readonly Message[], delay: number): Promise<void> {
+  const fresh = messages.filter(({ state }) => state === 'new');
+  if (fresh.length > 0) await insertAllWaiting(pool, fresh);
+  await pool.query(
+    `update ingestion.messages m set due_at = now() + $4 * interval '1 ms' from ${POSITIONS.unnest()}
+      where m.message_id = i.message_id and m.state = 'waiting' and m.cycle = i.cycle and m.attempt = i.attempt`,
+    [...POSITIONS.values(messages.toSorted(byMessageId)), delay],
+  );
+}
+
+/**
+ * Passes messages that are overdue by more than `overdue` ms to `publishAgain`, and then sets their due time to now, so that the next
+ * sweep skips them. `except` are kinds of messages that have a reason to be late. Resolves with the number of messages, which is 0 while
+ * another process sweeps. Messages of the line are left out, because they need no tickets, and so are those whose attempts are running.
+ */
+export const sweepOverdue = (
+  pool: Pool,
+  { overdue, limit, except = [] }: { overdue: number; limit: number; except?: readonly string[] },
+  publishAgain: (messages: KeptMessage[]) => Promise<void>,
+): Promise<number> =>
+  inTransaction(pool, async (client) => {
+    if (!(await takesLock(client, 'order-ingestion sweep of overdue messages'))) return 0;
+    // Publishing may take longer than the timeout of an idle transaction.
+    await client.query(`set local idle_in_transaction_session_timeout to '2min'`);
+    const { rows } = await client.query<MessageColumns>({
+      rowMode: 'array',
+      // Larger bodies are not needed, and 200 of them could exceed the memory of the process.
+      text: `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)}
+        where m.due_at < now() - $1 * interval '1 ms' and m.kind <> all ($3::text[]) and m.lane is null
+          and m.message_id not in (${CLAIMED_IDS})
+        order by m.due_at limit $2`,
+      values: [overdue, limit, except],
+    });
+    if (rows.length === 0) return 0;
+    const messageOf = messageReader();
+    await publishAgain(rows.map((row) => messageOf(...row)));
+    await client.query(
+      // Some messages may have been attempted meanwhile and wait for a retry.
+      `update ingestion.messages m set due_at = now() from ${IDS.unnest()}
+        where m.message_id = i.message_id and m.due_at < now() - $2 * interval '1 ms'`,
+      [...IDS.values(rows.map(([messageId]) => messageId).sort()), overdue],
+    );
+    return rows.length;
+  });

@@ -1,0 +1,100 @@
+// Once the key of a copy has been replaced, the messages of its earlier keys are outdated: they are never written, and leave the books.
+import type pg from 'pg';
+import type { Attempt } from '../../../messages/message.ts';
+import { hasRow, type Pool, rowsOf, transactionOn } from '../../pool.ts';
+import { RETIRES } from './retire.ts';
+
+interface Replacement {
+  source: string;
+  /** The name of the table in the source. */
+  table: string;
+  /** The name and the aliases of the copy's kind. */
+  kinds: readonly string[];
+  version: number;
+}
+
+/** Once this resolves, no transaction writes a row with a lower version. The lock waits for those that have already checked their rows. */
+export async function fenceOutdated(
+  client: pg.ClientBase,
+  { source, table, kinds, version }: Replacement,
+): Promise<void> {
+  const values = [source, kinds, version];
+  if (
+    await hasRow(
+      client,
+      'select from ingestion.replaced_keys where source = $1 and kind = any ($2) and version >= $3',
+      values,
+    )
+  )
+    return;
+  await transactionOn(client, async () => {
+    await client.query(`set local lock_timeout to '1500ms'; lock table ingestion.replaced_keys`);
+    await client.query(
+      `insert into ingestion.replaced_keys (source, kind, version, table_name) select $1, unnest($2::text[]), $3, $4
+       on conflict (source, kind) do update set version = excluded.version, table_name = excluded.table_name`,
+      [...values, table],
+    );
+  });
+}
+
+/** Retires the outdated messages of a copy. Those that are waiting follow with their next attempt. */
+export async function retireOutdated(client: pg.ClientBase, { source, kinds, version }: Replacement): Promise<void> {
+  for (let after: string | undefined = '00000000-0000-0000-0000-000000000000'; after !== undefined;) {
+    // There is no index on the kind, so each statement reads a limited range of all messages.
+    const last: { id: string }[] = await rowsOf(
+      client,
+      `with page as materialized (
+         select message_id, source, kind from ingestion.messages where message_id > $4 order by message_id limit 10000
+       ), retired as (
+         update ingestion.messages set ${RETIRES}
+          where message_id = any (array(select message_id from page where source = $1 and kind = any ($2)))
+            and version < $3 and state <> 'waiting' and (state <> 'deleted' or content is not null)
+       )
+       select message_id as id from page order by message_id desc limit 1`,
+      [source, kinds, version, after],
+    );
+    after = last[0]?.id;
+  }
+}
+
+/** A row that its source could not send dies without being written, so it may do that after the others were retired. */
+export async function retireOutdatedLetters(pool: Pool): Promise<void> {
+  await pool.query(`
+    update ingestion.messages m set ${RETIRES} where died_at is not null and kind = any (array(select kind from ingestion.replaced_keys))
+       and version < (select version from ingestion.replaced_keys r where (r.source, r.kind) = (m.source, m.kind))`);
+}
+
+/** A statement that finds a row if some of the attempts are outdated. Undefined if none of them can be. */
+export function findFences(attempts: readonly Attempt[]) {
+  const kinds = new Set<string>();
+  let lowest = Infinity;
+  for (const { message, outcome } of attempts) {
+    if (!('kind' in outcome) || !outcome.kind.copying?.create || !message.version) continue;
+    kinds.add(message.kind);
+    lowest = Math.min(lowest, message.version.number);
+  }
+  if (kinds.size === 0) return undefined;
+  return {
+    name: 'find_fences',
+    text: 'select source, kind, version::float8 from ingestion.replaced_keys where $1::jsonb ? kind and version > $2',
+    values: [JSON.stringify([...kinds]), String(lowest)],
+  };
+}
+
+/** Resolves with the attempts that are not outdated. If the transaction of `client` has `settled` the others, it retires their messages. */
+export async function withoutOutdated(
+  client: pg.ClientBase,
+  attempts: readonly Attempt[],
+  { settled = false } = {},
+): Promise<Attempt[]> {
+  const query = findFences(attempts);
+  const fences = query
+    ? await rowsOf<{ source: string; kind: string; version: number }>(client, query.text, query.values)
+    : [];
+  const isOutdated = ({ message: { source, kind, version } }: Attempt) =>
+    fences.some((one) => one.source === source && one.kind === kind && version && version.number < one.version);
+  const ids = attempts.filter(isOutdated).map(({ message }) => message.messageId);
+  if (settled && ids.length > 0)
+    await client.query(`update ingestion.messages set ${RETIRES} where message_id = any ($1::uuid[])`, [ids]);
+  return attempts.filter((attempt) => !isOutdated(attempt));
+}

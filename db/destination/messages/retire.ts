@@ -1,0 +1,108 @@
+import { FILTERED } from '../../../messages/content.ts';
+import { CodedError } from '../../../runtime/logger.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
+import { forgetHeartbeats } from '../retention/horizons.ts';
+
+/** The messages to retire. */
+export interface Retired {
+  source: string;
+  /** Selects the messages of some tables, by the values of their keys. By default, all messages of the source are retired. */
+  includes?: (messageId: string, key: readonly string[]) => boolean;
+}
+
+/** Messages that are looked at together. */
+const PAGE = 10_000;
+
+/** Takes a row of `messages` out of the books. Without content, it continues with the next version of its row if that is published again. */
+export const RETIRES = `state = 'deleted', version = coalesce(version, 0), content = null, died_at = null, reason = null, error_kind = null,
+  error_message = null, cause_key = null, revision = revision + 1, changed_at = now()`;
+
+const IS_FILTERED = `(state = 'deleted' and content = '${FILTERED}')`;
+
+/**
+ * Takes messages out of the books, as if their source had deleted the rows and the destination had kept them. Resolves with their number.
+ * Rejects with a `CodedError`, and changes nothing, while some of them wait for an attempt or are dead letters. Can be repeated.
+ */
+export async function retireMessages(pool: Pool, retired: Retired, isDryRun = false): Promise<number> {
+  const counts = { stored: 0, deleted: 0, discarded: 0, waiting: 0, dead: 0 };
+  for await (const page of pagesOf(pool, retired)) for (const { state } of page) counts[state] += 1;
+  if (counts.waiting + counts.dead > 0)
+    throw new CodedError(
+      'MESSAGES_UNFINISHED',
+      `Some of the messages are not finished (waiting: ${counts.waiting}, dead letters: ${counts.dead}). Let a consumer finish those that ` +
+        'wait, redrive or discard the dead letters at the desk, and try again',
+    );
+  if (isDryRun) return counts.stored + counts.deleted + counts.discarded + (await retireForgotten(pool, retired, true));
+  let done = 0;
+  for await (const page of pagesOf(pool, retired)) {
+    const { rowCount } = await pool.query(
+      // A repeat of a kept body would bring its message back into the books.
+      `with released as (update ingestion.message_bodies set kept_cycle = null where message_id = any ($1::uuid[]) and kept_cycle is not null)
+       update ingestion.messages set ${RETIRES}
+        where message_id = any ($1::uuid[]) and (state in ('stored', 'discarded') or ${IS_FILTERED})`,
+      [page.map(({ id }) => id)],
+    );
+    done += rowCount ?? 0;
+  }
+  if (!retired.includes) await forgetHeartbeats(pool, retired.source);
+  // This comes last, because retention may delete messages in the meantime.
+  return done + (await retireForgotten(pool, retired, false));
+}
+
+/** Takes the messages that retention has deleted out of the totals, and resolves with their number. */
+async function retireForgotten(pool: Pool, { source, includes }: Retired, isDryRun: boolean): Promise<number> {
+  // The messages of a table stay as long as their rows.
+  if (includes) return 0;
+  const counted = `source = $1 and state <> 'deleted'`;
+  const [row] = await rowsOf<{ messages: number }>(
+    pool,
+    `with gone as (delete from ingestion.forgotten where ${counted} and not $2 returning *), subtracted as (
+       insert into ingestion.totals_changes (kind, source, state, attempt, reason, messages)
+       select kind, source, state, attempt, reason, -messages from gone
+     )
+     select coalesce(sum(messages), 0)::float8 as messages from ingestion.forgotten where ${counted}`,
+    [source, isDryRun],
+  );
+  return row?.messages ?? 0;
+}
+
+/** Forgets the descriptions of a source's tables, and what comparisons have found in them. `table` and `kind` limit that. */
+export async function forgetTables(
+  pool: Pool,
+  { source, table, kind }: { source: string; table?: string; kind?: string | undefined },
+): Promise<void> {
+  const where = 'source = $1 and table_name = coalesce($2, table_name) and kind = coalesce($3, kind)';
+  await pool.query(
+    `with described as (delete from ingestion.descriptions where ${where}), replaced as (delete from ingestion.replaced_keys where ${where})
+     delete from ingestion.verifications where ${where}`,
+    [source, table, kind],
+  );
+}
+
+/** Deletes the counters of a webhook or queue. If it receives messages again, its books start at zero. */
+export async function forgetReceived(pool: Pool, source: string): Promise<void> {
+  await pool.query('delete from ingestion.received_totals where source = $1', [source]);
+}
+
+interface Found {
+  id: string;
+  state: 'stored' | 'deleted' | 'discarded' | 'waiting' | 'dead';
+  key: string | null;
+}
+
+/** There is no index on the source, so each statement reads a limited range of all messages. */
+async function* pagesOf(pool: Pool, { source, includes }: Retired): AsyncGenerator<Found[]> {
+  const isIncluded = ({ id, key }: Found) =>
+    !includes || (key !== null && includes(id, Object.values(JSON.parse(key) as Record<string, string>)));
+  for (let after: string | undefined = '00000000-0000-0000-0000-000000000000'; after !== undefined;) {
+    const rows: (Found & { counts: boolean })[] = await rowsOf(
+      pool,
+      `select message_id as id, state, row_key as key, source = $1 and (state <> 'deleted' or ${IS_FILTERED}) as counts
+         from ingestion.messages where message_id > $2 order by message_id limit ${PAGE}`,
+      [source, after],
+    );
+    const found = rows.filter((row) => row.counts && isIncluded(row));
+    if (found.length > 0) yield found;
+    after = rows[PAGE - 1]?.id;
+  }
+}

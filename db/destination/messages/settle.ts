@@ -1,0 +1,247 @@
+import type { QueryResult } from 'pg';
+import { causeKey } from '../../../messages/cause.ts';
+import type { Attempt } from '../../../messages/message.ts';
+import { keptTitleOf } from '../../../messages/title.ts';
+import { bulkOf, type Columns, columnsVia } from '../../bulk.ts';
+import { isDatabaseError } from '../../errors.ts';
+import { commitAfter, type Pool, type PoolClient, rowsOf, withClient } from '../../pool.ts';
+import { runTogether, type Statement } from '../../together.ts';
+import { copyBodies, dropBodies, keepBodies, keepProgress, replaceBodies } from './bodies.ts';
+import { eraseDeletedRows, isFollowedDeletion } from '../erasure/history.ts';
+import { failureLineOf, withFailure } from './failures.ts';
+import { acceptFollowUps } from './follow-ups.ts';
+import { ARRIVED, byMessageId, REPLACES_ARRIVED } from './messages.ts';
+import { keepForRepeats } from './repeats.ts';
+import type { PlanOptions } from '../sinks/sink.ts';
+import { planWrites } from '../sinks/sinks.ts';
+import { noteSuccessors } from '../../../tables/verify/stale-rows.ts';
+
+/**
+ * Settles attempts of different messages in one transaction. Resolves with the attempts whose messages it moved. Another process had already
+ * moved the others. If it rejects, nothing is settled, unless the connection was lost during the commit.
+ */
+export async function settle(
+  pool: Pool,
+  attempts: readonly Attempt[],
+  options: PlanOptions = { kinds: new Map() },
+): Promise<Attempt[]> {
+  const settleBy = (way: Way) => {
+    const began = Date.now();
+    return withClient(pool, (client, keep) =>
+      commitAfter(client, () => write(client, attempts, { ...options, way, began }), keep),
+    );
+  };
+  try {
+    return await settleBy('copy');
+  } catch (error) {
+    if (!isDatabaseError(error, 'unique_violation')) throw error;
+    // Another process may have inserted one of the new messages, or the table of a copy already has one of their rows.
+    return settleBy('insert');
+  }
+}
+
+/** Like `settle` for attempts that have succeeded, in a transaction that the caller has begun and has to end. No savepoint may be open. */
+export const settleSuccesses = (client: PoolClient, attempts: readonly Attempt[]): Promise<Attempt[]> =>
+  write(client, attempts, { kinds: new Map(), way: 'insert', began: Date.now(), hasBegun: true });
+
+/** How new messages are written. COPY is faster, but fails with a unique violation if one of them exists. */
+type Way = 'copy' | 'insert';
+
+/**
+ * Begins a transaction, writes the outcomes of attempts, and resolves with those that took effect. `began` is the time just before. Statements
+ * share a round trip where they can, because PostgreSQL is idle until the consumer has time to read an answer.
+ */
+async function write(
+  client: PoolClient,
+  given: readonly Attempt[],
+  options: PlanOptions & { way: Way; began: number; hasBegun?: true },
+): Promise<Attempt[]> {
+  const { way, began } = options;
+  const sorted = given.toSorted((a, b) => byMessageId(a.message, b.message));
+  // To avoid deadlocks, every process writes new messages first.
+  const first = sorted.filter(isFirst);
+  const newer = sorted.filter(isNewer);
+  const others = sorted.filter(({ message }) => message.state !== 'new');
+  const attempts = [...first, ...newer, ...others];
+  const unfinished = unfinishedOf(first);
+  // COPY cannot compute due times, so they need a round trip of their own.
+  const now = unfinished.length > 0 ? await beginWithTime(client) : undefined;
+  const moves: Statement[] = [];
+  if (first.length > 0) {
+    const rows = newRowsOf(now ?? NaN, began);
+    moves.push(way === 'copy' ? rows.copy('ingestion.messages', first) : insertMessages(rows, first));
+  }
+  if (newer.length > 0) moves.push(replaceMessages(newer, began));
+  if (others.length > 0) moves.push(updateMessages(others, began));
+  const bodies = way === 'copy' && unfinished.length > 0 ? [copyBodies(unfinished)] : [];
+  const plan = planWrites(given, { ...options, mayCopy: way === 'copy' });
+  const begin = now === undefined && !options.hasBegun ? [{ text: 'begin' }] : [];
+  const counts = (await runTogether(client, [...begin, ...moves, ...plan.checks, ...bodies])).slice(begin.length);
+
+  const moved = counts.splice(0, moves.length).reduce((sum, count) => sum + count, 0);
+  const settled = moved === attempts.length ? attempts : await findMoved(client, attempts);
+  if (way === 'insert') await keepBodies(client, unfinishedOf(settled.filter(isFirst)));
+  if (newer.length > 0) await followWithBodies(client, settled.filter(isNewer));
+  await keepProgress(client, settled);
+  await keepForRepeats(client, settled);
+  await noteSuccessors(client, settled);
+  if (settled === attempts) await plan.write(client, counts);
+  else {
+    const kept = new Set(settled);
+    const rest = given.filter((attempt) => kept.has(attempt));
+    await planWrites(rest, options).write(client, []);
+  }
+  await acceptFollowUps(client, settled);
+  return settled;
+}
+
+const isNewer = ({ message }: Attempt) => message.replaces !== undefined;
+const isFirst = (attempt: Attempt) => attempt.message.state === 'new' && !isNewer(attempt);
+
+/** Like a new message, a newer version only leaves its body in the destination if its attempt has failed. */
+async function followWithBodies(client: PoolClient, newer: readonly Attempt[]): Promise<void> {
+  const hadBody = ({ message: { replaces } }: Attempt) => (replaces?.largeBytes ?? replaces?.body()) !== undefined;
+  const outdated = newer.filter((attempt) => !isUnfinished(attempt) && hadBody(attempt));
+  await dropBodies(
+    client,
+    outdated.map(({ message }) => message),
+  );
+  await replaceBodies(client, unfinishedOf(newer));
+  await eraseDeletedRows(
+    client,
+    newer.flatMap(({ message }) => (message.replaces && isFollowedDeletion(message) ? message.replaces : [])),
+  );
+}
+
+async function beginWithTime(client: PoolClient): Promise<number> {
+  const [, clock] = (await client.query('begin; select now()')) as unknown as QueryResult<{ now: Date }>[];
+  return Number(clock?.rows[0]?.now);
+}
+
+const OUTCOME: Columns<Attempt> = {
+  state: ['text', ({ outcome }) => outcome.state],
+  reason: ['text', ({ outcome }) => (outcome.state === 'dead' ? outcome.reason : undefined)],
+  error_kind: ['text', ({ outcome }) => outcome.error?.kind],
+  error_message: ['text', ({ outcome }) => outcome.error?.message],
+  error_stack: ['text', ({ outcome }) => outcome.error?.stack],
+  cause_key: [
+    'uuid',
+    ({ outcome }) =>
+      outcome.state === 'dead' ? causeKey(outcome.reason, outcome.error.kind, outcome.error.message) : undefined,
+  ],
+  title: ['text', ({ message, outcome }) => (outcome.state === 'dead' ? outcome.title : keptTitleOf(message))],
+  failures: ['text', failureLineOf],
+};
+const FIRST_ATTEMPT: Columns<Attempt> = {
+  ...columnsVia(({ message }: Attempt) => message, ARRIVED),
+  ...OUTCOME,
+  attempt: ['int4', () => 1],
+};
+
+/** Milliseconds. If an attempt seems to have ended longer ago, the consumer's clock may have jumped, so its whole delay begins now. */
+const MOST_ELAPSED = 500;
+
+/** Milliseconds from `began` until the next attempt. A delay counts from the end of the attempt, as it does for the ticket. */
+function dueIn({ outcome, endedAt }: Attempt, began: number): number | undefined {
+  if (outcome.state !== 'waiting') return undefined;
+  const delay = Math.round(outcome.delay);
+  const elapsed = began - endedAt.getTime();
+  return elapsed > 0 && elapsed < Math.min(delay, MOST_ELAPSED) ? delay - elapsed : delay;
+}
+
+/** The rows of new messages. `now` is the time of the database, which only messages that wait or are dead need. */
+function newRowsOf(now: number, began: number) {
+  return bulkOf<Attempt>({
+    ...FIRST_ATTEMPT,
+    due_at: [
+      'timestamptz',
+      (attempt) => {
+        const delay = dueIn(attempt, began);
+        return delay === undefined ? undefined : now + delay;
+      },
+    ],
+    died_at: ['timestamptz', ({ outcome }) => (outcome.state === 'dead' ? now : undefined)],
+  });
+}
+
+const isUnfinished = ({ outcome }: Attempt) => outcome.state === 'waiting' || outcome.state === 'dead';
+/** The next delivery of these messages is a ticket, which does not contain the body. */
+const unfinishedOf = (attempts: readonly Attempt[]) => attempts.filter(isUnfinished).map(({ message }) => message);
+
+const insertMessages = (rows: ReturnType<typeof newRowsOf>, attempts: readonly Attempt[]): Statement => ({
+  name: 'insert_messages',
+  text: `
+      insert into ingestion.messages as m (${rows.names}) select * from ${rows.unnest()}
+      on conflict (message_id) do update
+         set state = excluded.state, attempt = 1, deaths = 0, revision = m.revision + 1, changed_at = now(),
+             due_at = excluded.due_at, died_at = excluded.died_at, reason = excluded.reason, error_kind = excluded.error_kind,
+             error_message = excluded.error_message, error_stack = excluded.error_stack, cause_key = excluded.cause_key,
+             title = coalesce(excluded.title, m.title), failures = excluded.failures
+       where m.state = 'waiting' and m.cycle = 0 and m.attempt = 0 and m.version is not distinct from excluded.version
+         and m.content is not distinct from excluded.content`,
+  values: rows.values(attempts),
+});
+
+const POSITION: Columns<Attempt> = {
+  message_id: ['uuid', ({ message }) => message.messageId],
+  // With a constant instead of this column, the planner may read all waiting messages.
+  was: ['text', () => 'waiting'],
+  cycle: ['int4', ({ message }) => message.cycle],
+  attempt: ['int4', ({ message }) => message.attempt],
+};
+
+/** Changes a row of `messages m` to the outcome in `i`, which has the columns of `outcomeSince`. */
+const TAKES_OUTCOME = `state = i.state, deaths = 0, revision = m.revision + 1, changed_at = now(),
+             due_at = now() + i.delay * interval '1 ms', died_at = case when i.state = 'dead' then now() end, reason = i.reason,
+             error_kind = i.error_kind, error_message = i.error_message, error_stack = i.error_stack,
+             cause_key = i.cause_key, title = case when i.state <> 'deleted' then coalesce(i.title, m.title) end,
+             failures = case when i.state in ('waiting', 'dead') then ${withFailure('i.failures')} end`;
+const outcomeSince = (began: number): Columns<Attempt> => ({
+  delay: ['int8', (attempt) => dueIn(attempt, began)],
+  ...OUTCOME,
+});
+
+function updateMessages(attempts: readonly Attempt[], began: number): Statement {
+  const rows = bulkOf<Attempt>({ ...POSITION, ...outcomeSince(began) });
+  return {
+    name: 'update_messages',
+    text: `
+      update ingestion.messages m set attempt = m.attempt + 1, ${TAKES_OUTCOME}
+        from (select * from ${rows.unnest()} order by message_id) i
+       where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and m.attempt = i.attempt`,
+    values: rows.values(attempts),
+  };
+}
+
+const REPLACED: Columns<Attempt> = {
+  ...columnsVia(({ message }: Attempt) => message, ARRIVED),
+  was: ['text', ({ message }) => message.replaces?.state],
+  cycle: ['int4', ({ message }) => message.replaces?.cycle],
+  known: ['int8', ({ message }) => message.replaces?.version?.number ?? 0],
+};
+
+/** Moves messages from the last attempt of an older version, which succeeded, to the first attempt of a newer one. */
+function replaceMessages(attempts: readonly Attempt[], began: number): Statement {
+  const rows = bulkOf<Attempt>({ ...REPLACED, ...outcomeSince(began) });
+  return {
+    name: 'replace_messages',
+    text: `
+      update ingestion.messages m set ${REPLACES_ARRIVED}, cycle = m.cycle + 1, attempt = 1, follows_failure = null, ${TAKES_OUTCOME}
+        from ${rows.unnest()}
+       where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and coalesce(m.version, 0) = i.known`,
+    values: rows.values(attempts),
+  };
+}
+
+/** The statements nearly always move all messages, so they do not return their IDs. */
+async function findMoved(client: PoolClient, attempts: readonly Attempt[]): Promise<Attempt[]> {
+  const moved = await rowsOf<{ message_id: string }>(
+    client,
+    // Finds the rows that this transaction has written. Its ID alone is not enough, because IDs wrap around.
+    `select message_id from ingestion.messages
+      where message_id = any ($1::uuid[]) and xmin = pg_current_xact_id()::xid and changed_at = now()`,
+    [attempts.map(({ message }) => message.messageId)],
+  );
+  const ids = new Set(moved.map((row) => row.message_id));
+  return attempts.filter(({ message }) => ids.has(message.messageId));
+}

@@ -1,0 +1,113 @@
+// Cancels waiting messages, and runs them before their time. Migration 0021 has the rules.
+import { parsedOfKept } from '../../../messages/body.ts';
+import { causeKey } from '../../../messages/cause.ts';
+import { titleOf } from '../../../messages/content.ts';
+import { escapeUnicode } from '../../../messages/failure.ts';
+import type { Lanes } from '../../../messages/lanes.ts';
+import { NO_LANE } from '../../../messages/placement.ts';
+import type { Message, Placement } from '../../../messages/message.ts';
+import { type RecordContext, recordLastAttempts } from '../../../messages/record.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
+import { writeOrEscape } from '../messages/encoding.ts';
+import { readMessages } from '../messages/messages.ts';
+
+export interface LaterContext extends RecordContext {
+  pool: Pool;
+  lanes: Pick<Lanes, 'of'>;
+}
+
+/** All canceled messages have the same cause, whoever has canceled them. */
+const CAUSE = causeKey('canceled', 'canceled', 'canceled');
+
+/**
+ * Discards a waiting message for good, and writes an audit entry. After `canceled`, no further attempt starts. `too_late` means that an
+ * attempt may be running, or that the message has ended. A `table_row` cannot be canceled, because all later changes of the row would be
+ * discarded, too. `issued` identifies the command of a publisher: if it is repeated, it only gets its first answer again.
+ */
+export async function cancelMessage(
+  messageId: string,
+  actor: string,
+  context: LaterContext,
+  issued?: number,
+): Promise<'canceled' | 'too_late' | 'unknown' | 'table_row'> {
+  const message = await readAndRecord(messageId, context);
+  if (message?.version) return 'table_row';
+  const body = message?.body();
+  const title = message && body && titleOf(message.kind, parsedOfKept(messageId, body), context.kinds);
+  const values = [messageId, message?.cycle, message?.attempt, actor, issued, title, CAUSE];
+  return outcomeOf(context.pool, 'ingestion.cancel_message($1, $2, $3, $4, $5, $6, $7)', values);
+}
+
+/**
+ * Makes a waiting message due, and writes an audit entry if it was not. It does not overtake other messages of its group. `too_late` means
+ * that the message has ended. The next turn of its lane finds it.
+ */
+export async function runMessageNow(
+  messageId: string,
+  actor: string,
+  context: LaterContext,
+  issued?: number,
+): Promise<'due' | 'too_late' | 'unknown'> {
+  const message = await readAndRecord(messageId, context);
+  const values = [
+    messageId,
+    message?.cycle,
+    message?.attempt,
+    actor,
+    issued,
+    message && context.lanes.of(message.kind),
+  ];
+  return outcomeOf(context.pool, 'ingestion.run_message_now($1, $2, $3, $4, $5, $6)', values);
+}
+
+/** Calls a function. Its texts are escaped if the encoding of the database lacks one of their characters. */
+async function outcomeOf<Outcome>(pool: Pool, call: string, values: unknown[]): Promise<Outcome> {
+  const escape = (given: unknown[]) => given.map((value) => (typeof value === 'string' ? escapeUnicode(value) : value));
+  const [row] = await writeOrEscape([values], escape, ([escaped]) =>
+    rowsOf<{ outcome: Outcome }>(pool, `select ${call} as outcome`, escaped),
+  );
+  return row?.outcome as Outcome;
+}
+
+/**
+ * The row of a waiting message is about to forget its last attempt, whose consumer may have crashed before it wrote the record. In the line,
+ * the lease lasts until the record is written.
+ */
+async function readAndRecord(messageId: string, context: LaterContext) {
+  const message = (await readMessages(context.pool, [messageId])).get(messageId);
+  if (message?.state === 'waiting' && !message.placement) await recordLastAttempts([message], context);
+  return message;
+}
+
+/** Resolves with the IDs of those of the messages that are canceled. */
+export async function findCanceled(pool: Pool, messageIds: readonly string[]): Promise<Set<string | undefined>> {
+  const rows = await rowsOf<{ message_id: string }>(pool, {
+    name: 'find_canceled',
+    text: `select message_id from unnest($1::uuid[]) as i (id)
+            cross join lateral (select message_id, reason from ingestion.messages where message_id = i.id limit 1) m where reason = 'canceled'`,
+    values: [messageIds],
+  });
+  return new Set(rows.map((row) => row.message_id));
+}
+
+/**
+ * Puts a message into the line in place of a canceled one with the same ID. Resolves with false if it was `issued` before the command that
+ * canceled it, or if another process has replaced it.
+ */
+export function replaceCanceled(
+  pool: Pool,
+  { messageId, kind, body, traceparent }: Message,
+  issued: number,
+  { lane, group, at }: Placement,
+): Promise<boolean> {
+  const values = [
+    messageId,
+    issued,
+    kind,
+    body(),
+    traceparent,
+    ...(lane === NO_LANE ? [null, null] : [lane, group]),
+    at,
+  ];
+  return outcomeOf(pool, 'ingestion.replace_canceled($1, $2, $3, $4, $5, $6, $7, $8)', values);
+}

@@ -1,0 +1,90 @@
+import { randomUUID } from 'node:crypto';
+import { type Attempt, newMessage, type Outcome } from '../../../messages/message.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
+import { insertAllWaiting, readMessages } from '../messages/messages.ts';
+import { settle } from '../messages/settle.ts';
+import { lookAgain } from './pending.ts';
+import { type GrantedLease, takeTurn, type TurnRequest } from './poll.ts';
+
+/** No test waits for this long. Tests move the stored times instead. */
+export const HOUR = 3_600_000;
+
+const error = { kind: 'transient', message: 'why' } as const;
+const OUTCOMES = {
+  retry: { state: 'waiting', delay: HOUR, error },
+  dead: { state: 'dead', reason: 'attempts_exhausted', error, title: undefined },
+} satisfies Record<string, Outcome>;
+
+/** Scripts the line of a lane. Messages have names such as `a1`, whose letter is their group. Those that begin with `_` have none. */
+export function scriptLine(pool: Pool, lane: string, ids = new Map<string, string>()) {
+  const idOf = (name: string) => ids.get(name) ?? ids.set(name, randomUUID()).get(name) ?? '';
+  const nameOf = ({ messageId }: GrantedLease) => [...ids].find(([, id]) => id === messageId)?.[0] ?? messageId;
+  const leases = new Map<string, GrantedLease>();
+  const leaseOf = (name: string) =>
+    leases.get(name) ?? { messageId: idOf(name), number: 0, redelivered: false, lapses: 0 };
+  const change = (name: string, set: string) =>
+    pool.query(`update ingestion.messages set ${set} where message_id = $1`, [idOf(name)]);
+
+  /** Resolves with the names of the messages that got a lease. */
+  async function turn(request: Partial<TurnRequest> = {}): Promise<string[]> {
+    const { granted } = await takeTurn(pool, { lane, room: 100, leaseTime: HOUR, ...request });
+    for (const lease of granted) leases.set(nameOf(lease), lease);
+    return granted.map(nameOf).sort();
+  }
+
+  async function end(name: string, how: 'stored' | keyof typeof OUTCOMES): Promise<void> {
+    if (how === 'stored') {
+      await change(name, `state = 'stored', due_at = null`);
+      return;
+    }
+    const [message] = (await readMessages(pool, [idOf(name)])).values();
+    await settle(pool, [{ message, outcome: OUTCOMES[how], endedAt: new Date(), durationMs: 1 } as Attempt]);
+  }
+
+  return {
+    ids,
+    idOf,
+    leaseOf,
+    turn,
+    accept: (names: string[], { at, kind = lane }: { at?: Date; kind?: string } = {}) =>
+      insertAllWaiting(
+        pool,
+        names.map((name) => {
+          const messageId = idOf(name);
+          const body = Buffer.from(JSON.stringify({ message_id: messageId, type: kind, data: { name } }));
+          const placement = { lane, group: name.charAt(0).replace('_', ''), at };
+          return newMessage({ messageId, kind, source: 'test', traceparent: undefined, body: () => body, placement });
+        }),
+      ),
+    /** Ends the attempt of a message, and releases its lease in a turn. */
+    async finish(name: string, how: Parameters<typeof end>[1] = 'stored', request: Partial<TurnRequest> = {}) {
+      await end(name, how);
+      return turn({ release: [leaseOf(name)], ...request });
+    },
+    /** Changes a message as an operator does. */
+    async operate(name: string, set: string): Promise<void> {
+      await change(name, set);
+      await lookAgain(pool, [idOf(name)]);
+    },
+    /** Lets time pass for this lane, by moving its stored times into the past. */
+    async pass(milliseconds: number): Promise<void> {
+      await rowsOf(
+        pool,
+        `with elapsed as (select $2 * interval '1 ms'),
+              m as (update ingestion.messages set due_at = due_at - (table elapsed) where lane = $1),
+              a as (update ingestion.arrivals set at = at - (table elapsed) where lane = $1),
+              e as (update ingestion.line set until = until - (table elapsed) where lane = $1),
+              g as (update ingestion.groups set ready_at = ready_at - (table elapsed), held_until = held_until - (table elapsed),
+                           rate_used_until = rate_used_until - (table elapsed) where lane = $1)
+         update ingestion.lanes set rate_used_until = rate_used_until - (table elapsed) where name = $1`,
+        [lane, milliseconds],
+      );
+    },
+    /** Resolves with the number of rows that the line still has for this lane. */
+    async rows(): Promise<number> {
+      const text = `select lane from ingestion.line where lane = $1 union all select lane from ingestion.groups where lane = $1
+                    union all select lane from ingestion.arrivals where lane = $1`;
+      return (await rowsOf(pool, text, [lane])).length;
+    },
+  };
+}

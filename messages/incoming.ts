@@ -1,0 +1,191 @@
+// Turns what another program has sent into a message that the destination can store, whatever its bytes are.
+import { randomUUID } from 'node:crypto';
+import {
+  BodyError,
+  DEEPEST_NESTING,
+  fieldsOf,
+  MAX_BODY_BYTES,
+  isDeeperThan,
+  MAX_KEPT_BYTES,
+  MAX_PAYLOAD_BYTES,
+  timeOrderedId,
+} from './body.ts';
+import { contentOf, titleOf } from './content.ts';
+import { LONGEST_STACK, storableError, storableText, textOf } from './failure.ts';
+import { maskFailure, maskOfBody } from './hide.ts';
+import { ignoredTypeOf } from './ignored.ts';
+import { exactNumber, parseJson, writeJson } from './json.ts';
+import { type AnyKind, namesOf } from './kind.ts';
+import type { Lanes } from './lanes.ts';
+import { timeOf } from './later.ts';
+import { placementOf, usesLine } from './placement.ts';
+import { type Arrived, type Dead, newMessage } from './message.ts';
+import { idOfReceived, writeEnvelope } from './outgoing.ts';
+import type { Metadata, Received } from './received.ts';
+import { keptTitleOfBody } from './title.ts';
+
+/** `json` is embedded in the envelope as it is, so it must come from `decodeJson`. */
+export type Payload = { json: string; data: unknown } | { data: unknown } | { error: string };
+
+/** A webhook, or a delivery from the queue of another program. */
+export interface Incoming {
+  kind: AnyKind;
+  /** Its name in the books, with at most `MAX_SYSTEM_LENGTH` characters. */
+  source: string;
+  /** Messages of a kind with the same key are one message. Without a key or an ID, each one is new. */
+  key?: string | undefined;
+  /** A UUID that replaces the one derived from the key. */
+  id?: string | undefined;
+  payload: Payload;
+  /** The payload as it arrived. It is stored if it could not be decoded, and with `keepsBytes`. */
+  bytes: Buffer;
+  keepsBytes?: boolean | undefined;
+  metadata: Metadata;
+  traceparent?: string | undefined;
+  /** The process that received it before may have crashed between its commit and its ticket. */
+  redelivered?: boolean | undefined;
+  /** Stores it as a dead letter, without an attempt. */
+  dead?: (Omit<Dead, 'title'> & Partial<Dead>) | undefined;
+}
+
+/** A message that is ready to be stored. Storing the same arrival again, for example after an outage, does not double it. */
+export interface Arrival extends Arrived {
+  /** The IDs that its key had under the aliases of its kind. */
+  formerIds: readonly string[];
+  /** Its kind has no handler for its type, so it is only counted. */
+  isIgnored: boolean;
+  /** The name under which it is counted then. */
+  ignoredType: string | undefined;
+  redelivered: boolean;
+  dead: Dead | undefined;
+}
+
+/** It drops a byte order mark. */
+const utf8 = new TextDecoder('utf-8', { fatal: true });
+/** The envelope adds a level. */
+const DEEPEST_DATA = DEEPEST_NESTING - 1;
+const TOO_DEEP = `the payload is nested deeper than ${DEEPEST_DATA} levels`;
+const tooLarge = (bytes: number) => `the payload has ${bytes} bytes, the limit is ${MAX_PAYLOAD_BYTES}`;
+
+/** Numbers that JavaScript would round are strings in `data`. Never throws. */
+export function decodeJson(bytes: Buffer | string): { json: string; data: unknown } | { error: string } {
+  if (bytes.length > MAX_PAYLOAD_BYTES) return { error: tooLarge(bytes.length) };
+  try {
+    // UTF-8 cannot represent half of a surrogate pair, but an escape of JSON can.
+    const json =
+      typeof bytes === 'string'
+        ? bytes.replace(/\p{Surrogate}/gu, (half) => JSON.stringify(half).slice(1, -1))
+        : utf8.decode(bytes);
+    const data = parseJson(json);
+    return json.length > 2 * DEEPEST_DATA && isDeeperThan(data, DEEPEST_DATA) ? { error: TOO_DEEP } : { json, data };
+  } catch (error) {
+    return { error: `the payload is not JSON: ${textOf(error)}` };
+  }
+}
+
+/** Does not validate the data. A consumer does, so that an invalid message becomes a dead letter like any other. */
+export function arrivalOf(incoming: Incoming): Arrival {
+  const { kind, source, key, id, payload, metadata, traceparent, redelivered = false, dead } = incoming;
+  const [messageId = timeOrderedId(Date.now(), randomUUID()), ...formerIds] =
+    id !== undefined ? [id] : key === undefined ? [] : namesOf(kind).map((name) => idOfReceived(name, key));
+  const described = 'error' in payload ? { ...metadata, error: payload.error } : metadata;
+  // A message without a type becomes a dead letter, because it may be one that the kind wants.
+  const isIgnored = !dead && metadata.type !== undefined && kind.handles?.(described) === false;
+  const body = isIgnored ? undefined : bodyOf(messageId, incoming);
+  const isTooLarge = body !== undefined && body.length > MAX_KEPT_BYTES;
+  const death = dead ?? (isTooLarge ? deathBySize(incoming.bytes.length) : undefined);
+  // A title may need the schema of the kind, so a large payload gets its title from its first attempt.
+  const hasTitle = body !== undefined && body.length <= MAX_BODY_BYTES && !death && 'data' in payload;
+  return {
+    messageId,
+    kind: kind.name,
+    source,
+    traceparent,
+    body: () => body,
+    keptTitle: hasTitle ? keptTitleOfBody(kind, { data: payload.data, received: metadata }) : undefined,
+    formerIds,
+    isIgnored,
+    ignoredType: isIgnored ? ignoredTypeOf(kind, { data: fieldsOf(payload).data, received: metadata }) : undefined,
+    redelivered,
+    dead: death && storableDeath(death, incoming),
+  };
+}
+
+/**
+ * Like `arrivalOf`, and places the message in the line if its kind asks for that. Only then is its data validated here. An invalid message
+ * gets no place, so it blocks nothing.
+ */
+export function placedArrivalOf(incoming: Incoming, lanes: Lanes): Arrival {
+  const { kind } = incoming;
+  const arrival = arrivalOf(incoming);
+  if (arrival.isIgnored || arrival.dead || !(kind.later !== undefined || usesLine(kind, lanes))) return arrival;
+  const content = contentOf(newMessage(arrival), new Map([[kind.name, kind]]));
+  if (!('message' in content)) return arrival;
+  try {
+    return { ...arrival, placement: placementOf(content, lanes, timeByKind(kind, content.message)) };
+  } catch (error) {
+    const message = `the function later has failed: ${textOf(error)}`;
+    const death = { reason: 'invalid_message', error: { kind: 'invalid_message', message } } as const;
+    return { ...arrival, dead: storableDeath(death, incoming) };
+  }
+}
+
+function timeByKind(kind: AnyKind, message: unknown): Date | undefined {
+  const when: unknown = kind.later?.(message);
+  if (when === undefined || when === null) return undefined;
+  const time = timeOf(fieldsOf(when));
+  // A misspelled field must not run the message at once.
+  if (!time) throw new BodyError('it must return { delay } or { at } with a value, or undefined for at once');
+  return time;
+}
+
+function deathBySize(bytes: number): Omit<Dead, 'title'> {
+  return { reason: 'invalid_message', error: { kind: 'invalid_message', message: tooLarge(bytes) } };
+}
+
+function bodyOf(id: string, incoming: Incoming): Buffer {
+  const { kind, source, payload, bytes, keepsBytes, metadata } = incoming;
+  const { json, error } = jsonOf(payload);
+  const isKept = keepsBytes === true || error !== undefined;
+  const received: Received = isKept ? { ...metadata, bytes: bytes.toString('base64'), error } : metadata;
+  return Buffer.from(writeEnvelope({ kind: kind.name, id, source, json, received }));
+}
+
+function jsonOf(payload: Payload): { json?: string; error?: string } {
+  if ('error' in payload) return { error: storableText(payload.error) };
+  if ('json' in payload) return payload;
+  if (payload.data === undefined) return {};
+  try {
+    const json = writeJson(payload.data, exactNumber);
+    if (json.length > MAX_PAYLOAD_BYTES) return { error: tooLarge(json.length) };
+    return isDeeperThan(payload.data, DEEPEST_DATA) ? { error: TOO_DEEP } : { json };
+  } catch (error) {
+    return { error: `the decoded payload cannot be stored as JSON: ${textOf(error)}` };
+  }
+}
+
+function storableDeath({ reason, error: given, title }: NonNullable<Incoming['dead']>, incoming: Incoming): Dead {
+  const { kind, payload, metadata } = incoming;
+  const body = { data: 'data' in payload ? payload.data : undefined, received: metadata };
+  const error = kind.hide ? maskFailure(given, maskOfBody(kind.hide, body)) : given;
+  const titled = title === undefined ? kind : { ...kind, title: () => title };
+  return {
+    reason,
+    error: {
+      kind: error.kind,
+      message: storableError(error.message) || 'an error without a message',
+      ...(error.stack !== undefined && { stack: storableError(error.stack, LONGEST_STACK) }),
+    },
+    title: titleOf(kind.name, body, new Map([[kind.name, titled]])),
+  };
+}
+
+/**
+ * The digits of an integer that serves as a key. Undefined for other numbers, and for those that may have been rounded, which would merge
+ * distinct messages. An integer above 2^53 is exact if the payload contains its digits.
+ */
+export function digitsOf(number: number, payload: Buffer): string | undefined {
+  if (!Number.isInteger(number)) return undefined;
+  const digits = String(BigInt(number));
+  return Number.isSafeInteger(number) || payload.includes(digits) ? digits : undefined;
+}

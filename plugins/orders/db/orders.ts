@@ -1,0 +1,218 @@
+import { LAST_ID, type Pool, rowsOf } from '../../../db/pool.ts';
+
+/** Amounts are decimal strings. `createdAt` is ISO 8601 with microseconds. */
+export interface OrderRow {
+  messageId: string;
+  cycle: number;
+  attempt: number;
+  system: string;
+  sourceId: string;
+  product: string;
+  price: string;
+  securityCheck: boolean;
+  createdAt: string;
+  storedAt: Date;
+}
+
+const ORDER_COLUMNS = `o.message_id as "messageId", m.cycle, m.attempt, o.system, o.source_id::text as "sourceId", o.product,
+                 o.price::text, o.security_check as "securityCheck", m.changed_at as "storedAt",
+                 to_char(o.created_at at time zone 'utc', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') as "createdAt"`;
+
+const NEWEST_FIRST = 'order by o.created_at desc, o.message_id desc';
+/** Selects the orders that follow the one with this ID when sorted newest first, or all orders if the parameter is null. */
+const isAfter = (parameter: string) =>
+  `(o.created_at, o.message_id) < (select coalesce(a.created_at, 'infinity'), coalesce(a.message_id, '${LAST_ID}')
+                                     from (select) one left join public.orders a on a.message_id = ${parameter})`;
+
+export const readNewestOrders = (pool: Pool, limit: number, after?: string): Promise<OrderRow[]> =>
+  rowsOf(pool, {
+    name: 'read_newest_orders',
+    text: `
+      select ${ORDER_COLUMNS} from public.orders o join ingestion.messages m using (message_id)
+       where ${isAfter('$1::uuid')} ${NEWEST_FIRST} limit $2`,
+    values: [after, limit],
+  });
+
+/** Newest first. Without `source`, searches all sources. */
+export const readOrdersBySourceId = (
+  pool: Pool,
+  sourceId: number,
+  source: string | undefined,
+  limit: number,
+  after?: string,
+): Promise<OrderRow[]> =>
+  rowsOf(pool, {
+    name: 'read_orders_by_source_id',
+    text: `
+      with found as materialized (select * from public.orders o where o.source_id = $1 and ($2::text is null or o.system = $2))
+      select ${ORDER_COLUMNS} from found o join ingestion.messages m using (message_id)
+       where ${isAfter('$3::uuid')} ${NEWEST_FIRST} limit $4`,
+    values: [sourceId, source ?? null, after, limit],
+  });
+
+export async function readOrder(pool: Pool, messageId: string): Promise<OrderRow | undefined> {
+  const text = `select ${ORDER_COLUMNS} from public.orders o join ingestion.messages m using (message_id) where o.message_id = $1`;
+  return (await rowsOf<OrderRow>(pool, { name: 'read_order', text, values: [messageId] }))[0];
+}
+
+/**
+ * Orders found by product, newest first. There is no index on the product of an order, because it would more than double the cost of
+ * storing one. A search therefore scans the newest orders and then adds the last orders of each matching product.
+ */
+export interface FoundOrders {
+  orders: OrderRow[];
+  /** Number of products whose last orders were read. Undefined if the newest orders filled the page. */
+  products: number | undefined;
+  leftOut: LeftOut[];
+}
+/** Orders that the result may lack. other_products: more products match than the search reads. */
+export type LeftOut = 'older_orders' | 'other_products';
+
+/** Number of newest orders to scan. Comparing words takes longer than comparing names. */
+const LOOKED_AT_FOR_WORDS = 500;
+const LOOKED_AT_FOR_NAME = 5_000;
+/** Largest number of products whose last orders are read. */
+const MOST_PRODUCTS = 200;
+/** Number of last orders that `product_sales` keeps for each product. */
+const ORDERS_OF_A_PRODUCT = 10;
+
+export async function findOrders(pool: Pool, search: string, limit: number, after?: string): Promise<FoundOrders> {
+  const { matches, value } = await matchOf(pool, search);
+  const newest = { condition: matches('o.product', '$1'), value, lookedAt: LOOKED_AT_FOR_WORDS };
+  return lookUp(pool, newest, () => findProducts(pool, search, MOST_PRODUCTS + 1), limit, after);
+}
+
+export async function readOrdersOfProduct(
+  pool: Pool,
+  key: string,
+  limit: number,
+  after?: string,
+): Promise<FoundOrders> {
+  const product = await readProduct(pool, key);
+  if (product === undefined) return { orders: [], products: undefined, leftOut: [] };
+  const newest = { condition: 'o.product = $1', value: product.product, lookedAt: LOOKED_AT_FOR_NAME };
+  const found = await lookUp(pool, newest, () => Promise.resolve([product]), limit, after);
+  return { ...found, products: undefined };
+}
+
+/** If the newest orders do not fill the page and there are older ones, adds the last orders of the products of `readProducts`. */
+async function lookUp(
+  pool: Pool,
+  { condition, value, lookedAt }: { condition: string; value: string; lookedAt: number },
+  readProducts: () => Promise<ProductSales[]>,
+  limit: number,
+  after: string | undefined,
+): Promise<FoundOrders> {
+  const [end] = await rowsOf<{ id: string }>(
+    pool,
+    `select o.message_id as id from public.orders o where ${isAfter('$1::uuid')} ${NEWEST_FIRST} offset ${lookedAt - 1} limit 1`,
+    [after],
+  );
+  const newest = await rowsOf<OrderRow>(
+    pool,
+    `with newest as materialized (select * from public.orders o where ${isAfter('$2::uuid')} ${NEWEST_FIRST} limit $3)
+     select ${ORDER_COLUMNS} from newest o join ingestion.messages m using (message_id) where ${condition} ${NEWEST_FIRST} limit $4`,
+    [value, after, lookedAt, limit],
+  );
+  if (newest.length === limit || end === undefined) return { orders: newest, products: undefined, leftOut: [] };
+
+  const found = await readProducts();
+  const products = found.slice(0, MOST_PRODUCTS);
+  const last = await rowsOf<OrderRow>(pool, {
+    name: 'read_last_orders_of_products',
+    text: `
+      with ids as materialized (select distinct unnest(last_orders) as message_id from public.product_sales where key = any ($1::uuid[]))
+      select ${ORDER_COLUMNS} from ids join public.orders o using (message_id) join ingestion.messages m using (message_id)
+       where ${isAfter('$2::uuid')} ${NEWEST_FIRST} limit $3`,
+    values: [products.map(({ key }) => key), end.id, limit - newest.length],
+  });
+  const orders = [...newest, ...last];
+  /** True if the result contains all orders of the product. */
+  const isWhole = ({ product, orders: counted }: ProductSales) =>
+    counted <= ORDERS_OF_A_PRODUCT || orders.filter((order) => order.product === product).length >= counted;
+  const leftOut: LeftOut[] = [];
+  if (!products.every(isWhole)) leftOut.push('older_orders');
+  if (products.length < found.length) leftOut.push('other_products');
+  return { orders, products: products.length, leftOut };
+}
+
+/** Amounts are decimal strings. */
+export interface ProductSales {
+  key: string;
+  product: string;
+  orders: number;
+  revenue: string;
+  lastPrice: string;
+  lastStoredAt: Date;
+}
+
+type ProductPlace = Pick<ProductSales, 'orders' | 'key'>;
+const FIRST: ProductPlace = { orders: Number.MAX_SAFE_INTEGER, key: LAST_ID };
+
+const PRODUCT_COLUMNS = `p.key, p.product, s.orders::float8 as orders, s.revenue::text, s.last_price::text as "lastPrice",
+                 s.last_stored_at as "lastStoredAt"`;
+/** Selects products after the position in parameters 1 and 2. */
+const IS_SOLD_AFTER = '(s.orders, s.key) < ($1, $2::uuid) and s.orders > 0';
+const BEST_SOLD_FIRST = 'order by s.orders desc, s.key desc';
+
+export const readBestSold = (pool: Pool, limit: number, after: ProductPlace = FIRST): Promise<ProductSales[]> =>
+  rowsOf(pool, {
+    name: 'read_best_sold',
+    text: `
+      select ${PRODUCT_COLUMNS} from public.product_sales s join public.products p using (key)
+       where ${IS_SOLD_AFTER} ${BEST_SOLD_FIRST} limit $3`,
+    values: [after.orders, after.key, limit],
+  });
+
+async function readProduct(pool: Pool, key: string): Promise<ProductSales | undefined> {
+  const text = `select ${PRODUCT_COLUMNS} from public.product_sales s join public.products p using (key) where s.key = $1::uuid`;
+  return (await rowsOf<ProductSales>(pool, { name: 'read_product', text, values: [key] }))[0];
+}
+
+/** Reads an index of all products, so it takes longer the more products there are. */
+export const countProducts = async (pool: Pool): Promise<number> =>
+  (await rowsOf<{ n: number }>(pool, 'select count(*)::float8 as n from public.products'))[0]?.n ?? 0;
+
+/**
+ * Finds products by the beginnings of words in their names, best sold first. Every word in `search` has to match. If `search`
+ * contains neither letters nor digits, it is compared with the beginning of the name. Frequent words are usually found among the
+ * 500 best sold products, others by the index.
+ */
+export async function findProducts(
+  pool: Pool,
+  search: string,
+  limit: number,
+  after: ProductPlace = FIRST,
+): Promise<ProductSales[]> {
+  const { matches, value } = await matchOf(pool, search);
+  const isMatch = matches('p.product', '$4');
+  const values = [after.orders, after.key, limit, value];
+  const amongBest = await rowsOf<ProductSales>(
+    pool,
+    `with best as materialized (select * from public.product_sales s where ${IS_SOLD_AFTER} ${BEST_SOLD_FIRST} limit 500)
+     select ${PRODUCT_COLUMNS} from best s join public.products p using (key) where ${isMatch} ${BEST_SOLD_FIRST} limit $3`,
+    values,
+  );
+  if (amongBest.length === limit) return amongBest;
+  return rowsOf(
+    pool,
+    `with matching as materialized (select key, product from public.products p where ${isMatch})
+     select ${PRODUCT_COLUMNS} from matching p join public.product_sales s using (key)
+      where ${IS_SOLD_AFTER} ${BEST_SOLD_FIRST} limit $3`,
+    values,
+  );
+}
+
+/** Returns a condition that the indexes of `products` support. */
+async function matchOf(pool: Pool, search: string) {
+  const text = 'select ingestion.words_query($1)::text as query, lower(left($1, 256)) as prefix';
+  const [found] = await rowsOf<{ query: string | null; prefix: string }>(pool, text, [search]);
+  const { query = null, prefix = '' } = found ?? {};
+  return {
+    matches: (column: string, parameter: string): string =>
+      query === null
+        ? `lower(left(${column}, 256)) like ${parameter}`
+        : `array_to_tsvector(ingestion.words_of(${column})) @@ ${parameter}::tsquery`,
+    value: query ?? `${prefix.replaceAll(/[\\%_]/g, '\\$&')}%`,
+  };
+}

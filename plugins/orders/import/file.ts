@@ -1,0 +1,80 @@
+import { createHash } from 'node:crypto';
+import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { CodedError } from '../../../runtime/logger.ts';
+
+/** A file that has arrived completely and can be read several times. */
+export interface StoredFile {
+  bytes: number;
+  /** The first 64 KiB. */
+  head: Buffer;
+  read: () => AsyncIterable<Buffer>;
+}
+
+/** A query parameter that the client has to add, and its possible values. */
+export interface Question {
+  parameter: string;
+  choices: string[];
+}
+
+/** The file as a whole cannot be imported. Nothing of it is in the database. */
+export class UnreadableFileError extends CodedError {
+  readonly questions: Question[];
+  constructor(message: string, questions: Question[] = [], options?: ErrorOptions) {
+    super('IMPORT_UNREADABLE', message, options);
+    this.questions = questions;
+  }
+}
+
+const HEAD_BYTES = 64 * 1024;
+const PIECE_BYTES = 256 * 1024;
+
+/**
+ * Writes an upload to a temporary file. The file is already unlinked, so the operating system deletes it when it is closed, even if
+ * the process is killed. Rejects with the error of `source` if the upload is interrupted. `arrived` can refuse bytes by throwing.
+ */
+export async function receive(
+  source: AsyncIterable<Buffer>,
+  arrived: (bytes: number) => void,
+): Promise<StoredFile & { sha256: string; close: () => Promise<void> }> {
+  const handle = await openNameless();
+  const hash = createHash('sha256');
+  let bytes = 0;
+  try {
+    for await (const chunk of source) {
+      arrived(chunk.length);
+      hash.update(chunk);
+      await writeAll(handle, chunk);
+      bytes += chunk.length;
+    }
+    const head = Buffer.alloc(Math.min(bytes, HEAD_BYTES));
+    await handle.read(head, 0, head.length, 0);
+    return { bytes, head, sha256: hash.digest('hex'), read: () => readAll(handle), close: () => handle.close() };
+  } catch (error) {
+    await handle.close();
+    throw error;
+  }
+}
+
+async function openNameless(): Promise<FileHandle> {
+  const folder = await mkdtemp(join(tmpdir(), 'order-import-'));
+  try {
+    return await open(join(folder, 'upload'), 'w+', 0o600);
+  } finally {
+    await rm(folder, { recursive: true });
+  }
+}
+
+async function* readAll(handle: FileHandle): AsyncGenerator<Buffer> {
+  for (let at = 0; ;) {
+    const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(PIECE_BYTES), 0, PIECE_BYTES, at);
+    if (bytesRead === 0) return;
+    yield buffer.subarray(0, bytesRead);
+    at += bytesRead;
+  }
+}
+
+async function writeAll(handle: FileHandle, chunk: Buffer): Promise<void> {
+  for (let done = 0; done < chunk.length; done += (await handle.write(chunk, done)).bytesWritten);
+}

@@ -1,0 +1,240 @@
+import { STATUS_CODES } from 'node:http';
+import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
+import type { FastifyRequest } from 'fastify';
+import Type, { type Static } from 'typebox';
+import {
+  ApiError,
+  compileValidator,
+  errorAnswers,
+  invalidRequest,
+  refuseCompressed,
+} from '../../../apis/http/errors.ts';
+import type { HttpServer } from '../../../apis/http/http-server.ts';
+import type { SourceServices } from '../../../apis/source/source.ts';
+import { describeUnderstood, DryRun, ImportProgress, ImportResult, ImportState, RefusedFile } from './answers.ts';
+import { encodingNamed } from './encoding.ts';
+import { UnreadableFileError } from './file.ts';
+import type { ImportRequest, Imports } from './import.ts';
+import { LISTED_REJECTIONS } from './store.ts';
+import type { Understood, UnderstandingWishes } from './understand.ts';
+
+const description = `
+The body is the file itself: CSV, TSV, JSON, NDJSON or an Excel workbook (.xlsx). It can have any size, unless \`UPLOAD_SPACE\` is set.
+
+    curl -X POST --data-binary @orders.csv -H 'content-type: text/csv' \\
+      'http://127.0.0.1:8001/v0/orders/import?product=Description&price=UnitPrice'
+
+* **The whole file is read before anything is stored.** Encoding, delimiter, header line, decimal mark and date order are found
+  automatically, and the answer names them in \`understood\`. If two readings are possible, or hardly any row can be read, nothing is
+  imported, and the answer says which query parameter to add. With \`dry_run=true\` nothing is stored in any case.
+* Rows are committed 5,000 at a time, and **committed rows stay**. Once the file has arrived, the import no longer needs its client.
+* Rows that the destination would refuse are rejected with their line and reason, and so are totals; the others are imported. The first
+  ${LISTED_REJECTIONS} rejected rows are listed.
+* To send a file again safely, add a header \`Idempotency-Key\`: the import continues where it was interrupted, or gives the same answer again.
+  Or name the columns that identify a row with \`key\`: rows that were imported before are not inserted again.
+* Times without a zone are UTC. JSON numbers may have up to 15 digits; write longer ones as strings.`;
+
+const columnName = (text: string) => Type.Optional(Type.String({ minLength: 1, maxLength: 200, description: text }));
+
+const Query = Type.Object(
+  {
+    product: columnName('Column with the product. Without it: `product`, or its usual name in another language.'),
+    price: columnName('Column with the price. Without it: `price`, or its usual name in another language.'),
+    security_check: columnName('Column with the security check, true or false. Without it, every row passes.'),
+    created_at: columnName('Column with the date and time of the order. Without it: the time of the import.'),
+    key: columnName('Columns that identify a row, separated by commas, such as `order_no`.'),
+    delimiter: Type.Optional(Type.Enum([',', ';', '|', 'tab'], { description: 'What separates columns.' })),
+    quotes: Type.Optional(
+      Type.Enum(['double', 'none'], {
+        description: 'double: quotes surround values. none: they are part of the text.',
+      }),
+    ),
+    encoding: Type.Optional(
+      Type.String({ maxLength: 40, description: 'Such as `utf-8`, `windows-1252` or `shift_jis`.' }),
+    ),
+    header: Type.Optional(
+      Type.String({
+        pattern: '^([1-9][0-9]{0,3}|none)$',
+        description: 'Line of the column names, or `none`. Columns can also be named by position: `#1`.',
+      }),
+    ),
+    decimal: Type.Optional(Type.Enum(['point', 'comma'], { description: 'How to read a price such as `1.234`.' })),
+    dates: Type.Optional(Type.Enum(['dmy', 'mdy'], { description: 'How to read a date such as `01/02/2024`.' })),
+    total_rows: Type.Optional(
+      Type.Enum(['reject', 'import'], { description: 'What to do with totals. Without it: `reject`.' }),
+    ),
+    dry_run: Type.Optional(Type.Boolean({ description: 'Show what would be imported, and store nothing.' })),
+    wait: Type.Optional(
+      Type.Boolean({
+        description:
+          'false: answer 202 once the file is understood. GET /v0/orders/import/{import_id} shows the progress.',
+      }),
+    ),
+  },
+  { additionalProperties: false },
+);
+
+const file = (example: string) => ({ schema: Type.String({ format: 'binary', examples: [example] }) });
+
+const schema = {
+  tags: ['orders'],
+  summary: 'Import a file of orders',
+  description,
+  querystring: Query,
+  headers: Type.Object({
+    'idempotency-key': Type.Optional(
+      Type.String({
+        minLength: 1,
+        maxLength: 255,
+        description: 'A new text for each import, and the same one to send it again.',
+      }),
+    ),
+  }),
+  body: {
+    content: {
+      'text/csv': file('product,price\nTea,2.55\n'),
+      'text/tab-separated-values': file('product\tprice\nTea\t2.55\n'),
+      'application/x-ndjson': file('{"product":"Tea","price":"2.55"}\n'),
+      'application/json': file('[{"product":"Tea","price":"2.55"}]'),
+      'application/vnd.openxmlformats-officedocument.spreadsheetml.sheet': {
+        schema: Type.String({ format: 'binary' }),
+      },
+    },
+  },
+  response: {
+    200: DryRun,
+    201: ImportResult,
+    202: Type.Object(ImportProgress.properties, { description: 'With wait=false: the import has started.' }),
+    400: RefusedFile,
+    ...errorAnswers({
+      408: 'The upload paused for too long.',
+      409: 'The Idempotency-Key belongs to another file, or to other parameters.',
+      413: 'The file is larger than UPLOAD_SPACE.',
+      415: 'The content type is not that of a table, or the body is compressed.',
+      503: 'There is no space for the file, the database became unavailable, or the process is stopping. The message says up to which line rows are in.',
+    }),
+  },
+};
+
+/** `POST /v0/orders/import`: a file of orders. */
+export function registerImportOrders(
+  app: HttpServer,
+  { imports, database }: Pick<SourceServices, 'database'> & { imports: Imports },
+): void {
+  app.register((plugin, _options, done) => {
+    const scope = plugin.withTypeProvider<TypeBoxTypeProvider>();
+    // The body arrives as a stream for every content type.
+    scope.removeAllContentTypeParsers();
+    scope.addContentTypeParser('*', (_request, payload, parsed) => parsed(null, payload));
+    const options = {
+      config: { bodyPause: 10 * 60_000 }, // for slow uploads
+      // The schema of the body only documents it.
+      validatorCompiler: (part: Parameters<typeof compileValidator>[0]) =>
+        part.httpPart === 'body' ? () => true : compileValidator(part),
+      schema,
+    };
+    scope.post('/v0/orders/import', options, async (request, reply) => {
+      const { query } = request;
+      const size = request.headers['content-length'];
+      let sofar: Understood | undefined;
+      const asked: ImportRequest = {
+        // Leaving the body early must not close the connection, which still has to carry the answer.
+        source: request.raw.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>,
+        wishes: wishesOf(query, announcedBy(request)),
+        importTotals: query.total_rows === 'import',
+        bytesTotal: size === undefined ? null : Number(size),
+        idempotencyKey: request.headers['idempotency-key'],
+        describe: (understood) => (sofar = understood),
+      };
+      database.requirePrepared();
+      try {
+        if (query.dry_run) return await reply.code(200).send(await imports.dryRun(asked));
+        const { importId, isReplayed, done } = await imports.start(asked);
+        if (isReplayed) reply.header('idempotency-replayed', 'true');
+        if (query.wait === false) {
+          const progress = await imports.find(importId);
+          if (progress) return await reply.code(202).send(progress);
+        }
+        return await reply.code(201).send(await done);
+      } catch (error) {
+        if (!(error instanceof UnreadableFileError)) throw error;
+        const message = `${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}.`;
+        return reply
+          .code(400)
+          .send({
+            statusCode: 400,
+            code: error.code,
+            error: STATUS_CODES[400] ?? '',
+            message,
+            questions: error.questions,
+            understood: sofar ? describeUnderstood(sofar) : null,
+          });
+      }
+    });
+    done();
+  });
+
+  const progressSchema = {
+    tags: ['orders'],
+    summary: 'Show the progress and the result of an import',
+    params: Type.Object({ import_id: Type.String({ format: 'uuid' }) }),
+    response: { 200: ImportState, ...errorAnswers({ 404: 'There is no such import, or it is too old.' }) },
+  };
+  app.get('/v0/orders/import/:import_id', { schema: progressSchema }, async (request) => {
+    database.requirePrepared();
+    const found = await imports.find(request.params.import_id);
+    if (found) return found;
+    throw new ApiError(404, 'NOT_FOUND', `There is no import ${request.params.import_id}, or it is too old.`);
+  });
+}
+
+function wishesOf(query: Static<typeof Query>, announced: UnderstandingWishes['announced']): UnderstandingWishes {
+  const { delimiter, quotes, header, decimal, dates, product, price, security_check, created_at, key } = query;
+  const encoding = query.encoding === undefined ? undefined : encodingNamed(query.encoding);
+  if (query.encoding !== undefined && encoding === undefined)
+    throw invalidRequest(
+      `Query parameter "encoding" is unknown: ${query.encoding}. Use for example utf-8 or windows-1252.`,
+    );
+  const wishes = {
+    encoding,
+    decimal,
+    dates,
+    announced,
+    delimiter: delimiter === 'tab' ? '\t' : delimiter,
+    quotes: quotes === undefined ? undefined : quotes === 'double',
+    header: header === undefined ? undefined : header === 'none' ? ('none' as const) : Number(header),
+  };
+  return { ...defined(wishes), columns: defined({ product, price, security_check, created_at, key }) };
+}
+
+/** Without the properties that are undefined. */
+const defined = <T extends object>(object: T) =>
+  Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as {
+    [K in keyof T]?: NonNullable<T[K]>;
+  };
+
+/** Content types that a table may have. Those of `curl --data-binary` and of unknown files say nothing. */
+const TABLES =
+  /^(?:|text\/.*|application\/(?:csv|json|(?:x-)?ndjson|jsonl(?:ines)?|x-jsonlines|octet-stream|x-www-form-urlencoded|binary|vnd\.ms-excel.*|vnd\.openxmlformats.*|zip|gzip|x-gzip|pdf|xml))$/;
+
+/** Reads the encoding and the format of the file from the headers. Throws an `ApiError` (415) if it cannot be a table. */
+function announcedBy({ headers }: FastifyRequest): UnderstandingWishes['announced'] {
+  const [given = '', ...parameters] = (headers['content-type'] ?? '').toLowerCase().split(';');
+  const type = given.trim();
+  const refuse = (message: string) => new ApiError(415, 'UNSUPPORTED_MEDIA_TYPE', message);
+  if (type.startsWith('multipart/'))
+    throw refuse('The body is a form. Send the file itself as the body: curl --data-binary @orders.csv (not -F).');
+  if (!TABLES.test(type)) {
+    throw refuse(
+      `Content type ${type.slice(0, 100)} is not that of a table. Send CSV, TSV, JSON, NDJSON or XLSX, for example as text/csv.`,
+    );
+  }
+  refuseCompressed(headers);
+  const charset = parameters.map((parameter) => /^\s*charset="?([^"\s]+)"?\s*$/.exec(parameter)?.[1]).find(Boolean);
+  const encoding = charset === undefined ? undefined : encodingNamed(charset);
+  return {
+    ...(encoding !== undefined && { charset: encoding }),
+    ...(type === 'text/tab-separated-values' && { format: 'tsv' as const }),
+    ...(/ndjson|jsonl/.test(type) && { format: 'ndjson' as const }),
+  };
+}

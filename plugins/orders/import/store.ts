@@ -1,0 +1,191 @@
+import { refusalOf } from '../../../db/errors.ts';
+import { isolateRefused, type Pool } from '../../../db/pool.ts';
+import { SourceUnavailableError } from '../../../tables/capture/server.ts';
+import {
+  findRepeated,
+  type ImportCounts,
+  type ImportRecord,
+  type KeyedOrder,
+  readImport,
+  saveImported,
+} from './records.ts';
+import { ROWS_PER_COMMIT } from '../source/table.ts';
+import { ApiError } from '../../../apis/http/errors.ts';
+import type { OrderMetrics } from '../source/metrics.ts';
+import type { DryRun } from './answers.ts';
+import { type CheckedOrder, createRowCheck } from './check.ts';
+import type { RejectedRow, Row } from './rows.ts';
+import { readRows, type Understood } from './understand.ts';
+
+/** Largest number of rejected rows in a response. */
+export const LISTED_REJECTIONS = 1_000;
+const PREVIEWED = 20;
+
+type RowCheckOptions = Parameters<typeof createRowCheck>[1];
+
+const changedReason = ({ key }: KeyedOrder): string =>
+  `${key?.text ?? 'the row'} was imported before with other content. If it is another row, add a column to the parameter key`;
+
+/**
+ * Stores the orders of a file. If `record` belongs to an interrupted import, it continues after the last committed row. Resolves with the counts of the
+ * whole import. Rejects with an `ApiError` that says how far it came if the database becomes unavailable or `isStopping` returns true.
+ */
+export async function storeOrders(
+  understood: Understood,
+  record: ImportRecord,
+  {
+    pool,
+    metrics,
+    isStopping,
+    moved,
+    ...options
+  }: {
+    pool: Pool;
+    metrics: OrderMetrics;
+    isStopping: () => boolean;
+    moved: (counts: ImportCounts) => void;
+  } & RowCheckOptions,
+): Promise<ImportCounts> {
+  const importId = record.import_id;
+  let counts: ImportCounts = record;
+  let batch: CheckedOrder[] = [];
+  /** Rejected rows that are not recorded yet, with their positions. */
+  let rejected: (RejectedRow & { row: number })[] = [];
+
+  /** Records everything up to a row, in one transaction with these orders. */
+  async function save(orders: readonly CheckedOrder[], { row, line }: { row: number; line: number }): Promise<void> {
+    while (counts.done_rows < row) {
+      const from = counts.done_rows;
+      const isNext = (one: { row: number }) => one.row > from && one.row <= row;
+      let after = counts;
+      const isSaved = await saveImported(pool, { importId, from }, orders.filter(isNext), (saved) => {
+        const changed = saved.changed.map((order) => ({ ...order, reason: changedReason(order) }));
+        const more = [...rejected.filter(isNext), ...changed].sort((one, other) => one.row - other.row);
+        after = {
+          done_rows: row,
+          last_line: line,
+          rows: counts.rows + saved.inserted,
+          already_imported: counts.already_imported + saved.alreadyImported,
+          rejected_count: counts.rejected_count + more.length,
+          rejected: [...counts.rejected, ...more.map(({ line, reason }) => ({ line, reason }))].slice(
+            0,
+            LISTED_REJECTIONS,
+          ),
+        };
+        return after;
+      });
+      if (isSaved) {
+        metrics.inserted.inc({ by: 'import' }, after.rows - counts.rows);
+        metrics.rejected.inc(after.rejected_count - counts.rejected_count);
+        counts = after;
+      } else {
+        // The client repeated the request, and another process has already committed these rows.
+        counts = (await readImport(pool, importId)) ?? counts;
+        if (counts.done_rows === from)
+          throw new ApiError(503, 'IMPORT_INTERRUPTED', 'The record of this import was deleted.');
+      }
+      moved(counts);
+    }
+    rejected = rejected.filter((one) => one.row > counts.done_rows);
+  }
+
+  /** Inserts orders. One that the database refuses is recorded as rejected. */
+  async function insert(orders: readonly CheckedOrder[]): Promise<void> {
+    const last = orders.at(-1);
+    if (last === undefined) return;
+    try {
+      await save(orders, last);
+    } catch (error) {
+      const reason = refusalOf(error);
+      if (orders.length > 1 || reason === undefined) throw error;
+      rejected.push({ row: last.row, line: last.line, reason: `the database refuses it: ${reason}` });
+      await save([], last);
+    }
+  }
+
+  async function commit(upTo: { row: number; line: number }): Promise<void> {
+    try {
+      await isolateRefused(batch, insert, refusalOf);
+      batch = [];
+      await save([], upTo);
+    } catch (error) {
+      throw error instanceof SourceUnavailableError ? interrupted(error.message) : error;
+    }
+    if (isStopping() && upTo.row < understood.rows) throw interrupted('the process is stopping');
+  }
+
+  const interrupted = (why: string) =>
+    new ApiError(
+      503,
+      'IMPORT_INTERRUPTED',
+      `The import was interrupted: ${why}. ${counts.rows} rows are in, up to line ${counts.last_line}. ` +
+        (record.idempotency_key === null
+          ? 'Send the rest of the file, with its header.'
+          : 'Send the same file with the same Idempotency-Key to continue.'),
+    );
+
+  const check = createRowCheck(understood, options);
+  let row = 0;
+  for await (const rows of readRows(understood)) {
+    for (const one of rows) {
+      row += 1;
+      const checked = check(one);
+      if (row <= record.done_rows) continue;
+      if ('reason' in checked) rejected.push({ ...checked, row });
+      else batch.push(checked);
+      if (batch.length === ROWS_PER_COMMIT || rejected.length === ROWS_PER_COMMIT)
+        await commit({ row, line: one.line });
+    }
+  }
+  await commit({ row, line: understood.lastLine });
+  return counts;
+}
+
+/** Checks all rows like `storeOrders`, but stores nothing. The result includes the first rows. */
+export async function tryOut(pool: Pool, understood: Understood, options: RowCheckOptions) {
+  const result = { rows: 0, rejected_count: 0, rejected: [] as RejectedRow[], already_imported: 0 };
+  const preview: DryRun['preview'] = [];
+  const keys = new Map<string, string>();
+  const check = createRowCheck(understood, options);
+  const reject = (row: RejectedRow) => {
+    result.rejected_count += 1;
+    if (result.rejected.length < LISTED_REJECTIONS) result.rejected.push(row);
+  };
+  const givenOf = (row: Row | RejectedRow) =>
+    Object.fromEntries(
+      Object.entries(understood.table.columns.positions).map(([role, index]) => [
+        role,
+        'cells' in row ? (row.cells[index] ?? null) : null,
+      ]),
+    );
+  for await (const rows of readRows(understood)) {
+    const orders: CheckedOrder[] = [];
+    for (const row of rows) {
+      const checked = check(row);
+      const isRejected = 'reason' in checked;
+      if (preview.length < PREVIEWED) {
+        const order = isRejected
+          ? null
+          : {
+              product: checked.product,
+              price: checked.price,
+              security_check: checked.securityCheck,
+              created_at: checked.createdAt ?? null,
+            };
+        preview.push({ line: row.line, given: givenOf(row), order, reason: isRejected ? checked.reason : null });
+      }
+      if (isRejected) reject(checked);
+      else orders.push(checked);
+    }
+    if (!orders[0]?.key) {
+      result.rows += orders.length;
+      continue;
+    }
+    // A file can also contain the same row twice.
+    const { fresh, alreadyImported, changed } = await findRepeated(pool, orders, keys);
+    result.rows += fresh.length;
+    result.already_imported += alreadyImported;
+    for (const order of changed) reject({ line: order.line, reason: changedReason(order) });
+  }
+  return { ...result, preview };
+}

@@ -1,0 +1,37 @@
+import { isRecord, written } from '../../../../../apis/pages/browser/desk/message-text.js';
+import { parseJson, writeJson } from '../../../../../apis/pages/browser/view/json.js';
+
+/** @import { LetterDetails } from '../../../../../apis/pages/browser/desk/components.js' */
+
+/** Whether letters of this type are orders, whose product and price have fields of their own. @param {Pick<LetterDetails, 'template'>} letter */
+export const isOrder = ({ template }) => isRecord(template?.order);
+
+/** Returns product and price as text; undefined if the draft is not a JSON object. @param {string} text */
+export function fieldsOf(text) {
+  const message = parseJson(text);
+  if (!isRecord(message)) return undefined;
+  const { product, price } = orderOf(message);
+  return { product: shown(product), price: shown(price) };
+}
+
+/** @param {string} text @param {'product' | 'price'} field @param {string} value */
+export function setField(text, field, value) {
+  const message = parseJson(text);
+  if (!isRecord(message)) return text;
+  return written({ ...message, order: { ...orderOf(message), [field]: value } });
+}
+
+/** @param {Record<string, unknown>} message */
+const orderOf = ({ order }) => (isRecord(order) ? order : {});
+
+/** @param {unknown} value */
+function shown(value) {
+  const json = value === undefined ? '' : writeJson(value);
+  return typeof value === 'string' && json.startsWith('"') ? value : json;
+}
+
+/** Returns the form field that an error message of the API is about. @param {string} said @returns {'product' | 'price' | 'json'} */
+export function fieldOfRefusal(said) {
+  if (/\bproduct\b/i.test(said)) return 'product';
+  return /\bprice\b/i.test(said) ? 'price' : 'json';
+}

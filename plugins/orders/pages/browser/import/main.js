@@ -1,0 +1,138 @@
+import { html, nothing } from 'lit-html';
+import { importTexts } from '../text/import-texts.js';
+import { byId, draw, foreignText, icon, panel } from '../../../../../apis/pages/browser/view/html.js';
+import { startPage } from '../../../../../apis/pages/browser/view/page.js';
+import { ask, whyItFailed } from '../../../../../apis/pages/browser/view/request.js';
+import { createCorrections, previewPanel } from './preview.js';
+import { upload } from './request.js';
+import { createRun } from './run.js';
+
+/** @import { Preview, Question, Understood } from './request.js' */
+
+const page = startPage(importTexts);
+const { text } = page.text;
+
+/** @type {File | undefined} */
+let file;
+/** Query parameters that correct how the file is read. @type {Record<string, string>} */
+let parameters = {};
+/** How the server read the file. @type {Understood | null} */
+let understood = null;
+/** Questions from the server that the user has to answer. @type {readonly Question[]} */
+let questions = [];
+/** @type {Preview | undefined} */
+let preview;
+let failure = '';
+/** The share of the file that is uploaded, while its preview is made. @type {number | undefined} */
+let uploaded;
+let looking = new AbortController();
+let system = '';
+
+const run = createRun(page);
+const corrections = createCorrections(page, (parameter, value) => {
+  const others = Object.entries(parameters).filter(([name]) => name !== parameter);
+  parameters = Object.fromEntries(value === '' ? others : [...others, [parameter, value]]);
+  void look();
+});
+
+/** Has the server read the file without importing it. */
+async function look() {
+  if (!file) return;
+  looking.abort();
+  looking = new AbortController();
+  const { signal } = looking;
+  [preview, questions, failure, uploaded] = [undefined, [], '', 0];
+  page.draw();
+  try {
+    const onProgress = (/** @type {number} */ share) => {
+      if (signal.aborted) return;
+      uploaded = share;
+      page.draw();
+    };
+    const { accepted, refused } = await upload(file, { ...parameters, dry_run: 'true' }, { signal, onProgress });
+    if (signal.aborted) return;
+    if (refused) ({ questions, message: failure, understood } = refused);
+    else ({ understood } = preview = /** @type {Preview} */ (accepted));
+  } catch (error) {
+    if (signal.aborted) return;
+    failure = whyItFailed(error, page.text);
+  }
+  uploaded = undefined;
+  page.draw();
+  page.announce(preview ? page.text.count('preview.rows', preview.rows) : failure);
+}
+
+/** @param {File | undefined} chosen */
+function choose(chosen) {
+  if (!chosen || run.isBusy()) return;
+  file = chosen;
+  [parameters, understood] = [{}, null];
+  run.reset();
+  void look();
+}
+
+const start = () => file && void run.start(file, parameters);
+
+/** @param {Event} event */
+function onChosen({ target }) {
+  const input = /** @type {HTMLInputElement} */ (target);
+  choose(input.files?.[0]);
+  // So that the same file can be chosen again after it was corrected.
+  input.value = '';
+}
+
+const filePanel = () =>
+  panel(
+    'file',
+    text('file.title'),
+    { isBusy: uploaded !== undefined, head: html`<p class="note">${system && text('file.into', { system })}</p>` },
+    html`
+      <div class="surface entry">
+        <div class="drop stack" id="drop">
+          ${file ? html`<p class="firm">${foreignText(file.name)}</p>` : nothing}
+          <p class="cluster">
+            <label class="button ${file ? '' : 'is-primary'}">
+              ${text(file ? 'file.another' : 'file.choose')}
+              <input class="unseen" type="file" id="chosen-file" @change=${onChosen} />
+            </label>
+            <span class="quiet drop-hint">${text('file.drop')}</span>
+          </p>
+          <p class="note">${text('file.formats')}</p>
+        </div>
+        ${
+          uploaded === undefined
+            ? nothing
+            : html`<label class="stack small">
+                ${text('file.reading', { file: file?.name ?? '' })}
+                <progress .value=${uploaded}></progress>
+              </label>`
+        }
+        <p class="well fault small firm" data-tone="bad" role="alert">${failure}</p>
+        ${understood && !run.isActive() ? corrections(understood, questions) : nothing}
+      </div>
+    `,
+  );
+
+function view() {
+  const submit = html`<button type="button" class="button is-primary" id="start" @click=${start}>
+    ${icon('play')} ${preview && page.text.count('preview.import', preview.rows)}
+  </button>`;
+  return html`${filePanel()} ${run.isActive() ? run.view() : preview ? previewPanel(page, preview, submit) : nothing}`;
+}
+
+page.drawings.add(() => draw(byId('main'), view()));
+page.draw();
+
+// The whole window accepts the file. A file that is dropped beside its target would replace the page otherwise.
+for (const kind of /** @type {const} */ (['dragover', 'dragleave', 'drop']))
+  window.addEventListener(kind, (event) => {
+    event.preventDefault();
+    document.body.classList.toggle('is-over', kind === 'dragover');
+    if (kind === 'drop') choose(event.dataTransfer?.files[0]);
+  });
+window.addEventListener('beforeunload', (event) => run.isBusy() && event.preventDefault());
+
+// The page works without this name, which tells two source systems apart.
+const state = await ask('/v0/process', {}, AbortSignal.timeout(10_000)).catch(() => undefined);
+({ system = '' } = /** @type {{ system?: string }} */ (state ?? {}));
+page.draw();

@@ -1,0 +1,161 @@
+import { html, nothing } from 'lit-html';
+import { icon, panel } from '../../../../../apis/pages/browser/view/html.js';
+import { ask, mayPass, post, RequestFailed, whyItFailed } from '../../../../../apis/pages/browser/view/request.js';
+import { outcome } from './preview.js';
+import { IMPORTS, upload } from './request.js';
+
+/** @import { ImportPage } from './preview.js' */
+/** @import { Progress, Result } from './request.js' */
+/** @typedef {{ published: number, unpublished: number, state: string }} Publishing */
+
+/** Milliseconds between two questions about the progress. */
+const PACE = 500;
+
+/** The response to a question about progress. It is asked again while the server is unavailable. @param {string} path */
+async function progressOf(path) {
+  for (;;) {
+    await new Promise((resolve) => setTimeout(resolve, PACE));
+    try {
+      return await ask(path, {}, AbortSignal.timeout(10_000));
+    } catch (error) {
+      if (!mayPass(error)) throw error;
+    }
+  }
+}
+
+/** Imports a file and publishes its orders, with their progress. @param {ImportPage} page */
+export function createRun(page) {
+  const { text, count } = page.text;
+  /** Repeats the import with the same key, so that it continues. @type {(() => Promise<void>) | undefined} */
+  let again;
+  let isBusy = false;
+  let failure = '';
+  /** The share of the file that is uploaded. */
+  let uploaded = 0;
+  /** @type {Progress | undefined} */
+  let progress;
+  /** @type {Result | undefined} */
+  let result;
+  /** @type {Publishing | undefined} */
+  let publishing;
+  let publishFailure = '';
+
+  /** @param {() => Promise<void>} work */
+  async function whileBusy(work) {
+    if (isBusy) return;
+    isBusy = true;
+    page.draw();
+    try {
+      await work();
+    } finally {
+      isBusy = false;
+      page.draw();
+    }
+  }
+
+  /** @param {File} file @param {Record<string, string>} parameters @param {string} key */
+  const send = (file, parameters, key) =>
+    whileBusy(async () => {
+      [failure, uploaded, progress] = ['', 0, undefined];
+      const onProgress = (/** @type {number} */ share) => {
+        uploaded = share;
+        page.draw();
+      };
+      try {
+        const { accepted, refused } = await upload(file, { ...parameters, wait: 'false' }, { key, onProgress });
+        // The file has changed since its preview.
+        if (refused) throw new RequestFailed(400, refused.message);
+        progress = /** @type {Progress} */ (accepted);
+        while (progress.state === 'receiving' || progress.state === 'running') {
+          page.draw();
+          progress = /** @type {Progress} */ (await progressOf(`${IMPORTS}/${progress.import_id}`));
+        }
+        if (!progress.result) throw new RequestFailed(undefined, undefined);
+        result = progress.result;
+        page.announce(count('importing.done', result.rows));
+      } catch (error) {
+        failure = whyItFailed(error, page.text);
+      }
+    });
+
+  const publish = () =>
+    whileBusy(async () => {
+      publishFailure = '';
+      try {
+        await post('/v0/process/run').catch((/** @type {unknown} */ error) => {
+          // Another run publishes these orders as well.
+          if (!(error instanceof RequestFailed) || error.code !== 'RUN_IN_PROGRESS') throw error;
+        });
+        do {
+          publishing = /** @type {Publishing} */ (await progressOf('/v0/process'));
+          page.draw();
+        } while (publishing.state === 'running' && publishing.unpublished > 0);
+      } catch (error) {
+        publishFailure = text('publish.failed', { why: whyItFailed(error, page.text) });
+      }
+    });
+
+  const bar = (/** @type {string} */ label, /** @type {number} */ share) =>
+    html`<label class="stack small">${label} <progress .value=${share}></progress></label>`;
+
+  function importing() {
+    if (failure !== '') {
+      return html`
+        <p class="well small" data-tone="bad" role="alert">${text('importing.failed', { why: failure })}</p>
+        <button type="button" class="button is-primary" @click=${again}>${text('importing.again')}</button>
+      `;
+    }
+    if (!progress) return bar(text('importing.sending'), uploaded);
+    return bar(count('importing.rows', progress.rows), progress.progress);
+  }
+
+  function published() {
+    if (!publishing || publishing.unpublished > 0) {
+      const button = html`<button type="button" class="button is-primary" @click=${publish}>
+        ${icon('play')} ${text('publish.now')}
+      </button>`;
+      return isBusy
+        ? html`<p role="status">${count('publish.running', publishing?.published ?? 0)}</p>`
+        : html`<p>${text('publish.next')}</p>
+            ${button}`;
+    }
+    return html`<p class="firm" role="status">${text('publish.all')}</p>`;
+  }
+
+  return {
+    isBusy: () => isBusy,
+    /** Whether there is an import to show instead of the preview. */
+    isActive: () => again !== undefined,
+    reset() {
+      [again, progress, result, publishing, failure, publishFailure] = [
+        undefined,
+        undefined,
+        undefined,
+        undefined,
+        '',
+        '',
+      ];
+    },
+    /** @param {File} file @param {Record<string, string>} parameters */
+    start(file, parameters) {
+      const key = `${new Date().toISOString()} ${Math.random()}`;
+      again = () => send(file, parameters, key);
+      return again();
+    },
+    view: () =>
+      panel(
+        'importing',
+        text('importing.title'),
+        { isBusy },
+        html`<div class="surface entry">
+          ${
+            result
+              ? html`<p class="big" role="status">${count('importing.done', result.rows)}</p>
+                  ${outcome(page, result)} ${result.rows > 0 ? published() : nothing}
+                  <p class="well fault small firm" data-tone="bad" role="alert">${publishFailure}</p>`
+              : importing()
+          }
+        </div>`,
+      ),
+  };
+}

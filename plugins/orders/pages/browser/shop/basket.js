@@ -1,0 +1,226 @@
+import { html, nothing } from 'lit-html';
+import { repeat } from 'lit-html/directives/repeat.js';
+import {
+  bones,
+  foreignText,
+  iconButton,
+  panel,
+  stateOf,
+  withValue,
+} from '../../../../../apis/pages/browser/view/html.js';
+import { createPoll } from '../../../../../apis/pages/browser/view/poll.js';
+import { recall, remember } from '../../../../../apis/pages/browser/view/remembered.js';
+import { ask, post, RequestFailed, whyItFailed } from '../../../../../apis/pages/browser/view/request.js';
+import { mark } from '../view/mark.js';
+
+/** @import { texts } from '../../../../../apis/pages/browser/text/texts.js' */
+/** @import { Page } from '../../../../../apis/pages/browser/view/page.js' */
+/** @import { withSession } from '../../../../../apis/pages/browser/view/session.js' */
+/** @import { shopTexts } from '../text/shop-texts.js' */
+/** @typedef {ReturnType<typeof withSession<Page<typeof texts & typeof shopTexts>>>} Shop */
+/** @typedef {{ id: number, name: string, price: string, stock: number }} ForSale */
+
+/** The path that lists the products and accepts orders. */
+const path = document.body.dataset.path ?? '';
+
+/** Polling interval of the stock in milliseconds. */
+const PACE = 3_000;
+
+/**
+ * The products for sale.
+ * @param {Shop} page @param {(product: ForSale) => void} add adds one piece to the cart
+ * @param {(id: number) => number} inCart number of pieces in the cart
+ */
+export function createCatalogue(page, add, inCart) {
+  const { text, count } = page.text;
+  /** @type {ForSale[] | undefined} */
+  let products;
+  const poll = createPoll(page, {
+    read: async (signal) => /** @type {ForSale[]} */ (await ask(path, {}, signal)),
+    every: () => PACE,
+    onAnswer: (answer) => void (products = answer),
+  });
+
+  /** @param {ForSale} product */
+  function card(product) {
+    const { id, name, price, stock } = product;
+    const label = text('catalogue.add-this', { product: name });
+    const isOut = inCart(id) >= stock;
+    const run = () => !isOut && add(product);
+    return html`<li class="card surface">
+      <h3>${mark(String(id))} ${foreignText(name)}</h3>
+      <p class="card-fact">
+        <span class="big">${page.formats.price(price)}</span>
+        <span class="note">${stock > 0 ? count('catalogue.left', stock) : text('catalogue.none')}</span>
+      </p>
+      <button type="button" class="button" aria-label=${label} aria-disabled=${isOut ? 'true' : nothing} @click=${run}>
+        ${text('catalogue.add')}
+      </button>
+    </li>`;
+  }
+
+  return {
+    now: poll.now,
+    /** @param {number} id */
+    find: (id) => products?.find((product) => product.id === id),
+    view: () =>
+      panel(
+        'catalogue',
+        text('catalogue.title'),
+        { isBusy: products === undefined },
+        html`
+          ${stateOf('catalogue-state', poll.failure && text('catalogue.failed', { why: poll.failure }))}
+          <ul class="cards">
+            ${products ? repeat(products, ({ id }) => id, card) : bones('card bone', 4)}
+          </ul>
+        `,
+      ),
+  };
+}
+
+/** Local storage key of the idempotency key of an order whose outcome is unknown. */
+const ORDER_KEY = 'order-key';
+
+/** Largest quantity of a product that an order accepts. */
+const MOST = 1_000;
+
+/** Converts a price to cents, so that sums are exact. @param {string} price */
+const cents = (price) => Math.round(Number(price) * 100);
+
+/** Reads the saved cart and ignores anything invalid. @returns {Map<number, number>} */
+function keptBasket() {
+  try {
+    const read = /** @type {unknown} */ (JSON.parse(recall('basket') ?? '[]'));
+    const kept = /** @type {[number, number][]} */ (read);
+    return new Map(kept.filter((entry) => entry.every(Number.isInteger)));
+  } catch {
+    return new Map();
+  }
+}
+
+/** @param {Shop} page @param {ReturnType<typeof createCatalogue>} catalogue @param {() => void} onStarted */
+export function createBasket(page, catalogue, onStarted) {
+  const { text, count } = page.text;
+  /** By product ID. */
+  const quantities = keptBasket();
+  let isSending = false;
+  let failure = '';
+
+  /** @param {number} id @param {number} quantity */
+  function put(id, quantity) {
+    if (quantity > 0) quantities.set(id, Math.min(quantity, MOST));
+    else quantities.delete(id);
+    failure = '';
+    remember('basket', JSON.stringify([...quantities]));
+    page.draw();
+  }
+
+  /** The contents that are still for sale, at current prices. */
+  const lines = () =>
+    [...quantities].flatMap(([id, quantity]) => {
+      const product = catalogue.find(id);
+      return product ? [{ ...product, quantity }] : [];
+    });
+  const total = () => (lines().reduce((sum, { price, quantity }) => sum + cents(price) * quantity, 0) / 100).toFixed(2);
+
+  async function buy() {
+    if (isSending) return;
+    if (lines().some(({ stock, quantity }) => quantity > stock)) {
+      failure = text('basket.fix');
+      page.draw();
+      return;
+    }
+    isSending = true;
+    failure = '';
+    page.draw();
+    try {
+      if (!page.session.current() && !(await page.askLogin())) return;
+      // The key stays the same until an order is confirmed, so that a lost response cannot lead to a second order.
+      const key = recall(ORDER_KEY) || `${new Date().toISOString()} ${Math.random()}`;
+      remember(ORDER_KEY, key);
+      const ordered = lines();
+      const body = {
+        cliente: page.session.current()?.name ?? '',
+        itens: ordered.map(({ id, name, price, quantity }) => ({
+          ...{ id, nome: name, preco: Number(price), quantidade: quantity },
+        })),
+        valorTotal: total(),
+        data: key.split(' ')[0],
+      };
+      const answer = await page.withLogin(() => post(path, body, { 'idempotency-key': key }));
+      remember(ORDER_KEY, '');
+      if (/** @type {{ failed?: boolean } | undefined} */ (answer)?.failed) {
+        // This repeats an order whose response was lost, and which was declined since. The next click orders again.
+        failure = text('basket.ended');
+        onStarted();
+        return;
+      }
+      // Keeps what was added to the cart in the meantime.
+      for (const { id, quantity } of ordered) put(id, (quantities.get(id) ?? 0) - quantity);
+      page.announce(text('basket.ordered'));
+      onStarted();
+    } catch (error) {
+      const hasCome = error instanceof RequestFailed && error.status === 409;
+      if (hasCome) {
+        remember(ORDER_KEY, '');
+        onStarted();
+      }
+      const isUnknown = error instanceof RequestFailed && error.status === undefined;
+      const failed = () => text('basket.failed', { why: whyItFailed(error, page.text) });
+      failure = hasCome ? text('basket.came') : isUnknown ? text('basket.unknown') : failed();
+    } finally {
+      isSending = false;
+      page.draw();
+    }
+  }
+
+  /** @param {ForSale & { quantity: number }} line */
+  const line = ({ id, name, price, stock, quantity }) => html`
+    <li class="entry basket-line">
+      <span>${foreignText(name)}</span>
+      <input
+        type="number"
+        min="1"
+        max=${Math.max(1, Math.min(stock, MOST))}
+        aria-label=${text('basket.quantity', { product: name })}
+        .value=${String(quantity)}
+        @change=${withValue((value) => put(id, Math.min(Math.trunc(Number(value)), Math.max(1, stock))))}
+      />
+      <span>${page.formats.price(((cents(price) * quantity) / 100).toFixed(2))}</span>
+      ${iconButton('trash', text('basket.remove', { product: name }), () => put(id, 0))}
+      ${quantity > stock ? html`<p class="small">${stock > 0 ? count('basket.too-many', stock) : text('catalogue.none')}</p>` : nothing}
+    </li>
+  `;
+
+  return {
+    /** Pieces of a product in the cart. @param {number} id */
+    quantityOf: (id) => quantities.get(id) ?? 0,
+    /** @param {ForSale} product */
+    add({ id, name }) {
+      put(id, (quantities.get(id) ?? 0) + 1);
+      page.announce(text('basket.added', { product: name }));
+    },
+    view() {
+      const all = lines();
+      const content =
+        quantities.size === 0
+          ? html`<p class="panel-state note">${text('basket.empty')}</p>`
+          : html`<ul class="list">
+                ${repeat(all, ({ id }) => id, line)}
+              </ul>
+              <p class="surface entry basket-total">
+                <span>${text('basket.total')}</span><strong>${page.formats.price(total())}</strong>
+              </p>
+              <button type="button" class="button is-primary wide" aria-disabled=${isSending} @click=${buy}>
+                ${text(isSending ? 'basket.ordering' : 'basket.order')}
+              </button>`;
+      return panel(
+        'basket',
+        text('basket.title'),
+        {},
+        html`${content}
+          <p class="well fault small firm" data-tone="bad" role="alert">${failure}</p>`,
+      );
+    },
+  };
+}

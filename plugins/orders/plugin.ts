@@ -1,0 +1,50 @@
+// Every file of kinds loads this one, so it imports its parts lazily.
+import type { Plugin, PluginSource } from '../../messages/plugin.ts';
+import { ordersLauncher, shopLauncher, sourceLauncher } from './local/launcher.ts';
+import { ORDER_TYPE } from './message.ts';
+import { orderLauncherSettings, orderSourceSettings, shopSettings } from '../../config/order-settings.ts';
+
+/** Products, revenue and the search in orders. The `schema` of its kind has to count products, as `table.sql` does. */
+export const ordersPlugin: Plugin = {
+  name: 'orders',
+  // The lists of orders show their messages, too.
+  keepsMessages: true,
+  launcher: ordersLauncher,
+  faults: (kinds) =>
+    [...kinds.values()]
+      .filter(({ hide, plugins }) => hide && plugins?.includes(ordersPlugin))
+      .map(({ name }) => `kind "${name}" has hide, but the pages of orders show their table. Remove hide`),
+  web: async () => (await import('./web/orders-part.ts')).ordersPart,
+  totals: async () => (await import('./db/product-sales.ts')).productSales,
+};
+
+/** The shop, with its offers, documents, cancellations and the accounts of customers. */
+export const shopPlugin: Plugin = {
+  name: 'shop',
+  settings: shopSettings,
+  launcher: shopLauncher,
+  routeOptions: ['isShop', 'offer', 'document', 'cancel'],
+  web: async () => (await import('./web/shop-part.ts')).shopPart,
+};
+
+export const ORDER_SOURCE: PluginSource = {
+  tables: ['public.orders'],
+  load: async () => (await import('./source/source.ts')).ordersSource,
+  store: async () => (await import('./source/store.ts')).SOURCE_STORE,
+  checks: async () => (await import('./source/checks.ts')).checksOfSource,
+  format: async () => (await import('./source/verification.ts')).ORDER_FORMAT,
+};
+
+/** The source of orders. It is a plugin of its own, because a project may store orders in a table that counts no products. */
+export const orderSourcePlugin: Plugin = {
+  name: 'source of orders',
+  // Orders from before release 1.2.0 have no version, although their source still has them.
+  keepsMessages: true,
+  settings: { ...orderSourceSettings, ...orderLauncherSettings },
+  launcher: sourceLauncher,
+  source: ORDER_SOURCE,
+  faults: (kinds) =>
+    kinds.get(ORDER_TYPE)?.ordered
+      ? [`kind "${ORDER_TYPE}" is ordered, but its messages are rows of a table, which have no order. Remove ordered`]
+      : [],
+};

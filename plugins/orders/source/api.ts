@@ -1,0 +1,65 @@
+import Type from 'typebox';
+import { nullable } from '../../../apis/http/nullable.ts';
+import { registerPages } from '../../../apis/pages/files.ts';
+import type { OwnApi } from '../../../apis/source/source.ts';
+import { ImportProgress } from '../import/answers.ts';
+import type { Imports } from '../import/import.ts';
+import { registerImportOrders } from '../import/route.ts';
+import { IMPORT_PAGES } from '../pages/import.ts';
+import { CursorDocument, type RunLease } from './lease.ts';
+import type { OrderMetrics } from './metrics.ts';
+import { registerInsertData, registerListOrders } from './routes.ts';
+
+const STATUS = {
+  state: Type.Enum(['idle', 'running', 'interrupted', 'finished', 'stopped', 'failed'], {
+    description:
+      'idle: no run yet, or the cursor was cleared. interrupted: the process was killed, or the run was released; start another run to continue.',
+  }),
+  cursor: nullable(CursorDocument, 'The last published order.'),
+  imports: Type.Array(ImportProgress, { description: 'Imports in progress, and those that were interrupted.' }),
+  finished_imports: Type.Array(ImportProgress, { description: 'The latest imports that have finished.' }),
+};
+
+/** The routes and the page that only a source of orders has. */
+export const ordersApi = ({
+  imports,
+  redis,
+  metrics,
+}: {
+  imports: Imports;
+  redis: RunLease;
+  metrics: OrderMetrics;
+}): OwnApi => ({
+  description:
+    'Owns a table of orders and publishes its rows to RabbitMQ, whenever they are inserted, changed or deleted. ' +
+    'The page at [/import](/import) imports files.',
+  tags: [{ name: 'orders', description: 'The rows of the source.' }],
+  revealsColumns: true,
+  async routes(app, services) {
+    // In a separate scope, because only the page is compressed.
+    await app.register((scope) => registerPages(scope, IMPORT_PAGES));
+    registerInsertData(app, services, metrics);
+    registerImportOrders(app, { ...services, imports });
+    registerListOrders(app, services);
+  },
+  status: {
+    fields: STATUS,
+    async read() {
+      const [{ document, leased }, listed] = await Promise.all([redis.read(), imports.list()]);
+      return {
+        state: stateOf(document, leased),
+        cursor: document ?? null,
+        // Clients of release 0.1.0 wait until this is empty.
+        imports: listed.filter(({ state }) => state !== 'finished'),
+        finished_imports: listed.filter(({ state }) => state === 'finished'),
+      };
+    },
+  },
+});
+
+function stateOf(document: CursorDocument | undefined, leased: boolean) {
+  if (leased) return 'running';
+  if (document === undefined) return 'idle';
+  // The lease expired, so the run ended without recording its result.
+  return document.status_process === 'running' ? 'interrupted' : document.status_process;
+}

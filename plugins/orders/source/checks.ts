@@ -1,0 +1,58 @@
+import { explainConnectionError, targetOf } from '../../../doctor/connection-errors.ts';
+import type { SourceChecks } from '../../../doctor/doctor.ts';
+import type { Report } from '../../../doctor/finding.ts';
+import { checkPostgres } from '../../../doctor/postgres.ts';
+import { readConfiguration } from '../../../runtime/configuration.ts';
+import { type Logger, reasonOf } from '../../../runtime/logger.ts';
+import { sourceSettings } from '../../../runtime/settings.ts';
+import { orderSourceSettings } from '../../../config/order-settings.ts';
+import { connectToRedis, createRunLease } from './lease.ts';
+import { SOURCE_STORE } from './store.ts';
+
+/** A source of orders needs a database of its own, and Redis. */
+export const checksOfSource: SourceChecks = (env, database, logger) => {
+  const {
+    SYSTEM: system,
+    SOURCE_DATABASE_URL,
+    REDIS_URL,
+  } = readConfiguration({ ...sourceSettings, ...orderSourceSettings }, env);
+  const own = { ...database, setting: 'SOURCE_DATABASE_URL', url: SOURCE_DATABASE_URL, store: SOURCE_STORE };
+  return [
+    { subject: 'source database', needs: ['SOURCE_DATABASE_URL'], run: (report) => checkPostgres(report, env, own) },
+    {
+      subject: 'Redis',
+      needs: ['REDIS_URL'],
+      run: (report) => checkRedis(report, env, { url: REDIS_URL, system, logger }),
+    },
+  ];
+};
+
+/** Checks the Redis server of a source. Writes one key, which expires at once, as the source does for its health check. */
+async function checkRedis(
+  report: Report,
+  env: NodeJS.ProcessEnv,
+  { url, system, logger }: { url: string; system: string; logger: Logger },
+): Promise<void> {
+  const redis = connectToRedis(url, system, logger);
+  let failure: unknown;
+  redis.once('error', (error: unknown) => (failure = error));
+  try {
+    await createRunLease(redis, system, 1_000).probe();
+    const [info, memory] = await Promise.all([redis.info('server'), redis.info('memory')]);
+    const valueOf = (name: string) => new RegExp(`^${name}:(.*?)\r?$`, 'm').exec(info + memory)?.[1] ?? '';
+    const { address } = targetOf(env, 'REDIS_URL', url, 6379);
+    report.ok('connection', `${address} accepts writes (version ${valueOf('redis_version')})`);
+    const policy = valueOf('maxmemory_policy');
+    if (valueOf('maxmemory') !== '0' && policy.startsWith('allkeys'))
+      report.warning(
+        'memory',
+        `with maxmemory-policy ${policy}, Redis may delete the cursor of a source, which then publishes all rows again: use noeviction`,
+      );
+  } catch (error) {
+    const target = targetOf(env, 'REDIS_URL', url, 6379);
+    // The error of a command only says that there is no connection.
+    report.problem('connection', failure ? explainConnectionError(failure, target) : reasonOf(error));
+  } finally {
+    redis.disconnect();
+  }
+}

@@ -1,0 +1,155 @@
+import { randomUUID } from 'node:crypto';
+import { Redis } from 'ioredis';
+import Type, { type Static } from 'typebox';
+import { Compile } from 'typebox/compile';
+import { ServerUnavailableError } from '../../../tables/read/inlet.ts';
+import { CodedError, type Logger, reasonOf } from '../../../runtime/logger.ts';
+import { responseTimeout } from '../../../runtime/response-timeout.ts';
+
+/** Stored in Redis under the name of the source: its cursor and the last run that moved it. */
+export const CursorDocument = Type.Object({
+  database_resource: Type.String(),
+  schema_resource: Type.String(),
+  table_resource: Type.String(),
+  start_date: Type.String({ description: 'When the last run started, ISO 8601.' }),
+  last_id: Type.Integer({ description: 'ID of the last published row.' }),
+  last_xid: Type.String({
+    pattern: '^[0-9]{1,20}$',
+    description: 'Always "0". Releases before 1.2.0 stored a transaction ID here.',
+  }),
+  last_version: Type.Optional(
+    Type.Integer({
+      description: 'The latest version of the rows that were published. The database assigns higher ones later.',
+    }),
+  ),
+  status_process: Type.Enum(['running', 'finished', 'stopped', 'failed'], {
+    description: 'State of the last run. A run whose process was killed stays "running".',
+  }),
+});
+export type CursorDocument = Static<typeof CursorDocument>;
+
+const validator = Compile(CursorDocument);
+
+/** Returns undefined if the document is missing or invalid. The next run then publishes everything again. */
+export function parseCursorDocument(text: string | null): CursorDocument | undefined {
+  if (text === null) return undefined;
+  try {
+    const document: unknown = JSON.parse(text);
+    return validator.Check(document) ? document : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export class RedisUnavailableError extends ServerUnavailableError {
+  readonly code = 'REDIS_UNAVAILABLE';
+  readonly server = 'Redis';
+  override readonly name = 'RedisUnavailableError';
+}
+
+export class LeaseLostError extends CodedError {
+  constructor() {
+    super('LEASE_LOST', 'the run lost its lease: it was released by unblock, or another run took over');
+  }
+}
+
+/**
+ * Renews the lease and writes the document. A lease that expired during a Redis outage, or was wiped, is taken again unless it
+ * was released or another run holds it.
+ */
+const HOLD = `
+  local holder = redis.call('get', KEYS[1])
+  if holder and holder ~= ARGV[1] then return 0 end
+  if not holder and redis.call('get', KEYS[2]) == ARGV[1] then return 0 end
+  redis.call('set', KEYS[1], ARGV[1], 'px', ARGV[2])
+  if ARGV[3] ~= '' then redis.call('set', KEYS[3], ARGV[3]) end
+  return 1`;
+/** Ends the lease of this token, or any lease if no token is given. A late renewal cannot take it back for a day. */
+const RELEASE = `
+  local holder = redis.call('get', KEYS[1])
+  if not holder or (ARGV[1] and holder ~= ARGV[1]) then return 0 end
+  redis.call('set', KEYS[2], holder, 'px', 86400000)
+  redis.call('del', KEYS[1])
+  return 1`;
+const FORGET = `
+  if redis.call('exists', KEYS[1]) == 1 then return 0 end
+  redis.call('del', KEYS[3])
+  return 1`;
+
+/** After a failover, a connection may still lead to the former primary, which is a read-only replica now. */
+const isReplica = (error: unknown): boolean => error instanceof Error && /READONLY|MASTERDOWN/.test(error.message);
+
+/** Opens a connection that is restored when it breaks, and when it leads to a replica. */
+export function connectToRedis(url: string, system: string, logger: Logger): Redis {
+  // Few retries and short pauses, so that clients soon learn about a Redis outage.
+  const redis = new Redis(url, {
+    connectionName: system,
+    maxRetriesPerRequest: 2,
+    connectTimeout: responseTimeout(3_000),
+    commandTimeout: responseTimeout(5_000),
+    retryStrategy: (times) => Math.min(times * 100, 1_000),
+    reconnectOnError: isReplica,
+  });
+  redis.on('error', (error: Error) => logger.debug({ err: error, system }, 'the connection to Redis broke'));
+  return redis;
+}
+
+/** Cursor and lease of one source in Redis. Every function rejects with a `RedisUnavailableError` if Redis does not answer. */
+export function createRunLease(redis: Redis, system: string, leaseMilliseconds: number) {
+  const keys = [`${system}:lease`, `${system}:released`, system] as const;
+  const run = async (script: string, ...values: (string | number)[]): Promise<boolean> =>
+    (await onRedis(() => redis.eval(script, keys.length, ...keys, ...values))) === 1;
+
+  return {
+    /** Takes the lease for a new run. Resolves with undefined if another run holds it. */
+    async acquire() {
+      const token = randomUUID();
+      const taken = await onRedis(() => redis.set(keys[0], token, 'PX', leaseMilliseconds, 'NX'));
+      return taken === 'OK' ? holdLease(token) : undefined;
+    },
+    async read(): Promise<{ document: CursorDocument | undefined; leased: boolean }> {
+      const [document, lease] = await onRedis(() => redis.mget(keys[2], keys[0]));
+      return { document: parseCursorDocument(document ?? null), leased: typeof lease === 'string' };
+    },
+    /** Deletes the cursor. Resolves with false, and changes nothing, while a run holds the lease. */
+    forget: () => run(FORGET),
+    /** Releases the lease of any run. Resolves with false if there was none. */
+    unblock: () => run(RELEASE),
+    /** Rejects if Redis does not accept writes. A replica, or a server without memory, still answers a PING. */
+    async probe(): Promise<void> {
+      await onRedis(() => redis.set(`${system}:probe`, '', 'PX', 1));
+    },
+  };
+
+  function holdLease(token: string) {
+    const hold = async (document: string): Promise<void> => {
+      if (!(await run(HOLD, token, leaseMilliseconds, document))) throw new LeaseLostError();
+    };
+    return {
+      renew: () => hold(''),
+      /** Also renews the lease. If it rejects with a `LeaseLostError`, like `renew`, nothing was written. */
+      write: (document: CursorDocument) => hold(JSON.stringify(document)),
+      release: () => run(RELEASE, token),
+    };
+  }
+}
+export type RunLease = ReturnType<typeof createRunLease>;
+
+async function onRedis<T>(work: () => Promise<T>): Promise<T> {
+  try {
+    return await work().catch((error: unknown) => {
+      if (!isReplica(error)) throw error;
+      // The client has reconnected, and the new connection may lead to the primary.
+      return work();
+    });
+  } catch (error) {
+    if (isReplica(error)) {
+      const message = 'this Redis server is a read-only replica: set REDIS_URL to the primary';
+      throw new RedisUnavailableError(message, { cause: error });
+    }
+    // The client's own message is about its options.
+    const isUnconnected = error instanceof Error && error.name === 'MaxRetriesPerRequestError';
+    const reason = isUnconnected ? 'there is no connection' : reasonOf(error);
+    throw new RedisUnavailableError(`Redis does not answer: ${reason}`, { cause: error });
+  }
+}

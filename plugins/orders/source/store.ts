@@ -1,0 +1,58 @@
+import { fileURLToPath } from 'node:url';
+import type pg from 'pg';
+import type { Logger } from '../../../runtime/logger.ts';
+import { planTables } from '../../../tables/capture/attach.ts';
+import { changesOf } from '../../../tables/capture/table.ts';
+import { findFiles, listRun, requireFormat, runSteps, type Step, type Store } from '../../../db/migrate.ts';
+import { rowsOf } from '../../../db/pool.ts';
+import { describeOrders } from './table.ts';
+
+const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
+
+/** The migration after which rows are published from a list of changes, like those of any attached table. */
+const ATTACHES = 'migration 0004_changes';
+
+/** The database of a source system, whose tables are in the schema that is configured for the user. */
+export const SOURCE_STORE: Store = {
+  schemaFile: fileURLToPath(new URL('schema.sql', import.meta.url)),
+  findSteps: async (client) => {
+    await requireFormat(client, 'store_format');
+    const files = await findFiles(client, { folder: MIGRATIONS, schema: 'public' }, await listRun(client, 'public'));
+    const steps = files.map((file) => (file.name === ATTACHES ? [attachingOrders(client), file] : [file]));
+    if (files.some(({ name }) => name === ATTACHES)) return steps;
+    const updates = (await planOrders(client)).map(({ subject, sql }) => [
+      { name: `update of what lists changed orders (${subject})`, run: () => client.query(sql) },
+    ]);
+    return [...updates, ...steps];
+  },
+};
+
+export async function migrateSource(url: string, logger: Logger, migrates = true): Promise<void> {
+  await runSteps(url, SOURCE_STORE, { logger, migrates });
+}
+
+const planOrders = async (client: pg.Client) => planTables(client, [await describeOrders(client)]);
+
+const attachingOrders = (client: pg.Client): Step => ({
+  name: 'triggers that list changed orders',
+  grant: `create schema ingestion authorization ${client.user ?? ''}`,
+  run: async () => {
+    const [settings] = await rowsOf<{ lock_timeout: string }>(client, 'show lock_timeout');
+    for (const { sql } of await planOrders(client)) await client.query(sql);
+    // Attaching shortens it, and the migration that follows has to wait for readers.
+    await client.query(`select set_config('lock_timeout', $1, true)`, [settings?.lock_timeout]);
+    const table = await describeOrders(client);
+    const changes = changesOf(table);
+    // Earlier releases published rows up to a position, in the order of their transactions.
+    await client.query(`
+      insert into ${changes} (k1, k2, rows)
+      select o.id, o.created_at, 1 from orders o, publish_position p where (o.xid, o.id) > (p.xid, p.id)`);
+    await client.query(
+      `update ingestion.attached_tables
+          set namespace = s.namespace, system_identifier = s.system_identifier, walk_requested = false,
+              published = (select count(*) from orders) - (select count(*) from ${changes})
+         from source_identity s where name = $1`,
+      [table.name],
+    );
+  },
+});

@@ -1,0 +1,56 @@
+import { checkConfig, type Config, type ConfigDefinition, type Source } from '../../config/define.ts';
+import type { AnsweringKind, AnyKind, TableKind } from '../../messages/kind.ts';
+import type { ConfiguredSource, SourceTable } from '../../messages/source-table.ts';
+import { entriesOf } from '../../messages/table-patterns.ts';
+import { ORDER_TYPE } from '../orders/message.ts';
+import { adaptKind } from './kind.ts';
+import type { ConfigOf } from './types.ts';
+
+/** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
+export function defineConfig(definition: ConfigDefinition<AnsweringKind>): ConfigOf<AnsweringKind>;
+export function defineConfig(definition: ConfigDefinition<TableKind>): ConfigOf<TableKind>;
+/** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
+export function defineConfig(definition: ConfigDefinition): Config;
+export function defineConfig(definition: ConfigDefinition): Config {
+  const { kinds, sources } = definition;
+  return checkConfig(
+    {
+      ...definition,
+      ...(Array.isArray(kinds) && { kinds: kinds.map(adaptIfKind) }),
+      ...(sources && { sources: mapValues(sources, adaptSource) }),
+    },
+    faultsOfOrders,
+  );
+}
+
+const mapValues = <Value>(all: Readonly<Record<string, Value>>, map: (value: Value) => Value): Record<string, Value> =>
+  Object.fromEntries(Object.entries(all).map(([name, value]) => [name, map(value)]));
+
+/** A config in JavaScript can have anything in place of a kind, which `checkConfig` reports. */
+const adaptIfKind = (kind: AnyKind | undefined): AnyKind => (kind && adaptKind(kind)) as AnyKind;
+
+const adaptSource = (source: Source): Source =>
+  source.tables ? { ...source, tables: mapValues(source.tables, (given) => entriesOf(given).map(adaptTable)) } : source;
+
+const adaptTable = ({ kind, ...table }: SourceTable): SourceTable => ({
+  ...table,
+  kind: typeof kind === 'function' ? (name) => adaptIfKind(kind(name)) : adaptIfKind(kind),
+});
+
+/** A source without `url` and `tables` publishes the orders in its own database, and no other source may publish that kind. */
+function faultsOfOrders(kinds: readonly AnyKind[], sources: Readonly<Record<string, ConfiguredSource>>): string[] {
+  const isOrder = (kind: AnyKind | undefined) => kind?.name === ORDER_TYPE;
+  const faults = Object.entries(sources).flatMap(([name, { attached }]) =>
+    (attached?.tables ?? [])
+      .filter(({ kind }) => isOrder(kind))
+      .map(
+        ({ table }) =>
+          `sources.${name}.tables["${table}"]: messages of kind "${ORDER_TYPE}" have a format of their own. Use defineKind or copyOf`,
+      ),
+  );
+  if (Object.values(sources).some(({ attached }) => !attached) && !kinds.some(isOrder))
+    faults.push(
+      `sources without tables publish messages of kind "${ORDER_TYPE}": import { order } from 'order-ingestion' and add it to kinds`,
+    );
+  return faults;
+}

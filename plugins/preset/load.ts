@@ -1,0 +1,80 @@
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { withEditsOfClone } from './clone.ts';
+import { defineConfig } from './config.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { ROOT } from '../../runtime/data-folder.ts';
+import { CodedError, reasonOf } from '../../runtime/logger.ts';
+import { compile } from '../../config/compile.ts';
+import type { Config, ConfigDefinition } from '../../config/define.ts';
+import { importFile } from '../../config/import-file.ts';
+
+/** In this order of precedence. */
+export const CONFIG_NAMES = ['ts', 'mts', 'js', 'mjs'].map((extension) => `ingestion.config.${extension}`);
+
+/** Loads `ingestion.config.ts` from the project's folder. Throws a `ConfigurationError` if it is missing or has mistakes. */
+export async function loadConfig(): Promise<Config> {
+  const name = CONFIG_NAMES.find((file) => existsSync(join(ROOT, file)));
+  if (name === undefined)
+    throw new ConfigurationError(
+      `There is no ingestion.config.ts in ${ROOT}. Run this command in the folder of your project, or create the file with\n` +
+        'npx order-ingestion init',
+    );
+  try {
+    const { default: found } = (await importFile(join(ROOT, name))) as { default?: Config | ConfigDefinition };
+    if (found === undefined)
+      throw new ConfigurationError('it has no default export: use export default defineConfig(...)');
+    return await withEditsOfClone(
+      found.kinds instanceof Map ? (found as Config) : defineConfig(found as ConfigDefinition),
+    );
+  } catch (error) {
+    const isOurs = error instanceof Error && 'code' in error && error.code === 'CONFIGURATION_INVALID';
+    const place = isOurs ? undefined : placeOf(error);
+    const isUnplaced = error instanceof SyntaxError && place === undefined;
+    const reason = isUnplaced ? await explainSyntax(join(ROOT, name), error) : adviseOnPackage(reasonOf(error));
+    throw new ConfigurationError(`${name} cannot be used:\n${reason}${place ? `\n    ${place}` : ''}`, {
+      cause: error,
+    });
+  }
+}
+
+/** The first line of the stack that is in the project itself. That of a syntax error begins with the place. */
+const placeOf = (error: unknown): string | undefined =>
+  (error instanceof Error ? (error.stack ?? '') : '')
+    .split('\n')
+    .map((line) => line.trim())
+    .find((line) => /^(at |file:)/.test(line) && line.includes(ROOT) && !line.includes('node_modules'));
+
+/** Node does not say where a JavaScript file has a syntax error, but the compiler does. */
+async function explainSyntax(file: string, error: SyntaxError): Promise<string> {
+  try {
+    await compile(file);
+  } catch (found) {
+    if (!(found instanceof CodedError)) return reasonOf(found);
+  }
+  return `${error.message}. If it uses import and export, set "type": "module" in package.json, or name it ingestion.config.mjs`;
+}
+
+/** Says what to do about a missing package. The importing file is left out if it is a compiled one. */
+const adviseOnPackage = (reason: string): string =>
+  reason.replace(
+    /^(Cannot find package '([^']+)')(?: imported from \S*\/(?:node_modules|compiled)\/\S*)?(.*)$/m,
+    (_, start: string, name: string, rest: string) =>
+      // Installing a package with that name would run the code of a stranger.
+      isInProject(name)
+        ? `${start}${rest}. This looks like a file of your project. Check that it exists, and that paths in tsconfig.json leads to it. Paths only apply to a config in TypeScript`
+        : `${start}${rest}. Run npm install ${name} if it is a package, or else check paths in tsconfig.json`,
+  );
+
+/** Whether the name of a missing package cannot be that of a package, or matches a key of `paths` in a tsconfig.json. */
+function isInProject(name: string): boolean {
+  const configs = readdirSync(ROOT).filter((file) => /^tsconfig.*\.json$/.test(file));
+  const text = configs.map((file) => readFileSync(join(ROOT, file), 'utf8')).join();
+  const paths = [...text.matchAll(/"paths"\s*:\s*\{([^}]*)/g)].flatMap(([, body = '']) => [
+    ...body.matchAll(/"([^"*]+)(\*?)[^"]*"\s*:/g),
+  ]);
+  return (
+    /^(@\/|[~$])/.test(name) ||
+    paths.some(([, key = '', star]) => `${key}/`.startsWith(`${name}/`) || (star === '*' && name.startsWith(key)))
+  );
+}

@@ -1,0 +1,91 @@
+import type { Kinds } from '../../messages/kind.ts';
+import { pluginSourceOf } from '../../messages/plugin.ts';
+import { ConfigurationError, readConfiguration } from '../../runtime/configuration.ts';
+import { CodedError, type Logger, reasonOf, withoutPassword } from '../../runtime/logger.ts';
+import { nameIn } from '../../runtime/released-names.ts';
+import { attemptLogSettings, destinationSettings, sourceSettings } from '../../runtime/settings.ts';
+import { LOG_STORE } from '../../db/attempt-log/postgres.ts';
+import { migrateCopies } from '../../tables/schema/descriptions.ts';
+import { createUserPool } from '../../db/destination/pool.ts';
+import { destinationStore } from '../../db/destination/prepare.ts';
+import { namesOf, runSteps, type Store, withMigrationClient } from '../../db/migrate.ts';
+
+export interface MigrateOptions {
+  env: NodeJS.ProcessEnv;
+  kinds: Kinds;
+  logger: Logger;
+}
+
+export interface StoreSteps {
+  /** The store and its address, without a password. */
+  store: string;
+  /** For example `migration 0003_imports`. Empty if the store is up to date. */
+  steps: string[];
+}
+
+/** Lists the steps that `runMigrations` would run now. Changes nothing. Rejects with a `CodedError` that names the store. */
+export const planMigrations = ({ env, kinds, logger }: MigrateOptions): Promise<StoreSteps[]> =>
+  forEachStore({ env, kinds, logger, isDryRun: true }, async (url, { findSteps }) =>
+    namesOf(await withMigrationClient(url, { logger }, findSteps)),
+  );
+
+/**
+ * Runs the migrations of each store that `env` names: the destination with the tables of `kinds`, the attempt log if it is in PostgreSQL,
+ * and the source that a plugin brings. Waits while another process migrates. Calls `onStep` before each step. Rejects like `planMigrations`.
+ */
+export const runMigrations = ({
+  env,
+  kinds,
+  logger,
+  onStep,
+}: MigrateOptions & { onStep?: (name: string) => void }): Promise<StoreSteps[]> =>
+  forEachStore({ env, kinds, logger, onStep, isDryRun: false }, async (url, store) => {
+    for (;;) {
+      try {
+        return await runSteps(url, store, { logger, ...(onStep && { onStep }) });
+      } catch (error) {
+        if (!(error instanceof CodedError && error.code === 'MIGRATIONS_RUNNING')) throw error;
+        logger.warn(`${error.message}: waiting for it`);
+      }
+    }
+  });
+
+async function forEachStore(
+  { env, kinds, logger, ...options }: MigrateOptions & Parameters<typeof migrateCopies>[2],
+  use: (url: string, store: Store) => Promise<string[]>,
+): Promise<StoreSteps[]> {
+  const { SOURCE_DATABASE_URL } = sourceSettings;
+  const urls = readConfiguration({ ...destinationSettings, ...attemptLogSettings, SOURCE_DATABASE_URL }, env);
+  const source = pluginSourceOf(kinds);
+  const stores = [
+    { setting: 'DESTINATION_DATABASE_URL', name: 'destination', store: destinationStore(kinds) },
+    { setting: 'ATTEMPT_LOG_URL', name: 'attempt log', store: LOG_STORE },
+    ...(source ? ([{ setting: 'SOURCE_DATABASE_URL', name: 'source', store: await source.store() }] as const) : []),
+  ] as const;
+  const configured = stores.filter(({ setting }) => env[nameIn(env, setting)]);
+  if (configured.length === 0)
+    throw new ConfigurationError(`Set ${stores.map(({ setting }) => setting).join(' or ')} to the database to migrate`);
+  const results: StoreSteps[] = [];
+  let finishDestination: (() => Promise<unknown>) | undefined;
+  for (const { setting, name, store } of configured) {
+    const url = urls[setting];
+    // Consumers create the indexes of a log in MongoDB.
+    if (url.startsWith('mongodb')) continue;
+    const place = `${name} ${withoutPassword(url)}`;
+    const fail = (error: unknown): never => {
+      const code = error instanceof CodedError ? error.code : 'STORE_UNAVAILABLE';
+      throw new CodedError(code, `${place} cannot be migrated: ${reasonOf(error)}`, { cause: error });
+    };
+    const steps = await use(url, store).catch(fail);
+    results.push({ store: place, steps });
+    if (name === 'destination' && [...kinds.values()].some(({ copying, standsFor }) => copying ?? standsFor))
+      finishDestination = async () => {
+        const pool = createUserPool(url, { name: 'migrations', logger, max: 1 });
+        const ofCopies = migrateCopies(pool, kinds, options).finally(() => pool.end());
+        steps.push(...(await ofCopies.catch(fail)));
+      };
+  }
+  // A copy that cannot follow its source must not keep the other stores from being migrated.
+  await finishDestination?.();
+  return results;
+}

@@ -1,0 +1,10 @@
+// Up to release 1.2.0, every kind had a table and every route an answer. Programs in which that still holds keep these types.
+import type { Config } from '../../config/define.ts';
+import type { AnsweringKind, Kinds, TableKind } from '../../messages/kind.ts';
+
+/** The map of the kinds in the union `Given`. */
+export type KindsOf<Given> = [Given] extends [TableKind]
+  ? ReadonlyMap<string, [Given] extends [AnsweringKind] ? AnsweringKind : TableKind> & Kinds
+  : Kinds;
+
+export type ConfigOf<Given> = { readonly kinds: KindsOf<Given> } & Config;

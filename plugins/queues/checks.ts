@@ -1,0 +1,132 @@
+// The checks of `doctor` for the queues of other programs. They take no message and change nothing.
+import { explainConnectionError, type Target, targetOf } from '../../doctor/connection-errors.ts';
+import type { PluginChecks } from '../../doctor/doctor.ts';
+import type { Report } from '../../doctor/finding.ts';
+import type { Kinds } from '../../messages/kind.ts';
+import { lanesOf } from '../../messages/lanes.ts';
+import {
+  type BrokerAccess,
+  type BrokerConnection,
+  onChannel,
+  openConnection,
+  replyCodeOf,
+} from '../../rabbitmq/connection.ts';
+import { brokerOf } from '../../rabbitmq/declare.ts';
+import { readQueue } from '../../rabbitmq/management.ts';
+import { findMissingToRead, findMissingToRoute, mayPublish } from '../../rabbitmq/permissions.ts';
+import { laneQueue, realName } from '../../rabbitmq/topology.ts';
+import { inTime } from '../../runtime/abort.ts';
+import { readConfiguration, splitUrls } from '../../runtime/configuration.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
+import { rabbitmqSettings } from '../../runtime/settings.ts';
+import { redriveExchangeOf } from './dead-letters/redrive-exchange.ts';
+import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
+import { connectTo, NO_COUNTS, refuseStream, StreamError, unlessRefused } from './reader.ts';
+
+/** Milliseconds. During an alarm, the broker does not answer a connection that has published. */
+const PUBLISH_TIMEOUT = 3_000;
+
+export const checksOfQueues: PluginChecks = (env, kinds) =>
+  queuesOf(kinds).map((one) => ({
+    subject: one.queue.source,
+    needs: ['RABBITMQ_URL'],
+    run: (report) => checkQueue(report, one, env, kinds),
+  }));
+
+async function checkQueue(
+  report: Report,
+  { queue, kind }: ReadQueue,
+  env: NodeJS.ProcessEnv,
+  kinds: Kinds,
+): Promise<void> {
+  const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
+  const fault = faultOfQueue(queue, rabbitmq, kinds);
+  if (fault !== undefined) {
+    report.problem('config', fault);
+    return;
+  }
+  const url = brokerUrlOf(queue, rabbitmq);
+  const setting = queue.url === undefined ? 'RABBITMQ_URL' : 'its url in the config';
+  const target = targetOf(queue.url === undefined ? env : { [setting]: url }, setting, splitUrls(url)[0] ?? '', 5672);
+  const connection = await connectTo(queue, rabbitmq, 'doctor').catch((error: unknown) =>
+    report.problem('connection', explainConnectionError(error, target)),
+  );
+  if (!connection) return;
+  try {
+    const name = realName(connection, queue.name);
+    const user = target.user || 'guest';
+    const missing = await findMissingToRead(connection, name, queue.binding?.exchange);
+    if (kind.sendsBack && (await inTime(mayPublish(connection, ''), responseTimeout(PUBLISH_TIMEOUT))) === false)
+      missing.push('write exchange amq.default, to send dead letters back');
+    if (missing.length > 0) {
+      const advice = `add them with rabbitmqctl set_permissions -p ${target.name || '/'} ${user}`;
+      report.problem('permissions', `user ${user} lacks permissions (${missing.join(', ')}): ${advice}`);
+      return;
+    }
+    report.ok('permissions', `user ${user} may ${queue.binding ? 'declare, bind and read' : 'read'} queue ${name}`);
+    if (kind.sendsBack && (await findMissingToRoute(connection, redriveExchangeOf(name, '').name)).length > 0)
+      report.warning(
+        'redrive',
+        `user ${user} can only send back letters whose routing key is the name of their queue: give it all three permissions on ` +
+          'names that contain ingestion-redrive. The dry run of a redrive says what else it needs',
+      );
+    if (queue.binding) await checkExchange(report, connection, queue.binding.exchange, target);
+    const state = await refuseStream(connection, queue)
+      .then(() => readQueue(connection, name).catch(unlessRefused))
+      .catch(unlessMissing);
+    if (state === 'refused')
+      report[kind.ordered ? 'problem' : 'warning']('queue', `queue ${name} exists, but ${NO_COUNTS}`);
+    else if (state) {
+      report.ok('queue', `queue ${name} exists, and has ${state.ready} messages ready`);
+      const own = state.consumers && (await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name)));
+      // Only one of ours reads the queue of an ordered kind, and none does while it has others.
+      const others = state.consumers - (kind.ordered ? Math.min(own, 1) : own);
+      if (others > 0)
+        report[kind.ordered ? 'problem' : 'warning'](
+          'consumers',
+          `queue ${name} has consumers that are not ours (${others}), and each message goes to only one consumer: stop them, or ` +
+            'get a copy of each message with from: { exchange, routingKey }',
+        );
+    } else if (queue.binding)
+      report.ok('queue', `no consumer has declared queue ${name} yet; they do so when they start`);
+    else report.problem('queue', `queue ${name} ${isMissing(target)}`);
+  } catch (error) {
+    if (!(error instanceof StreamError)) throw error;
+    report.problem('queue', error.message);
+  } finally {
+    await connection.close();
+  }
+}
+
+const isMissing = ({ name }: Target): string =>
+  `does not exist in virtual host "${name || '/'}": correct its name or url in the config, or start the program that declares it`;
+
+function unlessMissing(error: unknown): undefined {
+  if (replyCodeOf(error) !== 404) throw error;
+  return undefined;
+}
+
+async function checkExchange(
+  report: Report,
+  connection: BrokerConnection,
+  name: string,
+  target: Target,
+): Promise<void> {
+  const exists = await onChannel(connection, (channel) => channel.checkExchange(name).then(() => true))
+    .catch(unlessRefused)
+    .catch(unlessMissing);
+  // Consumers report a missing exchange when they bind their queue.
+  if (exists === 'refused') return;
+  if (exists) report.ok('exchange', `exchange ${name} exists`);
+  else report.problem('exchange', `exchange ${name} ${isMissing(target)}`);
+}
+
+/** Each of our consumers that reads a queue also consumes its lane. */
+async function countOwnConsumers(rabbitmq: BrokerAccess, lane: string): Promise<number> {
+  const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'doctor' });
+  try {
+    return (await readQueue(connection, laneQueue(lane)).catch(unlessMissing))?.consumers ?? 0;
+  } finally {
+    await connection.close();
+  }
+}

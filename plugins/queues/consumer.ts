@@ -1,0 +1,267 @@
+// Moves the deliveries of other programs' queues to the destination, from where their lanes process them.
+import type { ConsumeMessage } from 'amqplib';
+import type { ConsumerPart, PartContext } from '../../consumer/plugin.ts';
+import { createIgnoredLog } from '../../messages/ignored.ts';
+import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
+import type { Batch } from '../../messages/inlet.ts';
+import { hasRetention, heartbeatIntervalOf } from '../../messages/retention.ts';
+import type { BrokerConnection } from '../../rabbitmq/connection.ts';
+import { declareBindings, declareTopology } from '../../rabbitmq/declare.ts';
+import { readQueue } from '../../rabbitmq/management.ts';
+import { ticketsNow } from '../../rabbitmq/tickets.ts';
+import { realName } from '../../rabbitmq/topology.ts';
+import { follow, inTime, pause, unlessAborted } from '../../runtime/abort.ts';
+import { keepRunning, retry } from '../../runtime/keep-running.ts';
+import { reasonOf } from '../../runtime/logger.ts';
+import { createMeters } from '../../runtime/meters.ts';
+import { LOOK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
+import { brokerUrlOf, queuesOf, type ReadQueue, topologyOf } from './queue.ts';
+import { connectTo, orderedQueueInlet, queueInlet, refuseStream, StreamError, unlessRefused } from './reader.ts';
+import { createSoleReader } from './sole-reader.ts';
+import { storeDeliveries } from './store.ts';
+
+/** Milliseconds between checks of whether the lane was paused, and of whether a closed lane is open again. */
+const WATCH_INTERVAL = 500;
+/** Milliseconds between repetitions of our bindings. An exchange that is deleted and declared again has lost them. */
+const BIND_INTERVAL = 5_000;
+/** Milliseconds for which deliveries stay unacknowledged because the lane is full. The broker takes them back after its `consumer_timeout`. */
+const LONGEST_HOLD = 10_000;
+
+export const consumeQueues: ConsumerPart = async (context) => {
+  const { configuration, kinds, lanes, registry, onState } = context;
+  const served = queuesOf(kinds).filter(
+    ({ kind }) => configuration.lanes.length === 0 || configuration.lanes.includes(lanes.of(kind.name)),
+  );
+  // A missing URL is a mistake in the config, so it stops the consumer.
+  for (const { queue } of served) brokerUrlOf(queue, configuration.rabbitmq);
+
+  const { gauge } = createMeters(registry);
+  const failing = gauge(
+    'consumer_queue_failing',
+    '1 while an error keeps a queue from being read, otherwise 0.',
+    'source',
+  );
+  const troubles = new Map<string, string | undefined>();
+  // The consumer is not ready before each queue was tried, because an exchange drops messages until our queue is bound.
+  const report = () => {
+    if (troubles.size === served.length) onState([...troubles.values()].find(Boolean));
+  };
+  report();
+  await Promise.all(
+    served.map((one) =>
+      consumeQueue(one, context, (trouble) => {
+        const { source } = one.queue;
+        failing.set({ source }, trouble === undefined ? 0 : 1);
+        troubles.set(source, trouble && `${source}: ${trouble}`);
+        report();
+      }),
+    ),
+  );
+};
+
+/** The steps that can fail. The error of a step is reported until that step succeeds. */
+type Step =
+  | 'opening'
+  | 'reading'
+  | 'binding'
+  | 'checking the lane'
+  | 'becoming its only reader'
+  | 'reporting to retention'
+  | 'storing'
+  | 'publishing tickets';
+
+/** Reads one queue until the consumer stops, and starts again with backoff after any error. */
+async function consumeQueue(
+  { kind, queue, store: loadStore }: ReadQueue,
+  context: PartContext,
+  onTrouble: (trouble: string | undefined) => void,
+): Promise<void> {
+  const { configuration, kinds, pool, stop, cutOff } = context;
+  const { rabbitmq, batchSize, batchWait, attemptLogTtl } = configuration;
+  const { source } = queue;
+  const queueName = realName(rabbitmq, queue.name);
+  const logger = context.logger.child({ source });
+  const store = (await loadStore?.()) ?? storeDeliveries;
+  const logIgnored = createIgnoredLog(kind, logger);
+  const laneName = context.lanes.of(kind.name);
+  const lane = openLaneAccess(laneName, `consumer: tickets of ${source}`, context);
+  const soleReader = kind.ordered ? createSoleReader(queue, pool) : undefined;
+
+  const troubles = new Map<Step, string>();
+  let isStarting = true;
+  const report = () => {
+    isStarting = false;
+    onTrouble([...troubles.values()].at(-1));
+  };
+  const fails = (step: Step, err: unknown): void => {
+    // A stream that appears later must not stop the other kinds.
+    if (isStarting && err instanceof StreamError) throw err;
+    const trouble = `${step} failed: ${reasonOf(err)}`;
+    if (troubles.get(step) !== trouble) logger.error({ err }, `queue ${queueName}: ${step} failed and will be retried`);
+    troubles.set(step, trouble);
+    report();
+  };
+  const succeeds = (step: Step): void => {
+    if (!troubles.delete(step)) return;
+    logger.info(`queue ${queueName}: ${step} works again`);
+    report();
+  };
+  /** Holds the deliveries for as long as it takes, because each return to a quorum queue counts toward its delivery limit. */
+  const keepTrying = async <T>(step: Step, work: () => Promise<T>, failure?: () => unknown): Promise<T> => {
+    const onFailure = (error: unknown) => {
+      if (error === failure?.()) {
+        succeeds(step);
+        throw error;
+      }
+      fails(step, error);
+    };
+    const result = await retry(() => unlessAborted(work(), cutOff), { stop, onFailure });
+    succeeds(step);
+    return result;
+  };
+  /** Resolves with undefined if the step fails. */
+  const tryOnce = async <T>(step: Step, work: Promise<T>): Promise<T | undefined> => {
+    try {
+      const result = await unlessAborted(work, stop);
+      succeeds(step);
+      return result;
+    } catch (error) {
+      if (!stop.aborted) fails(step, error);
+      return undefined;
+    }
+  };
+  const roomOfLane = async (): Promise<Room> => (await tryOnce('checking the lane', lane.room())) ?? 'closed';
+  const isAllowed = async (check: Promise<boolean> | undefined): Promise<boolean> =>
+    check === undefined || (await tryOnce('becoming its only reader', check)) === true;
+
+  let reportedAt = -Infinity;
+  /** A delivery that was stored but not acknowledged returns to the head of its queue, so retention waits while that is not being read. */
+  async function reportReading(): Promise<void> {
+    if (!hasRetention(kinds) || performance.now() - reportedAt < heartbeatIntervalOf(kinds)) return;
+    reportedAt = performance.now();
+    await tryOnce('reporting to retention', noteHeartbeat(pool, { source, at: Date.now() }));
+  }
+
+  async function pass(batch: Batch<ConsumeMessage>): Promise<void> {
+    const options = {
+      kind,
+      source,
+      queueName,
+      kinds,
+      lanes: context.lanes,
+      pool,
+      publish: lane.publish,
+      attemptLogTtl,
+      logIgnored,
+    };
+    const { due, isRepeatable } = await store(batch.messages(), {
+      ...options,
+      retry: (work) => keepTrying('storing', work, batch.failure),
+      // Giving up any earlier would fetch the deliveries again during the outage.
+      beforeCommit: () => {
+        const failure = batch.failure?.();
+        if (failure) throw failure;
+      },
+    });
+    const tickets = ticketsNow(due.map((id) => ({ id, cycle: 0, attempt: 0, lane: laneName })));
+    const announce = () => keepTrying('publishing tickets', () => lane.publish(tickets));
+    // After a crash, a redelivery brings a missing ticket sooner than the sweeper does. But it would repeat a message without a key.
+    const [first, second] = isRepeatable ? [announce, batch.confirm] : [batch.confirm, announce];
+    try {
+      await first();
+    } finally {
+      await second();
+    }
+  }
+
+  /** Ends without unacknowledged deliveries if the lane closes or stays full, or if an ordered queue gets another reader. */
+  async function readWhileOpen(connection: BrokerConnection, works: () => void): Promise<void> {
+    const enough = new AbortController();
+    const { signal, release } = follow(stop, enough.signal);
+    const watch = async () => {
+      while (!signal.aborted) {
+        if ((await roomOfLane()) === 'closed' || !(await isAllowed(soleReader?.mayContinue(connection))))
+          enough.abort();
+        else if (!troubles.has('reading') && !troubles.has('storing')) await reportReading();
+        await pause(WATCH_INTERVAL, signal);
+      }
+      // The next reader still waits until this one has left the queue.
+      await soleReader?.release();
+    };
+    const untilRoom = async () => {
+      while (!signal.aborted && (await roomOfLane()) !== 'open') await pause(LOOK_INTERVAL, signal);
+      return true;
+    };
+    const onOpen = () => {
+      succeeds('reading');
+      works();
+    };
+    const watching = watch();
+    const inlet = soleReader
+      ? orderedQueueInlet(connection, queue.name, { onOpen })
+      : queueInlet(connection, queue.name, { batchSize, batchWait, onOpen });
+    try {
+      for await (const batch of inlet.read({ signal })) {
+        const [room] = await Promise.all([roomOfLane(), pass(batch)]);
+        if (room !== 'open' && !(await inTime(untilRoom(), LONGEST_HOLD))) enough.abort();
+      }
+    } finally {
+      enough.abort();
+      release();
+      await watching;
+    }
+  }
+
+  async function keepBound(connection: BrokerConnection, closing: AbortSignal): Promise<void> {
+    while (queue.binding && !closing.aborted) {
+      await declareBindings(connection, topologyOf(queue, connection)).then(
+        () => succeeds('binding'),
+        (error: unknown) => {
+          if (!closing.aborted) fails('binding', error);
+        },
+      );
+      await pause(BIND_INTERVAL, closing);
+    }
+  }
+
+  let step: Step = 'opening';
+  async function session(works: () => void): Promise<void> {
+    step = 'opening';
+    const connection = await connectTo(queue, rabbitmq, `consumer: ${source}`);
+    const closing = new AbortController();
+    let binding: Promise<void> | undefined;
+    try {
+      await refuseStream(connection, queue);
+      const replication = queue.url === undefined ? rabbitmq.replication : undefined;
+      if (queue.binding) await declareTopology(connection, topologyOf(queue, connection), logger, replication);
+      binding = keepBound(connection, closing.signal);
+      while (!stop.aborted) {
+        step = 'opening';
+        // Notices a lost connection or a deleted queue while the lane is closed, too.
+        await readQueue(connection, queue.name).catch(unlessRefused);
+        succeeds('opening');
+        report();
+        step = 'reading';
+        if ((await roomOfLane()) !== 'open') await pause(WATCH_INTERVAL, stop);
+        else if (await isAllowed(soleReader?.mayBegin(connection))) await readWhileOpen(connection, works);
+        else {
+          // Another consumer has taken over, so this one may never read again.
+          succeeds('reading');
+          works();
+          await pause(WATCH_INTERVAL, stop);
+        }
+      }
+    } finally {
+      closing.abort();
+      await connection.close();
+      await binding;
+      await soleReader?.release();
+    }
+  }
+
+  try {
+    await keepRunning(session, { stop, onFailure: (error) => fails(step, error) });
+  } finally {
+    await lane.close();
+  }
+}

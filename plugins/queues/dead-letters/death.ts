@@ -1,0 +1,168 @@
+// Reads from the headers of a dead letter why it died, and in which queue.
+import type { Route } from '../../../db/destination/dead-letters/sent-back.ts';
+import { fieldsOf } from '../../../messages/body.ts';
+import { taskOf } from './dramatiq.ts';
+import { exceptionOf } from './symfony.ts';
+
+type Headers = Readonly<Record<string, unknown>>;
+
+export interface Death extends Omit<Route, 'queue'> {
+  message: string;
+  stack?: string | undefined;
+  /** The queue whose consumer gave up. */
+  queue?: string | undefined;
+  /** The property that the broker removed when it dead-lettered the message. */
+  expiration?: string | undefined;
+  /** The headers say when it died, so they differ from those of any other death of the same message. */
+  hasTime: boolean;
+}
+
+export interface DeathOptions {
+  /** The queue from which the dead letter was read. */
+  deadLetterQueue: string;
+  /** The header with the error text, if the user has named one. */
+  errorHeader?: string | undefined;
+  body?: Buffer;
+}
+
+/** The error that a consumer has reported in the headers. */
+type Report = Partial<Record<'message' | 'stack' | 'queue' | 'exchange' | 'routingKey' | 'time', string | undefined>> &
+  Pick<Route, 'basis'>;
+
+const textOf = (value: unknown): string | undefined =>
+  (typeof value === 'string' && value.trim() !== '') || typeof value === 'number' ? String(value) : undefined;
+
+const joined = (...parts: unknown[]): string | undefined =>
+  parts.flatMap((part) => textOf(part) ?? []).join(': ') || undefined;
+
+/** `RepublishMessageRecoverer` does not name the queue, unless the message had come through the default exchange. */
+function spring(headers: Headers): Report {
+  const stack = textOf(headers['x-exception-stacktrace']);
+  const [routingKey] = textsOf([headers['x-original-routingKey']]);
+  // The stack begins with Spring's own wrapper, so the last cause says more.
+  const root = stack && ([...stack.matchAll(/^Caused by: (.+)/gm)].at(-1)?.[1] ?? stack.split('\n', 1)[0]);
+  const queue = headers['x-original-exchange'] === '' ? textOf(routingKey) : undefined;
+  const exchange = textOf(headers['x-original-exchange']);
+  return {
+    message: textOf(headers['x-exception-message']) ?? root,
+    stack,
+    queue,
+    basis: 'routingKey',
+    exchange,
+    routingKey,
+  };
+}
+
+/** MassTransit moves a message from `name` to `name_error`, or to `name_skipped` if no consumer wants its type. */
+function massTransit(headers: Headers, deadLetterQueue: string): Report {
+  const reason = textOf(headers['MT-Reason']);
+  const address = textOf(headers['MT-Fault-InputAddress']);
+  const skipped = reason === 'dead-letter' ? 'MassTransit skipped it, because no consumer handles its type' : undefined;
+  const named = address && queueOfAddress(address);
+  return {
+    message: skipped ?? joined(headers['MT-Fault-ExceptionType'], headers['MT-Fault-Message']),
+    stack: textOf(headers['MT-Fault-StackTrace']),
+    basis: named ? 'named' : 'guess',
+    queue: named ?? (reason && /^(.+)_(?:error|skipped)$/.exec(deadLetterQueue)?.[1]),
+    time: textOf(headers['MT-Fault-Timestamp']),
+  };
+}
+
+/** An address looks like `rabbitmq://host/vhost/queue?bind=true`. */
+function queueOfAddress(address: string): string | undefined {
+  try {
+    return textOf(decodeURIComponent(new URL(address).pathname.split('/').at(-1) ?? ''));
+  } catch {
+    return undefined;
+  }
+}
+
+const nServiceBus = (headers: Headers): Report => ({
+  message: joined(headers['NServiceBus.ExceptionInfo.ExceptionType'], headers['NServiceBus.ExceptionInfo.Message']),
+  stack: textOf(headers['NServiceBus.ExceptionInfo.StackTrace']),
+  queue: textOf(headers['NServiceBus.FailedQ']),
+  time: textOf(headers['NServiceBus.TimeOfFailure']),
+});
+
+function rascal(headers: Headers): Report {
+  const { error, originalQueue, originalExchange, originalRoutingKey } = fieldsOf(headers.rascal);
+  const { code, message } = fieldsOf(error);
+  return {
+    message: joined(code, message),
+    queue: textOf(originalQueue),
+    exchange: textOf(originalExchange),
+    routingKey: textOf(originalRoutingKey),
+  };
+}
+
+function reportOf(headers: Headers, { deadLetterQueue, errorHeader, body }: DeathOptions): Report {
+  const reports = [spring(headers), massTransit(headers, deadLetterQueue), nServiceBus(headers), rascal(headers)];
+  const report = reports.find(({ message }) => message !== undefined) ?? {
+    message: joined(...exceptionOf(headers, body)),
+  };
+  const value = (errorHeader && headers[errorHeader]) ?? taskOf(body)?.options.traceback;
+  const named = textOf(typeof value === 'object' && value !== null ? JSON.stringify(value) : value)?.trim();
+  if (named === undefined) return report;
+  const lines = named.split(/\r?\n/);
+  if (lines.length === 1) return { ...report, message: named };
+  // Python writes the error after its stack trace, and other languages before.
+  return { ...report, message: named.startsWith('Traceback') ? lines.at(-1) : lines[0], stack: named };
+}
+
+/** The entries of `x-death`, newest first. There is one for each pair of a queue and a reason. */
+function entriesOf(headers: Headers): Record<string, unknown>[] {
+  const entries = headers['x-death'];
+  return Array.isArray(entries) ? entries.map(fieldsOf).filter(({ queue }) => textOf(queue)) : [];
+}
+
+const isGivenUp = ({ reason }: Record<string, unknown>): boolean =>
+  reason === 'rejected' || reason === 'delivery_limit';
+
+function describe({ reason, queue }: Record<string, unknown>): string {
+  const where = `queue ${String(queue)}`;
+  if (reason === 'rejected') return `a consumer of ${where} rejected it`;
+  if (reason === 'delivery_limit') return `it exceeded the delivery limit of ${where}`;
+  if (reason === 'expired') return `it expired in ${where}`;
+  if (reason === 'maxlen') return `it was dropped because ${where} was full`;
+  return `it was dead-lettered in ${where}`;
+}
+
+const textsOf = (list: unknown): string[] => (Array.isArray(list) ? list.filter((one) => typeof one === 'string') : []);
+
+/** `headers` come from `plainHeaders`. Never throws. */
+export function deathOf(headers: Headers, options: DeathOptions): Death {
+  const entries = entriesOf(headers);
+  const report = reportOf(headers, options);
+  // A message that waits for a retry expires in a queue without consumers. That queue is not where it died.
+  const candidates = entries.filter(({ queue }) => report.queue === undefined || queue === report.queue);
+  const entry = candidates.find(isGivenUp) ?? (report.message === undefined ? candidates[0] : undefined);
+  const [key, ...moreKeys] = textsOf(entry?.['routing-keys']);
+  const hasExpired = entry?.reason === 'expired';
+  return {
+    message: report.message ?? (entry ? describe(entry) : unexplained(options)),
+    stack: report.stack,
+    queue: report.queue ?? textOf(entry?.queue),
+    basis: hasExpired ? 'expiry' : entry ? 'named' : (report.basis ?? 'named'),
+    routingKey: report.routingKey ?? key,
+    exchange: report.routingKey === undefined ? textOf(entry?.exchange) : report.exchange,
+    // Release 1.3.0 renamed the header when it sent a letter back.
+    cc: [...new Set([...moreKeys, ...textsOf(headers.CC ?? headers['x-original-CC'])])],
+    // If it died because it expired, the operator who sends it back wants it processed all the same.
+    expiration: hasExpired ? undefined : textOf(entry?.['original-expiration']),
+    hasTime: entries.length > 0 || report.time !== undefined,
+  };
+}
+
+/** Where a letter has died that we had sent along `sent`. We know that better than a guess from its headers. */
+export function routeAfter(sent: Route, { queue, basis, routingKey, exchange, cc }: Death): Route {
+  const known = { ...sent, basis: sent.basis ?? 'named' };
+  if (queue === undefined || basis !== 'named') return known;
+  return queue === sent.queue && routingKey === undefined
+    ? { ...known, basis }
+    : { queue, basis, routingKey, exchange, cc };
+}
+
+const unexplained = ({ errorHeader }: DeathOptions): string =>
+  errorHeader === undefined
+    ? 'its headers do not say why it died'
+    : `it has no header ${errorHeader}, and its other headers do not say why it died`;

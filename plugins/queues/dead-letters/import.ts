@@ -1,0 +1,172 @@
+// Moves the messages of a queue to the destination, once. A delivery is acknowledged only after it is stored, so stopping loses nothing.
+import { userInfo } from 'node:os';
+import type { ConsumeMessage } from 'amqplib';
+import { createDeskBroker } from '../../../apis/web/dead-letters/worker.ts';
+import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
+import { createDestinationPool } from '../../../db/destination/pool.ts';
+import { registerPrefix } from '../../../db/destination/prefix.ts';
+import { prepareDestination } from '../../../db/destination/prepare.ts';
+import { writeAudit } from '../../../db/destination/access/users.ts';
+import { type Arrival, arrivalOf, type Incoming } from '../../../messages/incoming.ts';
+import { fieldsOf, idOfBytes, parsedOfKept } from '../../../messages/body.ts';
+import type { Kinds } from '../../../messages/kind.ts';
+import { lanesOf } from '../../../messages/lanes.ts';
+import type { Arrived } from '../../../messages/message.ts';
+import { receivedOf } from '../../../messages/received.ts';
+import type { BrokerConnection } from '../../../rabbitmq/connection.ts';
+import { readQueue } from '../../../rabbitmq/management.ts';
+import { ticketsNow } from '../../../rabbitmq/tickets.ts';
+import { follow, pause } from '../../../runtime/abort.ts';
+import { ConfigurationError, parseDuration, readConfiguration } from '../../../runtime/configuration.ts';
+import { createLogger } from '../../../runtime/logger.ts';
+import { attemptLogSettings, databaseSettings, destinationSettings } from '../../../runtime/settings.ts';
+import { queueInlet } from '../reader.ts';
+import { incomingOf, receiveAll, type StoreOptions } from '../store.ts';
+import { deathOf } from './death.ts';
+import { deadOf } from './letter.ts';
+import { withQueue } from './open.ts';
+import type { ImportOptions, ImportReport } from './options.ts';
+import { storeLetters } from './store.ts';
+
+const BATCH = { batchSize: 200, batchWait: 50 };
+/** Milliseconds without a delivery after which the queue is checked, and after which the import fails. */
+const QUIET = 1_000;
+const STUCK = 30_000;
+
+/** Moves the messages that are in the queue now. If it rejects, those that it has not stored are still there. */
+export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: ImportOptions): Promise<ImportReport> {
+  const settings = readConfiguration({ ...databaseSettings, ...destinationSettings, ...attemptLogSettings }, env);
+  const logger = createLogger('import-queue', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
+  return withQueue(env, kinds, options, async ({ connection, kind, foreign: { source }, rabbitmq, found }) => {
+    const { queue, as, signal = new AbortController().signal } = options;
+    await prepareDestination(settings.DESTINATION_DATABASE_URL, kinds, logger, settings.MIGRATE === 'on');
+    const pool = createDestinationPool(settings.DESTINATION_DATABASE_URL, { name: 'import-queue', logger, max: 1 });
+    const lanes = lanesOf(kinds);
+    const broker = createDeskBroker(rabbitmq, lanes, logger);
+    const storing: StoreOptions = {
+      ...{ kind, kinds, lanes, source, queueName: queue, pool, publish: broker.publishAll },
+      attemptLogTtl: parseDuration(settings.ATTEMPT_LOG_TTL),
+      retry: (step) => step(),
+    };
+    const report: ImportReport = { source, found, taken: 0, received: 0, duplicates: 0, ignored: 0, deadAgain: 0 };
+    const audit = (action: string, detail: object) =>
+      writeAudit(pool, { actor: actorOf(), action, detail: { queue, kind: kind.name, as, source, ...detail } });
+    try {
+      await registerPrefix(pool, { prefix: rabbitmq.prefix, previous: '' });
+      if (found === 0) return report;
+      // A process that is killed leaves only this entry.
+      await audit('import', { found });
+      await readUntil(connection, queue, found, signal, async (deliveries, confirm) => {
+        const { due, ...counts } = await store(deliveries, storing, options);
+        await confirm();
+        for (const name of ['received', 'ignored', 'deadAgain'] as const) report[name] += counts[name] ?? 0;
+        report.taken += deliveries.length;
+        report.duplicates = report.taken - report.received - report.ignored - report.deadAgain;
+        options.onProgress?.(report);
+        // If this fails, the sweeper publishes the tickets.
+        await broker.publishAll(ticketsNow(due.map((id) => ({ id, cycle: 0, attempt: 0, lane: lanes.of(kind.name) }))));
+      });
+      const { received, duplicates, ignored, deadAgain } = report;
+      await audit('import_ended', { received, duplicates, ignored, dead_again: deadAgain });
+      return report;
+    } finally {
+      await Promise.all([broker.close(), pool.end()]);
+    }
+  });
+}
+
+function actorOf(): string {
+  try {
+    return `import-queue (${userInfo().username})`;
+  } catch {
+    // The user of a container may have no name.
+    return 'import-queue';
+  }
+}
+
+/** Ends after `count` deliveries and those that the broker has sent ahead, or earlier if another consumer has emptied the queue. */
+async function readUntil(
+  connection: BrokerConnection,
+  queue: string,
+  count: number,
+  stop: AbortSignal,
+  take: (deliveries: ConsumeMessage[], confirm: () => Promise<void>) => Promise<void>,
+): Promise<void> {
+  const enough = new AbortController();
+  const { signal, release } = follow(stop, enough.signal);
+  let waitsSince = performance.now();
+  const watch = async () => {
+    for (;;) {
+      await pause(QUIET, signal);
+      if (signal.aborted) return;
+      const waited = performance.now() - waitsSince;
+      if (waited < QUIET) continue;
+      if ((await readQueue(connection, queue)).ready === 0) return;
+      if (waited > STUCK)
+        throw new ConfigurationError(
+          `Queue ${queue} delivers nothing. Stop its other consumer, which may be the only active one`,
+        );
+    }
+  };
+  const watching = watch().finally(() => enough.abort());
+  watching.catch(() => undefined);
+  try {
+    let taken = 0;
+    for await (const batch of queueInlet(connection, queue, BATCH).read({ signal })) {
+      waitsSince = Infinity;
+      taken += batch.size;
+      await take(batch.messages(), batch.confirm);
+      if (taken >= count) enough.abort();
+      waitsSince = performance.now();
+    }
+  } finally {
+    enough.abort();
+    release();
+  }
+  await watching;
+}
+
+async function store(
+  deliveries: readonly ConsumeMessage[],
+  options: StoreOptions,
+  { as, errorHeader }: ImportOptions,
+): Promise<Partial<ImportReport> & { due: string[] }> {
+  const { kind, queueName, pool } = options;
+  if (kind.sendsBack) return storeLetters(deliveries, options);
+  const incoming = deliveries.map((delivery): Incoming => {
+    const one = incomingOf(delivery, kind, options);
+    if (as === 'waiting') return one;
+    const death = deathOf(one.metadata.headers ?? {}, { deadLetterQueue: queueName, errorHeader, body: one.bytes });
+    return { ...one, dead: deadOf(death) };
+  });
+  const arrivals = incoming.map((one) => arrivalOf(one));
+  const receipts = await receiveAll(arrivals, options);
+
+  // A dead letter that only shares its key with another one is kept, too. The operator decides whether both should run.
+  const repeated = as === 'dead' ? receipts.filter(({ status }) => status === 'duplicate') : [];
+  const rows = await readMessages(
+    pool,
+    repeated.map(({ messageId }) => messageId),
+  );
+  const different: Arrival[] = [];
+  for (const [n, one] of incoming.entries()) {
+    const [receipt, arrival] = [receipts[n], arrivals[n]];
+    const row = receipt?.status === 'duplicate' ? rows.get(receipt.messageId) : undefined;
+    const kept = row && payloadOf(await withLargeBody(pool, row));
+    if (arrival && kept !== undefined && kept !== payloadOf(arrival))
+      different.push(arrivalOf({ ...one, key: JSON.stringify([one.key, idOfBytes(one.bytes)]) }));
+  }
+  receipts.push(...(await receiveAll(different, options)));
+  return {
+    due: receipts.flatMap(({ messageId, needsTicket }) => (needsTicket ? messageId : [])),
+    received: receipts.filter(({ status }) => status === 'new').length,
+    ignored: receipts.filter(({ status }) => status === 'ignored').length,
+  };
+}
+
+/** Undefined if the body has been deleted, because the message was stored long ago. */
+function payloadOf({ messageId, body }: Arrived): string | undefined {
+  const bytes = body();
+  const parsed = bytes && parsedOfKept(messageId, bytes);
+  return bytes && JSON.stringify([fieldsOf(parsed).data, receivedOf(parsed)?.bytes]);
+}

@@ -1,0 +1,113 @@
+// The kind for the dead letters of another program. A file of kinds loads this, so it imports no driver.
+import { BodyError, fieldsOf } from '../../../messages/body.ts';
+import { LONGEST_DELAY } from '../../../messages/failure.ts';
+import type { AnyKind, Kind } from '../../../messages/kind.ts';
+import type { Plugin } from '../../../messages/plugin.ts';
+import { receivedOf } from '../../../messages/received.ts';
+import { parseDuration } from '../../../runtime/configuration.ts';
+import { faultOfOptions, optionsOf } from '../../../runtime/options.ts';
+import { queuesPlugin } from '../plugin.ts';
+import { foreignQueueOf } from '../queue.ts';
+import { keptLetterOf } from './kept.ts';
+import type { DeadLettersOptions } from './options.ts';
+
+const OPTIONS = optionsOf<DeadLettersOptions>({
+  ...{ name: 1, aliases: 1, url: 1, source: 1 },
+  ...{ errorHeader: 1, returnTo: 1, watch: 1, keep: 1, hide: 1 },
+});
+
+/** Each message in flight has a channel of its own. */
+const CONCURRENCY = 50;
+
+/**
+ * Creates a kind that moves the messages of another program's dead-letter queue to the desk. A redrive sends a message back to the queue in
+ * which it died. Throws a `TypeError` for invalid options.
+ */
+export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): Kind<unknown, unknown> {
+  const fault = faultOf(queue, options);
+  if (fault !== undefined) throw new TypeError(`deadLettersOf(${JSON.stringify(queue)}): ${fault}`);
+  const {
+    name = queue.replace(/[^\w.-]/g, '_').slice(0, 100),
+    aliases,
+    errorHeader,
+    returnTo,
+    watch = '10s',
+  } = options;
+  const title = (body: unknown) => {
+    const { death, properties } = fieldsOf(receivedOf(body));
+    const { messageId, correlationId } = fieldsOf(properties);
+    const parts = [fieldsOf(death).queue ?? name, typeOf(body), messageId ?? correlationId];
+    return parts.filter((part) => typeof part === 'string').join(' ');
+  };
+  return {
+    name,
+    ...(aliases && { aliases }),
+    lane: { name, concurrency: CONCURRENCY },
+    retries: { attempts: 1 },
+    ...(options.keep !== undefined && { keep: options.keep }),
+    ...(options.hide !== undefined && { hide: options.hide }),
+    steps: ['send', 'watch'],
+    plugins: [queuesPlugin, deadLettersPlugin],
+    reads: {
+      queue: foreignQueueOf({ ...options, queue }, name),
+      store: async () => (await import('./store.ts')).storeLetters,
+    },
+    sendsBack: {
+      ...(errorHeader !== undefined && { errorHeader }),
+      ...(returnTo !== undefined && { returnTo }),
+      watch: parseDuration(watch),
+    },
+    read(body) {
+      if (keptLetterOf(body)) return body;
+      throw new BodyError(`kind ${name} only takes the dead letters that were read from a queue. Discard this message`);
+    },
+    title,
+    record: (body) => ({ origin: { system: String(fieldsOf(fieldsOf(body).origin).system) }, title: title(body) }),
+    handle() {
+      throw new Error(`only a consumer can send back the dead letters of ${name}`);
+    },
+  };
+}
+
+const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
+
+/** Looks where Celery, Spring AMQP, Symfony Messenger, Dramatiq, NServiceBus, MassTransit and NestJS name the task or the class of a message. */
+function typeOf(body: unknown): string | undefined {
+  const { type, headers } = receivedOf(body) ?? {};
+  const { task, __TypeId__: javaClass, type: phpClass, 'NServiceBus.EnclosedMessageTypes': types } = fieldsOf(headers);
+  const data = fieldsOf(fieldsOf(body).data);
+  const pattern = 'data' in data ? data.pattern : undefined;
+  return [
+    ...[type, task, javaClass, phpClass, 'queue_name' in data && data.actor_name],
+    isText(types) && types.split(/[,;]/)[0],
+    fieldsOf(data.messageType)[0],
+    pattern && (isText(pattern) ? pattern : JSON.stringify(pattern)),
+  ].find(isText);
+}
+
+function faultOf(queue: unknown, options: DeadLettersOptions): string | undefined {
+  if (!isText(queue)) return 'the first argument must be the name of a dead-letter queue';
+  const fault = faultOfOptions('options', options, OPTIONS);
+  if (fault !== undefined) return fault;
+  const { name, errorHeader, returnTo, watch = '0s' } = options;
+  if (name !== undefined && !isText(name)) return 'name must be a text';
+  if (errorHeader !== undefined && !isText(errorHeader)) return 'errorHeader must be the name of a header';
+  if (returnTo !== undefined && !isText(returnTo) && typeof returnTo !== 'function')
+    return 'returnTo must be the name of a queue, or a function that returns one';
+  if (returnTo === queue) return 'returnTo must be the queue of the consumer, not the dead-letter queue';
+  try {
+    return parseDuration(watch) <= LONGEST_DELAY ? undefined : 'watch must not be longer than 49 days';
+  } catch {
+    return `watch must be a duration such as 10s or 5m, and not ${JSON.stringify(watch)}`;
+  }
+}
+
+const deadLettersPlugin: Plugin = {
+  name: 'dead letters of other programs',
+  forConsumer(kind, configuration) {
+    let loading: Promise<AnyKind['handle']> | undefined;
+    const load = async () => (await import('./send-back.ts')).createSendBack(kind, configuration);
+    return { ...kind, handle: async (message, context) => (await (loading ??= load()))(message, context) };
+  },
+  web: async () => (await import('./web.ts')).deadLettersPart,
+};

@@ -1,0 +1,49 @@
+// How we identify another program's dead letter: by hashes, and by a header that we add when we send it back.
+import { hash } from 'node:crypto';
+import type { ConsumeMessage } from 'amqplib';
+import type { LetterHashes } from '../../../db/destination/dead-letters/sent-back.ts';
+import type { Incoming } from '../../../messages/incoming.ts';
+import { hashOf, idOfBytes, UUID_TEXT } from '../../../messages/body.ts';
+import { joinProperties, rawPropertiesOf, splitProperties } from '../../../rabbitmq/raw-properties.ts';
+import type { Death } from './death.ts';
+import { taskOf } from './dramatiq.ts';
+import { withoutStamps } from './symfony.ts';
+
+/** Its value is our ID of the letter and the cycle in which it was sent. */
+export const LETTER_HEADER = 'x-ingestion-letter';
+
+const MARK = new RegExp(`^(${UUID_TEXT}):(\\d{1,9})$`);
+
+export const writeMark = (messageId: string, cycle: number): string => `${messageId}:${cycle}`;
+
+export function readMark(headers: Readonly<Record<string, unknown>>): { messageId: string; cycle: number } | undefined {
+  const value = headers[LETTER_HEADER];
+  const [, messageId, cycle] = (typeof value === 'string' && MARK.exec(value)) || [];
+  return messageId === undefined ? undefined : { messageId, cycle: Number(cycle) };
+}
+
+/** A quorum queue adds these headers to its deliveries. They are not part of the message. */
+export const isDeliveryCount = (header: string): boolean =>
+  header === 'x-delivery-count' || header === 'x-acquired-count';
+
+export function hashesOf(delivery: ConsumeMessage): LetterHashes {
+  const { headers = [], ...properties } = splitProperties(rawPropertiesOf(delivery));
+  // The broker sorts the headers when it adds one.
+  const sorted = headers.filter(([name]) => !isDeliveryCount(name)).sort(([a], [b]) => (a < b ? -1 : Number(a > b)));
+  const body = idOfBytes(delivery.content);
+  const { exchange, routingKey } = delivery.fields;
+  const rest = hash('sha256', joinProperties({ ...properties, headers: sorted }), 'hex');
+  const task = taskOf(delivery.content)?.identity;
+  const id = task ?? properties.messageId;
+  return {
+    body: idOfBytes(task ?? withoutStamps(delivery.content)),
+    id: id?.length ? idOfBytes(id) : undefined,
+    death: hashOf(JSON.stringify([body, exchange, routingKey, rest])),
+  };
+}
+
+/** The broker and the consumer have given up on the message, so it counts as having used up its attempts. */
+export const deadOf = ({ message, stack }: Death): NonNullable<Incoming['dead']> => ({
+  reason: 'attempts_exhausted',
+  error: { kind: 'transient', message, ...(stack !== undefined && { stack }) },
+});

@@ -1,0 +1,99 @@
+// Asks the broker about the queues to which letters return. Nothing here changes it.
+import { fieldsOf } from '../../../messages/body.ts';
+import { type BrokerConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
+import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
+import { type Management, ManagementError, managementOf, readQueue } from '../../../rabbitmq/management.ts';
+import { findMissingToRoute, mayPublish } from '../../../rabbitmq/permissions.ts';
+import { inTime } from '../../../runtime/abort.ts';
+import { splitUrls } from '../../../runtime/configuration.ts';
+import type { ForeignQueue } from '../queue.ts';
+import { isRedriveExchange, type RedriveExchange } from './redrive-exchange.ts';
+
+export interface Binding {
+  exchange: string;
+  pattern: string;
+}
+
+export interface QueueRouting {
+  /** Without that of the default exchange. */
+  bindings: Binding[];
+  deadLettering?: {
+    exchange: string;
+    routingKey?: string;
+    /** Only set if the routing keys of a message decide whether the exchange drops it. */
+    bindings?: Binding[];
+  };
+}
+
+export interface Lookups {
+  /** Undefined if the broker does not say. Since RabbitMQ 4.2.6, it needs a permission on the queue. */
+  consumersOf: (queue: string) => Promise<number | 'missing' | undefined>;
+  /** Undefined without the management API. */
+  routingOf: (queue: string) => Promise<QueueRouting | undefined>;
+  /** Without an argument, it checks the default exchange. */
+  missingPermissions: (through: RedriveExchange | undefined) => Promise<string[]>;
+}
+
+/** The API of another broker is expected at its usual port. */
+export function managementOfQueue({ url }: ForeignQueue, rabbitmq: BrokerSettings): Management {
+  const { management } = rabbitmq.replication;
+  if (url === undefined) return management;
+  const hostsOf = (urls: string) => splitUrls(urls).map((one) => new URL(one).host);
+  const isOurBroker = hostsOf(url).some((host) => hostsOf(rabbitmq.url).includes(host));
+  return managementOf(url, isOurBroker ? management.addresses.join(',') : '');
+}
+
+/** Each answer is cached. `timeout` is for the management API, in milliseconds. */
+export const createLookups = (connection: BrokerConnection, management: Management, timeout: number): Lookups => ({
+  consumersOf: cached((queue) =>
+    readQueue(connection, queue).then(
+      ({ consumers }) => consumers,
+      (error: unknown) => {
+        if (replyCodeOf(error) === undefined) throw error;
+        // A queue whose node is down has the same code, but another text.
+        return replyCodeOf(error) === 404 && String(error).includes('no queue') ? 'missing' : undefined;
+      },
+    ),
+  ),
+  routingOf: cached((queue) =>
+    inTime(readRouting(management, queue), timeout).catch((error: unknown) => {
+      if (error instanceof ManagementError) return undefined;
+      throw error;
+    }),
+  ),
+  missingPermissions: cached(async (through) => [
+    ...(through ? await findMissingToRoute(connection, through.name, through.queue, through.original) : []),
+    ...(through?.original || (await mayPublish(connection, '')) ? [] : ['write exchange amq.default']),
+  ]),
+});
+
+export function cached<Args extends unknown[], T>(ask: (...args: Args) => Promise<T>): (...args: Args) => Promise<T> {
+  const answers = new Map<string, Promise<T>>();
+  return (...args) => {
+    const key = JSON.stringify(args);
+    const answer = answers.get(key) ?? ask(...args);
+    answers.set(key, answer);
+    return answer;
+  };
+}
+
+async function readRouting({ get, vhost }: Management, queue: string): Promise<QueueRouting> {
+  const bindingsAt = async (path: string): Promise<Binding[]> =>
+    Object.values(fieldsOf(await get(path)))
+      .map(fieldsOf)
+      .map(({ source, routing_key: pattern }) => ({ exchange: String(source), pattern: String(pattern) }))
+      .filter(({ exchange }) => exchange !== '' && !isRedriveExchange(exchange));
+  const queuePath = `/queues/${vhost}/${encodeURIComponent(queue)}`;
+  const [described, bindings] = await Promise.all([get(queuePath).then(fieldsOf), bindingsAt(`${queuePath}/bindings`)]);
+  const [exchange, routingKey] = ['dead-letter-exchange', 'dead-letter-routing-key'].map(
+    (name) => fieldsOf(described.arguments)[`x-${name}`] ?? fieldsOf(described.effective_policy_definition)[name],
+  );
+  if (typeof exchange !== 'string') return { bindings };
+  if (typeof routingKey === 'string') return { bindings, deadLettering: { exchange, routingKey } };
+  const path = `/exchanges/${vhost}/${encodeURIComponent(exchange || 'amq.default')}`;
+  const { type, policy, arguments: declared } = fieldsOf(await get(path));
+  // A policy may add an alternate exchange.
+  const dropsByKey = (type === 'direct' || type === 'topic') && !policy && !fieldsOf(declared)['alternate-exchange'];
+  const byKey = dropsByKey && { bindings: await bindingsAt(`${path}/bindings/source`) };
+  return { bindings, deadLettering: { exchange, ...byKey } };
+}

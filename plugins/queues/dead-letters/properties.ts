@@ -1,0 +1,51 @@
+// The properties with which a letter goes back. They have no trace of its failures, because brokers and consumers act on those: a broker
+// drops a message whose `x-death` looks like a cycle, and a consumer gives up on one whose retries are used up.
+import { filterTable, headerValueOf, type SplitProperties } from '../../../rabbitmq/raw-properties.ts';
+import { isDeliveryCount, LETTER_HEADER } from './letter.ts';
+
+export interface Changes {
+  /** The value of our header. */
+  mark: string;
+  /** The further routing keys and the expiration that the broker removed when it dead-lettered the message. */
+  cc: readonly string[] | undefined;
+  expiration: string | undefined;
+  errorHeader: string | undefined;
+  keepsUser: boolean;
+}
+
+const FAILURES = [
+  /^x-(death$|first-death-|last-death-)/,
+  /^x-exception-(message|stacktrace)$/,
+  /^MT-(Fault-|Reason$|Redelivery-Count$)/,
+  /^NServiceBus\.(ExceptionInfo\.|Retries|FailedQ$|TimeOfFailure$)/,
+  /^X-Message-Stamp-Symfony\\.*\\(Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp$/,
+];
+/** A consumer may rely on finding its counter, so it is set to zero instead of being removed. */
+const RETRY_COUNTER = /^((x-)?(retries|(retry|retries|redelivery|redelivered)[-_]?count)|x-attempts?)$/i;
+
+export function propertiesFor(given: SplitProperties, changes: Changes): SplitProperties {
+  const { mark, cc = [], expiration, errorHeader = '', keepsUser } = changes;
+  const { userId, headers = [], ...others } = given;
+  const added: [string, Buffer][] = [[LETTER_HEADER, headerValueOf(mark)]];
+  if (cc.length > 0) added.push(['CC', headerValueOf(cc)]);
+  if (userId && !keepsUser) added.push(['x-original-user-id', headerValueOf(userId)]);
+  const dropped = ['CC', 'BCC', Buffer.from(errorHeader).toString('latin1'), ...added.map(([name]) => name)];
+  const kept = headers
+    .filter(([name]) => !dropped.includes(name) && !isDeliveryCount(name) && !FAILURES.some((one) => one.test(name)))
+    .map(([name, value]): [string, Buffer] => [name, reset(name, value)]);
+  return {
+    ...(expiration !== undefined && /^\d{1,20}$/.test(expiration) && { expiration: Buffer.from(expiration) }),
+    ...others,
+    ...(userId && keepsUser && { userId }),
+    headers: [...kept, ...added],
+  };
+}
+
+function reset(name: string, value: Buffer): Buffer {
+  // The same table says how the body is encrypted.
+  if (name === 'rascal') return filterTable(value, ([field]) => field !== 'error' && field !== 'recovery');
+  if (!RETRY_COUNTER.test(name)) return value;
+  const encoded = value.toString('latin1');
+  if (/^[bBsuIilfd]/.test(encoded)) return Buffer.from(value).fill(0, 1);
+  return /^S.{4}\d+$/s.test(encoded) ? headerValueOf('0') : value;
+}

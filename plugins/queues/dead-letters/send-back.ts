@@ -1,0 +1,54 @@
+// The handler of `deadLettersOf`. Its first step sends the letter back. The second is due when the letter has not died again for a while.
+import type { ConsumerConfiguration } from '../../../consumer/configuration.ts';
+import { noteSending } from '../../../db/destination/dead-letters/sent-back.ts';
+import { InvalidMessageError, TransientError } from '../../../messages/failure.ts';
+import type { AnyKind } from '../../../messages/kind.ts';
+import { retentionOf } from '../../../messages/retention.ts';
+import { type HandlerContext, StepDone } from '../../../messages/steps.ts';
+import { resetRetries } from './dramatiq.ts';
+import { keptLetterOf } from './kept.ts';
+import { writeMark } from './letter.ts';
+import { planReturn } from './route.ts';
+import { createSender } from './sender.ts';
+import { resetStamps } from './symfony.ts';
+
+/** The share of `HANDLER_TIMEOUT` after which the broker counts as unavailable. The timeout itself would cost an attempt. */
+const SHARE_OF_TIMEOUT = 2 / 3;
+/** How long a letter can be sent again unless its kind has `keep.stored`, in milliseconds. */
+const DEFAULT_KEEP = 7 * 24 * 3_600_000;
+
+export function createSendBack(kind: AnyKind, { rabbitmq, handlerTimeout }: ConsumerConfiguration): AnyKind['handle'] {
+  const { name, reads, sendsBack, keep } = kind;
+  if (!reads || !sendsBack) throw new TypeError(`kind "${name}" must be created by deadLettersOf`);
+  const sender = createSender(reads.queue, rabbitmq, Math.ceil(handlerTimeout * SHARE_OF_TIMEOUT));
+  const hasOwnKeep = keep === 'forever' || keep?.stored !== undefined;
+  const keepFor = sendsBack.watch + (hasOwnKeep ? retentionOf(new Map(), kind).stored : DEFAULT_KEEP);
+  const refuse = (why: string) => {
+    // The operator will now change something in the broker.
+    sender.clearCache();
+    return new TransientError(`it was not sent back: ${why}`);
+  };
+
+  return async (message, { messageId, results, query, log }: HandlerContext) => {
+    const letter = keptLetterOf(message);
+    if (!letter || 'send' in results) return {};
+    const broker = sender.begin();
+    const plan = await planReturn(letter, sendsBack, broker);
+    if ('refusal' in plan) throw refuse(plan.refusal);
+    const { route } = plan;
+    const { expiration, hashes } = letter.death;
+    // This comes first, because the letter can die again before the broker has confirmed it.
+    const cycle = await noteSending(query, { messageId, hashes, route }, keepFor);
+    if (cycle === undefined) throw new InvalidMessageError('only a redrive sends a dead letter back');
+    const mark = writeMark(messageId, cycle);
+    const { refusal, warning } = await broker.send({
+      ...plan,
+      rawProperties: Buffer.from(letter.rawProperties, 'base64'),
+      body: resetStamps(resetRetries(Buffer.from(letter.bytes, 'base64')), mark),
+      changes: { mark, cc: route.cc, expiration, errorHeader: sendsBack.errorHeader },
+    });
+    if (refusal !== undefined) throw refuse(refusal);
+    if (warning !== undefined) log.warn({ queue: route.queue }, `a dead letter was sent back, but ${warning}`);
+    return new StepDone('send', { queue: route.queue }, sendsBack.watch);
+  };
+}

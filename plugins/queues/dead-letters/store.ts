@@ -1,0 +1,139 @@
+// Stores the deliveries of a dead-letter queue: as new dead letters, or as the next death of a letter that we have sent back.
+import type { ConsumeMessage } from 'amqplib';
+import { readMessages } from '../../../db/destination/messages/messages.ts';
+import {
+  type LetterHashes,
+  type NextDeath,
+  readSentLetters,
+  settleDeaths,
+} from '../../../db/destination/dead-letters/sent-back.ts';
+import { type Arrival, arrivalOf, type Incoming } from '../../../messages/incoming.ts';
+import { namesOf } from '../../../messages/kind.ts';
+import { type KeptMessage, messageAfter } from '../../../messages/message.ts';
+import { recordLastAttempts } from '../../../messages/record.ts';
+import { recordInQueue } from '../../../rabbitmq/attempt-records.ts';
+import { rawPropertiesOf } from '../../../rabbitmq/raw-properties.ts';
+import { incomingOf, receiveAll, type Stored, type StoreOptions } from '../store.ts';
+import { type Death, deathOf, routeAfter } from './death.ts';
+import type { KeptLetter } from './kept.ts';
+import { deadOf, hashesOf, readMark } from './letter.ts';
+import { type Candidate, recognize, type Seen } from './recognize.ts';
+
+/** A delivery, with what is stored if it is a new letter. */
+interface Letter extends Omit<Seen, 'isStored'> {
+  delivery: ConsumeMessage;
+  incoming: Incoming;
+  arrival: Arrival;
+  death: Death;
+}
+
+type Sent = Candidate & { row: KeptMessage };
+
+export async function storeLetters(
+  deliveries: readonly ConsumeMessage[],
+  options: StoreOptions,
+): Promise<Stored & { received: number; deadAgain: number }> {
+  const letters = deliveries.map((delivery) => letterOf(delivery, options));
+  const arrivals: Arrival[] = [];
+  // A letter is left for the next round if its row has changed in the meantime, or if another one of this batch changes it.
+  for (let open = letters; open.length > 0;) {
+    const round = await options.retry(() => sortOut(open, options));
+    arrivals.push(...round.arrivals);
+    open = round.open;
+  }
+  const receipts = await receiveAll(arrivals, options);
+  return {
+    due: [],
+    isRepeatable: letters.every(({ hashes }) => hashes.id !== undefined),
+    received: receipts.filter(({ status }) => status === 'new').length,
+    deadAgain: letters.length - arrivals.length,
+  };
+}
+
+function letterOf(delivery: ConsumeMessage, options: StoreOptions): Letter {
+  const incoming = incomingOf(delivery, options.kind, options);
+  const headers = incoming.metadata.headers ?? {};
+  const death = deathOf(headers, {
+    deadLetterQueue: options.queueName,
+    body: delivery.content,
+    errorHeader: options.kind.sendsBack?.errorHeader,
+  });
+  const hashes = hashesOf(delivery);
+  // A message ID alone could merge different letters, and without one, two equal deliveries may be two messages.
+  const key = hashes.id === undefined ? undefined : hashes.death;
+  const arrival = arrivalOf({ ...deadIncoming(delivery, incoming, death, hashes), key });
+  return { delivery, incoming, arrival, hashes, death, mark: readMark(headers) };
+}
+
+function deadIncoming(delivery: ConsumeMessage, incoming: Incoming, death: Death, hashes: LetterHashes): Incoming {
+  const { queue, basis, exchange, routingKey, cc, expiration } = death;
+  const metadata: Omit<KeptLetter, 'bytes'> = {
+    ...incoming.metadata,
+    death: { queue, basis, exchange, routingKey, cc, expiration, hashes },
+    rawProperties: rawPropertiesOf(delivery).toString('base64'),
+  };
+  // The data is only there to be shown at the desk, so a body that is not JSON is not an error.
+  const payload = 'error' in incoming.payload ? { data: undefined } : incoming.payload;
+  return { ...incoming, metadata, payload, keepsBytes: true, redelivered: false, dead: deadOf(death) };
+}
+
+/** Settles the letters that have died again. Resolves with the arrivals of the new ones and the duplicates. */
+async function sortOut(
+  letters: readonly Letter[],
+  options: StoreOptions,
+): Promise<{ arrivals: Arrival[]; open: Letter[] }> {
+  const { kind, kinds, pool, publish, attemptLogTtl } = options;
+  const marked = letters.flatMap(({ mark }) => mark?.messageId ?? []);
+  const alike = letters.flatMap(({ mark, hashes }) => (mark || hashes.id === undefined ? [] : hashes));
+  const sent = marked.length + alike.length > 0 ? await readSentLetters(pool, namesOf(kind), marked, alike) : [];
+  if (sent.length === 0) return { arrivals: letters.map(({ arrival }) => arrival), open: [] };
+
+  const rows = await readMessages(
+    pool,
+    [...sent, ...letters.map(({ arrival }) => arrival)].map(({ messageId }) => messageId),
+  );
+  const candidates = sent.flatMap((one): Sent | [] => {
+    const row = rows.get(one.messageId);
+    return row ? { ...one, row } : [];
+  });
+  const arrivals: Arrival[] = [];
+  const open: Letter[] = [];
+  const deaths = new Map<string, NextDeath & { letter: Letter }>();
+  const unrecorded: KeptMessage[] = [];
+  for (const letter of letters) {
+    const verdict = recognize({ ...letter, isStored: rows.has(letter.arrival.messageId) }, candidates);
+    if (!verdict) {
+      arrivals.push(letter.arrival);
+      continue;
+    }
+    const { messageId, row } = verdict.letter;
+    // The next death overwrites the last attempt. A duplicate may come from a process that crashed before it recorded the death.
+    if (!row.isErased) unrecorded.push(row);
+    if (verdict.is === 'duplicate' || row.isErased) arrivals.push({ ...letter.arrival, messageId, formerIds: [] });
+    else if (deaths.has(messageId)) open.push(letter);
+    else deaths.set(messageId, { ...nextDeathOf(letter, verdict.letter), letter });
+  }
+
+  const recording = { kinds, maxAttemptsOf: () => 1, record: recordInQueue(publish, attemptLogTtl) };
+  await recordLastAttempts(unrecorded, recording);
+  const settled = new Set(deaths.size > 0 ? await settleDeaths(pool, [...deaths.values()]) : []);
+  const dead: KeptMessage[] = [];
+  for (const [messageId, { letter, before, arrived, dead: outcome }] of deaths) {
+    const message = { ...before, body: arrived.body, asciiBody: undefined, content: undefined };
+    const attempt = { message, endedAt: new Date(), durationMs: undefined };
+    if (settled.has(messageId)) dead.push(messageAfter({ ...attempt, outcome: { state: 'dead', ...outcome } }));
+    else open.push(letter);
+  }
+  await recordLastAttempts(dead, recording);
+  return { arrivals, open };
+}
+
+function nextDeathOf({ delivery, incoming, hashes, death: found }: Letter, { row, route: sent }: Sent): NextDeath {
+  const { messageId: id, source } = row;
+  const route = routeAfter(sent, found);
+  const { message, stack, expiration, hasTime } = found;
+  const death = { message, stack, expiration, hasTime, ...route };
+  const arrived = arrivalOf({ ...deadIncoming(delivery, incoming, death, hashes), id, source });
+  const dead = arrived.dead ?? { ...deadOf(death), title: undefined };
+  return { before: row, arrived, dead, hashes, route };
+}

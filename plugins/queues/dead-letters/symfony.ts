@@ -1,0 +1,54 @@
+// The default serializer of Symfony Messenger writes its stamps into the body, where other frameworks use headers. A worker drops a failed
+// message whose stamps say that it has been in a failure transport before.
+import { hash } from 'node:crypto';
+import { fieldsOf } from '../../../messages/body.ts';
+import { jsonIn } from '../../../messages/hide.ts';
+
+const START = String.raw`O:36:\"Symfony\\Component\\Messenger\\Envelope\"`;
+const MESSAGE = String.raw`Envelope\0message`;
+const FAILURE_KEY =
+  /Symfony(?=\\\\Component\\\\Messenger\\\\Stamp\\\\(?:Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp\\";a:)/g;
+
+/** The body is PHP's `serialize` with `addslashes`, in Base64 unless it is UTF-8. The texts have one character for each byte. */
+function splitEnvelope(body: Buffer): { stamps: string; message: string; isBase64: boolean } | undefined {
+  const head = body.toString('latin1', 0, 2 * START.length);
+  const isBase64 = Buffer.from(head, 'base64').toString().startsWith(START);
+  if (!isBase64 && !head.startsWith(START)) return undefined;
+  const text = (isBase64 ? Buffer.from(body.toString(), 'base64') : body).toString('latin1');
+  const end = text.indexOf(MESSAGE);
+  return end < 0 ? undefined : { stamps: text.slice(0, end), message: text.slice(end), isBase64 };
+}
+
+/** The part of a body that stays the same when it fails. Other programs' bodies are returned as they are. */
+export function withoutStamps(body: Buffer): Buffer {
+  const envelope = splitEnvelope(body);
+  return envelope ? Buffer.from(envelope.message, 'latin1') : body;
+}
+
+/**
+ * Moves the stamps of failures to keys that no worker reads. Removing them would break PHP's references, which count positions.
+ * `mark` makes the keys differ from those of earlier redrives.
+ */
+export function resetStamps(body: Buffer, mark: string): Buffer {
+  const envelope = splitEnvelope(body);
+  if (!envelope) return body;
+  const text = envelope.stamps.replace(FAILURE_KEY, `X${hash('sha256', mark, 'hex').slice(0, 6)}`) + envelope.message;
+  return Buffer.from(envelope.isBase64 ? btoa(text) : text, 'latin1');
+}
+
+/** The class and the text of the last exception, from either serializer. */
+export function exceptionOf(headers: Readonly<Record<string, unknown>>, body: Buffer | undefined): unknown[] {
+  const fields = ['exceptionClass', 'exceptionMessage'];
+  const header = headers[String.raw`X-Message-Stamp-Symfony\Component\Messenger\Stamp\ErrorDetailsStamp`];
+  if (typeof header === 'string') {
+    const last = fieldsOf(Object.values(jsonIn(header) ?? {}).at(-1));
+    return fields.map((field) => last[field]);
+  }
+  const stamps = (body && splitEnvelope(body)?.stamps.replace(/\\(.)/gs, '$1')) ?? '';
+  return fields.map((field) => {
+    const last = [...stamps.matchAll(new RegExp(`ErrorDetailsStamp0${field}";s:(\\d+):"`, 'g'))].at(-1);
+    return (
+      last && Buffer.from(stamps.slice(last.index + last[0].length), 'latin1').toString('utf8', 0, Number(last[1]))
+    );
+  });
+}

@@ -1,0 +1,119 @@
+// A consumer and a web process that watch some dead-letter queues, and a channel for the other program.
+import { randomUUID } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import type { ConfirmChannel, GetMessage, Options } from 'amqplib';
+import { expect } from 'vitest';
+import { silent } from '../../../apis/web/dead-letters/letters.fixture.ts';
+import { startOperation } from '../../../db/destination/dead-letters/commands.ts';
+import { createWebPool } from '../../../db/destination/pool.ts';
+import { deadLettersOf, defineConfig, defineKind, startConsumer, startWeb, Type } from '../../../index.ts';
+import { openConnection } from '../../../rabbitmq/connection.ts';
+import { keepRawProperties } from '../../../rabbitmq/raw-properties.ts';
+import { createClosers } from '../../../runtime/lifecycle.ts';
+import { createEndput } from '../../../test/harness/databases.ts';
+import { eventually } from '../../../test/harness/eventually.ts';
+import { callManagement } from '../../../test/harness/management.ts';
+import { OPERATOR, PASSWORD, SIGNING_SECRET } from '../../../test/harness/secret.ts';
+import { createVhost, type RunningBroker } from '../../../test/harness/vhosts.ts';
+
+/** The example of the manual, which is for the queues `billing` and `billing.dlq`, and the exchange `events`. */
+function documentedPermissions() {
+  const manual = readFileSync(new URL('../../../docs/foreign-dead-letters.md', import.meta.url), 'utf8');
+  const [, configure, write, read] = /set_permissions .*? '(.*)' '(.*)' '(.*)'/.exec(manual) ?? [];
+  return { configure, write, read };
+}
+
+interface Letter {
+  message_id: string;
+  state: string;
+  cycle: number;
+  error_message: string | null;
+}
+
+export async function startSystem(broker: RunningBroker) {
+  const closers = createClosers(silent);
+  const [vhost, database] = await Promise.all([createVhost(broker), createEndput()]);
+  closers.push('servers', () => Promise.all([vhost.delete(), database.drop()]).then(() => undefined));
+  const pool = createWebPool(database.url, { name: 'test', logger: silent });
+  closers.push('pool', () => pool.end());
+  const connection = await openConnection(vhost.url, { heartbeat: 60, prefix: '', name: 'test', isForeign: true });
+  closers.push('connection', connection.close);
+  keepRawProperties(connection);
+  const channel: ConfirmChannel = await connection.model.createConfirmChannel();
+  for (const exchange of ['events', 'dlx']) await channel.assertExchange(exchange, 'direct');
+  for (const queue of ['brief.dlq', 'long.dlq', 'spring.dlq', 'billing.dlq']) await channel.assertQueue(queue);
+  const limited = new URL(vhost.url);
+  limited.username = `desk-${randomUUID()}`;
+  const manage = callManagement.bind(undefined, broker.managementUrl);
+  await manage(`/users/${limited.username}`, 'PUT', { password: PASSWORD, tags: '' });
+  closers.push('user', () => manage(`/users/${limited.username}`, 'DELETE'));
+  await manage(`/permissions${limited.pathname}/${limited.username}`, 'PUT', documentedPermissions());
+
+  const handled: unknown[] = [];
+  const config = defineConfig({
+    kinds: [
+      defineKind({ name: 'fee', data: Type.Object({ n: Type.Number() }), handle: (data) => void handled.push(data) }),
+      deadLettersOf('brief.dlq', { watch: '0s', errorHeader: 'error' }),
+      deadLettersOf('long.dlq', { watch: '1h' }),
+      deadLettersOf('spring.dlq', { watch: '0s', returnTo: 'listener', keep: { stored: '30d' } }),
+      deadLettersOf('billing.dlq', { watch: '0s', url: limited.href, keep: 'forever' }),
+    ],
+  });
+  const env = {
+    RABBITMQ_URL: vhost.url,
+    RABBITMQ_MANAGEMENT_URL: broker.managementUrl,
+    DESTINATION_DATABASE_URL: database.url,
+    ATTEMPT_LOG_URL: database.url,
+    DESK_SIGNING_SECRET: SIGNING_SECRET,
+    DESK_OPERATOR_PASSWORD: OPERATOR.password,
+    WEB_HTTP_PORT: '0',
+  };
+  const consumer = await startConsumer(config, { env, logger: silent });
+  closers.push('consumer', () => consumer.stop());
+  const web = await startWeb(config, { env, logger: silent });
+  closers.push('web', () => web.stop());
+  const call = async (path: string, body: object, token?: unknown) => {
+    const headers = { 'content-type': 'application/json', authorization: `Bearer ${String(token)}` };
+    const response = await fetch(web.url + path, { method: 'POST', headers, body: JSON.stringify(body) });
+    return (await response.json()) as Record<string, unknown>;
+  };
+  let token: unknown;
+  const post = async (path: string, body: object) =>
+    call(path, body, (token ??= (await call('/v0/login', OPERATOR)).token));
+  const letters = async (title: string) => {
+    const text = 'select * from ingestion.messages where starts_with(title, $1) order by title, error_message';
+    return (await pool.query<Letter>(text, [title])).rows;
+  };
+  const take = (queue: string) =>
+    eventually(async (): Promise<GetMessage> => (await channel.get(queue)) || Promise.reject(new Error('no message')));
+  return {
+    ...{ env, pool, channel, handled, take, letters, post, config, stop: () => closers.closeAll() },
+    /** Its dead letters only reach their queue if they still have the routing key of the producer. */
+    async declare(queue: string, deadLetterQueue: string, more: Options.AssertQueue = {}) {
+      await channel.assertQueue(queue, { deadLetterExchange: 'dlx', ...more });
+      await channel.bindQueue(queue, 'events', `to.${queue}`);
+      await channel.bindQueue(deadLetterQueue, 'dlx', `to.${queue}`);
+    },
+    async reject(queue: string) {
+      const message = await take(queue);
+      channel.reject(message, false);
+      return message;
+    },
+    untilLetters: (title: string, expected: Partial<Letter>[]) =>
+      eventually(async () => expect(await letters(title)).toMatchObject(expected)),
+    async daysKept(title: string) {
+      const text = `select round(extract(epoch from kept_until - now()) / 86400)::int as days
+                      from ingestion.messages join ingestion.message_bodies using (message_id) where title = $1`;
+      return (await pool.query<{ days: number }>(text, [title])).rows[0]?.days;
+    },
+    /** Resolves with the body of the response. */
+    requestRedrive(title: string, more: object) {
+      return post('/v0/dead-letters/redrive', { selection: { filter: { title } }, ...more });
+    },
+    async redrive(title: string, maxDeadShare: number | null = null) {
+      const selection = { messageIds: (await letters(title)).map((letter) => letter.message_id) };
+      const command = { act: 'redrive', selection, actor: 'test', comment: null, rate: null, maxDeadShare } as const;
+      return (await startOperation(pool, command))?.id ?? '';
+    },
+  };
+}

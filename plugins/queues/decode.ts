@@ -1,0 +1,154 @@
+// Finds the data, the type and the key of a delivery.
+import { decodeJson, digitsOf, type Payload } from '../../messages/incoming.ts';
+import { fieldsOf, MAX_PAYLOAD_BYTES } from '../../messages/body.ts';
+import { textOf } from '../../messages/failure.ts';
+import { exactNumber, writeJson } from '../../messages/json.ts';
+import { distinctKey } from '../../messages/keys.ts';
+import type { AnyKind } from '../../messages/kind.ts';
+import {
+  type Attributes,
+  attributesInHeaders,
+  headersOfEvent,
+  isStructured,
+  looksLikeEvent,
+  missingAttribute,
+} from './cloud-events.ts';
+import type { FromOptions, QueueDelivery } from '../../messages/from.ts';
+
+export type Decoding = Pick<FromOptions<unknown>, 'decode' | 'key' | 'type'>;
+
+export interface Decoded {
+  payload: Payload;
+  key: string | undefined;
+  metadata: QueueDelivery & { type: string | undefined };
+}
+
+/**
+ * Never throws. If anything fails, the payload is the error, and the rest is what was known until then. It uses `Object.assign`, because adding
+ * a field to a spread object takes several microseconds per message. The key comes from `exact`; see `describeDelivery`.
+ */
+export function decodeDelivery(
+  bytes: Buffer,
+  given: QueueDelivery,
+  kind: Pick<AnyKind, 'reads' | 'handles'>,
+  exact = given,
+): Decoded {
+  const options = kind.reads?.decoding ?? {};
+  let delivery = given;
+  let keyed = exact;
+  // A function for the key or the type says that the properties cannot be relied on.
+  let key = options.key ? undefined : exact.properties.messageId || undefined;
+  let type = options.type ? undefined : given.properties.type || undefined;
+  let payload: Payload;
+  try {
+    const { attributes, read } = openBody(bytes, given, options);
+    if (attributes) {
+      const missing = missingAttribute(attributes);
+      if (missing) throw new Error(`the CloudEvent lacks the attribute ${missing}, which must be a text`);
+      delivery = { ...given, headers: { ...given.headers, ...headersOfEvent(attributes) } };
+      const exactAttributes = (exact !== given && !isStructured(given) && attributesInHeaders(exact)) || attributes;
+      keyed =
+        exact === given ? delivery : { ...exact, headers: { ...exact.headers, ...headersOfEvent(exactAttributes) } };
+      if (!options.key) key = JSON.stringify([exactAttributes.source, exactAttributes.id]);
+      if (!options.type) type = String(attributes.type);
+    }
+    const content = read(delivery);
+    const message = Object.assign({ data: content.data }, delivery);
+    type = typeOf(message, type, bytes, kind);
+    // Ignoring such messages would empty the queue without an error.
+    if (type === undefined && kind.handles?.({}) === false)
+      throw new Error('the message has no type by which "on" could choose a handler. Set from.type');
+    if (options.key) {
+      const result = call('key', options.key, Object.assign({ data: content.data }, keyed));
+      key = distinctKey(nameOf('key', result, bytes), () => [bytes]);
+    }
+    payload = content;
+  } catch (error) {
+    payload = { error: textOf(error) };
+  }
+  return { payload, key, metadata: Object.assign({ type }, delivery) };
+}
+
+/** `declared` is the type that the properties or the CloudEvent name. Throws if `from.type` fails. */
+export function typeOf(
+  message: QueueDelivery & { data: unknown },
+  declared: string | undefined,
+  bytes: Buffer,
+  { reads }: Pick<AnyKind, 'reads'>,
+): string | undefined {
+  if (reads?.decoding?.type) return nameOf('type', call('type', reads.decoding.type, message), bytes);
+  return declared ?? (reads?.queue.binding && (message.routingKey || undefined));
+}
+
+type Content = Exclude<Payload, { error: string }>;
+
+/** Separates the attributes of a CloudEvent from its data. Other messages only have data. */
+function openBody(
+  bytes: Buffer,
+  delivery: QueueDelivery,
+  { decode }: Decoding,
+): { attributes?: Attributes; read: (delivery: QueueDelivery) => Content } {
+  const readerOf = (data: Buffer) => (completed: QueueDelivery) =>
+    decode ? decodeWith(decode, data, completed) : parse(data, completed);
+  const noData = () => ({ data: {} });
+
+  const isDeclared = isStructured(delivery);
+  const inHeaders = isDeclared ? undefined : attributesInHeaders(delivery);
+  if (inHeaders) return { attributes: inHeaders, read: bytes.length === 0 && !decode ? noData : readerOf(bytes) };
+  if (decode && !isDeclared) return { read: readerOf(bytes) };
+
+  const body = isDeclared ? parse(bytes) : readerOf(bytes)(delivery);
+  if (!isDeclared && !looksLikeEvent(body.data)) return { read: () => body };
+  const { data, data_base64: base64, ...attributes } = fieldsOf(body.data);
+  if (typeof base64 === 'string') return { attributes, read: readerOf(Buffer.from(base64, 'base64')) };
+  if (!decode) return { attributes, read: data === undefined || data === null ? noData : () => ({ data }) };
+  // `decode` gets the bytes that binary mode would have brought.
+  return { attributes, read: readerOf(Buffer.from(typeof data === 'string' ? data : writeJson(data ?? {}))) };
+}
+
+function adviceOn({ properties: { contentType, contentEncoding } }: QueueDelivery): string {
+  const declared = [contentType, contentEncoding].filter(Boolean).join(', ');
+  return `. ${declared && `Its properties say ${declared}. `}For other formats, set from.decode`;
+}
+
+/** With `delivery`, the error also says how to read other formats. */
+function parse(json: Buffer | string, delivery?: QueueDelivery): Content {
+  const payload = decodeJson(json);
+  if (!('error' in payload)) return payload;
+  throw new Error(payload.error + (delivery && json.length <= MAX_PAYLOAD_BYTES ? adviceOn(delivery) : ''));
+}
+
+function decodeWith(decode: NonNullable<Decoding['decode']>, bytes: Buffer, delivery: QueueDelivery): Content {
+  if (bytes.length > MAX_PAYLOAD_BYTES)
+    throw new Error(`the payload has ${bytes.length} bytes, the limit is ${MAX_PAYLOAD_BYTES}`);
+  // A decoder that works in place must not change the bytes that a dead letter keeps.
+  const data = call('decode', (copy: Buffer) => decode(copy, delivery), Buffer.from(bytes));
+  if (data === undefined) throw new Error('from.decode returned nothing');
+  // The key and the handler then see the same data, before and after a redrive.
+  return parse(writeJson(data, exactNumber));
+}
+
+/** Calls a function of the user, and names it in errors. */
+function call<Argument>(option: string, run: (argument: Argument) => unknown, argument: Argument): unknown {
+  let result: unknown;
+  try {
+    result = run(argument);
+  } catch (error) {
+    throw new Error(`from.${option} failed`, { cause: error });
+  }
+  if (!(result instanceof Promise)) return result;
+  // An unhandled rejection would end the process.
+  result.catch(() => undefined);
+  throw new Error(`from.${option} returned a promise, but it has to be synchronous`);
+}
+
+/** Refuses values whose text would be the same for different messages, such as objects and rounded numbers. */
+function nameOf(option: string, value: unknown, bytes: Buffer): string | undefined {
+  if (value === undefined || value === null || value === '') return undefined;
+  if (typeof value === 'string') return value;
+  if (typeof value === 'bigint') return String(value);
+  const digits = typeof value === 'number' ? digitsOf(value, bytes) : undefined;
+  if (digits !== undefined) return digits;
+  const what = typeof value === 'number' ? String(value) : `a value of type ${typeof value}`;
+  throw new Error(`from.${option} must return a text or an integer that was not rounded, but returned ${what}`);
+}

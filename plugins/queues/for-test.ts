@@ -1,0 +1,24 @@
+import type { AnyKind } from '../../messages/kind.ts';
+import { onChannel, openConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
+
+/**
+ * Makes a kind read from the broker of a test, whatever its `url` says. The program that owns the queue or the exchange does not run there,
+ * so it is declared unless the test has done so.
+ */
+export async function onPrivateBroker(kind: AnyKind, url: string): Promise<AnyKind> {
+  if (!kind.reads) return kind;
+  const { queue } = kind.reads;
+  const connection = await openConnection(url, { heartbeat: 60, prefix: '', name: 'test', isForeign: true });
+  try {
+    await onChannel(connection, async (channel) => {
+      if (queue.binding) await channel.assertExchange(queue.binding.exchange, 'topic');
+      else if (typeof queue.name === 'string') await channel.assertQueue(queue.name);
+    });
+  } catch (error) {
+    // It exists with other arguments, or is built in.
+    if (replyCodeOf(error) === undefined) throw error;
+  } finally {
+    await connection.close();
+  }
+  return { ...kind, reads: { ...kind.reads, queue: { ...queue, url: undefined } } };
+}

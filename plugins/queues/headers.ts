@@ -1,0 +1,91 @@
+import { isUtf8 } from 'node:buffer';
+import type { ConsumeMessage } from 'amqplib';
+import { fieldsOf } from '../../messages/body.ts';
+import type { QueueDelivery } from '../../messages/from.ts';
+import { losslessText, REPLACEMENT } from '../../messages/keys.ts';
+import { rawPropertiesOf, rawRoutingKeyOf, splitProperties, splitTable } from '../../rabbitmq/raw-properties.ts';
+
+/**
+ * Describes a delivery for handlers (`shown`) and for its key (`exact`). amqplib rounds 64-bit integers and replaces bytes that are not UTF-8, so
+ * such values are read again. Only `exact` keeps those bytes, because a database could not store its texts.
+ */
+export function describeDelivery(delivery: ConsumeMessage, queue: string): Record<'shown' | 'exact', QueueDelivery> {
+  const { exchange, routingKey } = delivery.fields;
+  const { headers } = delivery.properties;
+  const properties: Record<string, unknown> = {};
+  for (const [name, value] of Object.entries(delivery.properties))
+    if (name !== 'headers' && value !== undefined) properties[name] = value;
+  const shown = { queue, exchange, routingKey, headers: plainHeaders(headers), properties };
+  if (!mayHaveChanged([routingKey, delivery.properties])) return { shown, exact: shown };
+
+  const { headers: entries = [], ...raw } = splitProperties(rawPropertiesOf(delivery));
+  const exact = {
+    ...shown,
+    routingKey: mayHaveChanged(routingKey) ? losslessText(rawRoutingKeyOf(delivery)) : routingKey,
+    headers: plainHeaders(rereadTable(headers, entries, losslessText)),
+    properties: { ...properties },
+  };
+  for (const [name, bytes] of Object.entries(raw))
+    if (mayHaveChanged(properties[name]))
+      exact.properties[name] = name === 'timestamp' ? String(bytes.readBigUInt64BE()) : losslessText(bytes);
+  return { shown: { ...shown, headers: plainHeaders(rereadTable(headers, entries, String)) }, exact };
+}
+
+function mayHaveChanged(value: unknown): boolean {
+  if (typeof value === 'string') return value.includes(REPLACEMENT);
+  if (typeof value === 'number') return Math.abs(value) > Number.MAX_SAFE_INTEGER;
+  return (
+    typeof value === 'object' && value !== null && !Buffer.isBuffer(value) && Object.values(value).some(mayHaveChanged)
+  );
+}
+
+type Decode = (bytes: Buffer) => string;
+
+const rereadTable = (table: unknown, entries: [string, Buffer][], decode: Decode): Record<string, unknown> =>
+  Object.fromEntries(
+    entries.map(([latin1, raw]) => {
+      const name = Buffer.from(latin1, 'latin1').toString();
+      return [name, reread(fieldsOf(table)[name], raw, decode)];
+    }),
+  );
+
+/** `raw` begins with the type of the value. For texts, tables and arrays, four bytes of length follow. */
+function reread(value: unknown, raw: Buffer, decode: Decode): unknown {
+  if (!mayHaveChanged(value)) return value;
+  const [type, content] = [raw.toString('latin1', 0, 1), raw.subarray(5)];
+  if (type === 'l') return raw.readBigInt64BE(1);
+  if (type === 'T') return raw.readBigUInt64BE(1);
+  if (type === 'S') return decode(content);
+  if (type === 'F') return rereadTable(value, splitTable(content), decode);
+  if (type === 'A') return splitTable(content, false).map(([, item], n) => reread(fieldsOf(value)[n], item, decode));
+  return value;
+}
+
+/** Converts an AMQP table to JSON: times to ISO 8601, decimals to text, and byte arrays to text, or to base64 if they are not UTF-8. */
+export const plainHeaders = (headers: unknown): Record<string, unknown> =>
+  Object.fromEntries(Object.entries(fieldsOf(headers)).map(([name, value]) => [name, plain(value)]));
+
+function plain(value: unknown): unknown {
+  if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value))) return String(value);
+  if (typeof value !== 'object' || value === null) return value;
+  if (Buffer.isBuffer(value)) return value.toString(isUtf8(value) ? 'utf8' : 'base64');
+  if (Array.isArray(value)) return value.map(plain);
+  const { '!': type, value: typed } = fieldsOf(value);
+  if (type === 'timestamp' && typeof typed === 'number') return timeOf(typed);
+  const { digits, places } = fieldsOf(typed);
+  if (type === 'decimal' && typeof digits === 'number' && typeof places === 'number') return decimalOf(digits, places);
+  return plainHeaders(value);
+}
+
+/** The year 9999, in seconds. Some clients send milliseconds instead of seconds, which stay a number. */
+const LATEST = 253_402_300_799;
+
+const timeOf = (seconds: number): string | number =>
+  seconds > LATEST ? seconds : new Date(seconds * 1_000).toISOString();
+
+function decimalOf(unsigned: number, places: number): string {
+  // amqplib reads the digits as unsigned, but the clients for Java, .NET and Python write a sign.
+  const digits = unsigned | 0;
+  const text = String(Math.abs(digits)).padStart(places + 1, '0');
+  return `${digits < 0 ? '-' : ''}${places === 0 ? text : `${text.slice(0, -places)}.${text.slice(-places)}`}`;
+}

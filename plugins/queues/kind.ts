@@ -1,0 +1,55 @@
+import { BodyError, fieldsOf } from '../../messages/body.ts';
+import { ANY_DATA } from '../../messages/data.ts';
+import { defineKind } from '../../messages/define-kind.ts';
+import type { AnyKind } from '../../messages/kind.ts';
+import { receivedOf } from '../../messages/received.ts';
+import { faultOfOptions, isSynchronous } from '../../runtime/options.ts';
+import { decodeDelivery, type Decoding, typeOf } from './decode.ts';
+import type { From, QueueDelivery } from '../../messages/from.ts';
+import { queuesPlugin } from './plugin.ts';
+import { foreignQueueOf } from './queue.ts';
+
+const FUNCTIONS = ['decode', 'key', 'type'] as const;
+const OPTIONS = ['queue', 'exchange', 'routingKey', 'url', 'source', ...FUNCTIONS];
+
+/** Like the core's `defineKind`, with the option `from`. Throws a `TypeError` for a mistake in it. */
+export function defineKindWithQueue(definition: { name: string; data?: unknown; from?: From }): AnyKind {
+  if (definition.from === undefined) return defineKind(definition as never);
+  const { from, ...others } = definition;
+  const fault = faultOfOptions('from', from, OPTIONS) ?? faultOfFunctions(from);
+  if (fault !== undefined) throw new TypeError(`kind "${definition.name}": ${fault}`);
+  const base: AnyKind = defineKind({ ...others, data: others.data ?? ANY_DATA } as never);
+  // Our queue keeps its name when the kind is renamed. Otherwise, the old one would stay bound and fill up.
+  const queue = foreignQueueOf(from, base.name, base.aliases?.[0]);
+  const kind: AnyKind = {
+    ...base,
+    reads: { queue, decoding: from },
+    plugins: [...(base.plugins ?? []), queuesPlugin],
+    read: (body) => base.read(decodedAgain(body, kind)),
+  };
+  return kind;
+}
+
+function faultOfFunctions(from: Decoding): string | undefined {
+  const wrong = FUNCTIONS.find((name) => from[name] !== undefined && !isSynchronous(from[name]));
+  return wrong && `from.${wrong} must be a synchronous function`;
+}
+
+/**
+ * Decodes the bytes of a message that has no data, so that a redrive succeeds once `from` has been corrected. If an edit has supplied the
+ * data, only its type is still missing.
+ */
+function decodedAgain(body: unknown, kind: AnyKind): unknown {
+  const { bytes, queue, type, ...received } = receivedOf(body) ?? {};
+  const { data } = fieldsOf(body);
+  if (queue === undefined || (data !== undefined && (type !== undefined || !kind.reads?.decoding?.type))) return body;
+  const { exchange = '', routingKey = '', headers = {}, properties = {} } = received;
+  const delivery: QueueDelivery = { queue, exchange, routingKey, headers, properties };
+  const original = Buffer.from(bytes ?? '', 'base64');
+  if (data !== undefined)
+    return { ...fieldsOf(body), received: { ...delivery, type: typeOf({ ...delivery, data }, type, original, kind) } };
+  if (bytes === undefined) return body;
+  const { payload, metadata } = decodeDelivery(original, delivery, kind);
+  if ('error' in payload) throw new BodyError(payload.error);
+  return { ...fieldsOf(body), data: payload.data, received: metadata };
+}

@@ -1,0 +1,47 @@
+import type { PartContext } from '../../consumer/plugin.ts';
+import { readPausedLanes } from '../../db/destination/lanes.ts';
+import { openConnection } from '../../rabbitmq/connection.ts';
+import { readQueue } from '../../rabbitmq/management.ts';
+import { createPublisher, type Publish } from '../../rabbitmq/publisher.ts';
+import { reconnecting } from '../../rabbitmq/reconnect.ts';
+import { laneQueue } from '../../rabbitmq/topology.ts';
+import { shareReading } from '../../runtime/abort.ts';
+
+/** A lane is full while this many deliveries wait in its queue. A ticket names up to 200 messages. */
+const MOST_WAITING = 30;
+/** Milliseconds for which a look at the lane is reused. */
+export const LOOK_INTERVAL = 50;
+
+/** `closed` means that it is paused, or that the consumer is waiting for a server. */
+export type Room = 'open' | 'full' | 'closed';
+
+/** Connects the reader of a queue with the lane of its kind. The connection to our broker is opened when it is needed. */
+export function openLaneAccess(lane: string, name: string, { configuration, pool, isConsuming, cutOff }: PartContext) {
+  const { rabbitmq, outageHold } = configuration;
+  const broker = reconnecting(async () => {
+    const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name });
+    const publisher = await createPublisher(connection).catch(async (error: unknown) => {
+      await connection.close();
+      throw error;
+    });
+    return { connection, publisher };
+  });
+
+  const look = async (): Promise<Room> => {
+    if (!isConsuming() || (await readPausedLanes(pool)).has(lane)) return 'closed';
+    const { ready } = await broker.use(({ connection }) => readQueue(connection, laneQueue(lane)));
+    return ready < MOST_WAITING ? 'open' : 'full';
+  };
+
+  const publish: Publish = async (publications) => {
+    if (publications.length > 0)
+      await broker.use(({ publisher }) => publisher.publishAll(publications, outageHold, cutOff));
+  };
+
+  return {
+    /** Rejects if the destination or our broker is unavailable. */
+    room: shareReading(look, () => LOOK_INTERVAL),
+    publish,
+    close: broker.close,
+  };
+}

@@ -1,0 +1,14 @@
+// Every file of kinds loads this one, so it imports its parts lazily.
+import type { Plugin } from '../../messages/plugin.ts';
+import { collisionsOf, faultsOfQueues } from './queue.ts';
+
+/** Reads the queue of each kind that has the member `reads`. */
+export const queuesPlugin: Plugin = {
+  name: 'queues',
+  faults: faultsOfQueues,
+  brokerFaults: collisionsOf,
+  consumer: async () => (await import('./consumer.ts')).consumeQueues,
+  checks: async () => (await import('./checks.ts')).checksOfQueues,
+  web: async () => (await import('./web.ts')).queuesPart,
+  forTest: async (kind, url) => (await import('./for-test.ts')).onPrivateBroker(kind, url),
+};

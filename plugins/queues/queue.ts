@@ -1,0 +1,167 @@
+// Which queues of other programs a config reads, and what can be wrong with them.
+import { fieldsOf, hashOf, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
+import type { AnyKind, Kinds } from '../../messages/kind.ts';
+import { lanesOf } from '../../messages/lanes.ts';
+import type { OwnBroker } from '../../messages/plugin.ts';
+import {
+  consumerTopology,
+  intakeTopology,
+  kafkaRelayTopology,
+  type Name,
+  ownName,
+  quorumQueue,
+  realName,
+  type Topology,
+} from '../../rabbitmq/topology.ts';
+import { ConfigurationError, faultOfUrl, splitUrls } from '../../runtime/configuration.ts';
+import type { Decoding } from './decode.ts';
+import type { StoreDeliveries } from './store.ts';
+
+/** A queue to which other programs publish. */
+export interface ForeignQueue {
+  /** Its name in the books. It depends neither on the URL nor on our prefix. */
+  source: string;
+  name: Name;
+  /** Undefined for the broker at `RABBITMQ_URL`. Empty if the option has no value, which only a process that connects has to refuse. */
+  url: string | undefined;
+  /** Set if the queue is ours, and is bound to an exchange of another program. */
+  binding?: { exchange: string; routingKeys: readonly string[] };
+}
+
+export interface QueueReading {
+  queue: ForeignQueue;
+  decoding?: Decoding;
+  /** Loads a replacement for `storeDeliveries`. */
+  store?: () => Promise<StoreDeliveries>;
+}
+
+declare module '../../messages/kind.ts' {
+  interface KindOptions {
+    /** The queue from which consumers fetch its messages. */
+    reads?: QueueReading;
+  }
+}
+
+export type ReadQueue = QueueReading & { kind: AnyKind };
+
+export const queuesOf = (kinds: Kinds): ReadQueue[] =>
+  [...kinds.values()].flatMap((kind) => (kind.reads ? { ...kind.reads, kind } : []));
+
+/** The colon keeps it apart from the names of the sources in a config. */
+export function sourceOfQueue(name: string): string {
+  const source = `queue:${name}`;
+  if (source.length <= MAX_SYSTEM_LENGTH) return source;
+  return `${source.slice(0, MAX_SYSTEM_LENGTH - 9).toWellFormed()}~${hashOf(name).slice(0, 8)}`;
+}
+
+/** AMQP limits names and routing keys to this many bytes. */
+const LONGEST_NAME = 255;
+const SOURCE = /^[\w.-]{1,57}$/;
+
+const isKey = (value: unknown): value is string =>
+  typeof value === 'string' && Buffer.byteLength(value) <= LONGEST_NAME;
+const isName = (value: unknown): value is string => isKey(value) && value !== '';
+
+const isBrokerUrl = (url: string): boolean => /^amqps?:\/\/[^/?#]/.test(url) && !faultOfUrl(url);
+
+/** Checks the options that name a queue. A queue of ours is named after the first name of its kind. Throws a `TypeError`. */
+export function foreignQueueOf(options: object, kindName: string, firstName = kindName): ForeignQueue {
+  const { queue, exchange, routingKey, url: given = '', source } = fieldsOf(options);
+  const refuse = (why: string) => new TypeError(`kind "${kindName}": ${why}`);
+  if (typeof given !== 'string' || (given !== '' && !splitUrls(given).every(isBrokerUrl)))
+    throw refuse('url must look like amqp://user:password@host/vhost, with special characters percent-encoded');
+  if (source !== undefined && !(typeof source === 'string' && SOURCE.test(source)))
+    throw refuse('source must have 1 to 57 letters, digits, dots, hyphens and underscores');
+  const url = 'url' in options ? given : undefined;
+
+  if (exchange === undefined) {
+    if (!isName(queue)) throw refuse(`queue must be the name of an existing queue, with 1 to ${LONGEST_NAME} bytes`);
+    if (routingKey !== undefined)
+      throw refuse('routingKey needs exchange. The bindings of an existing queue are never changed');
+    return { source: sourceOfQueue(source ?? queue), name: queue, url };
+  }
+  if (queue !== undefined) throw refuse('use either queue, to read an existing queue, or exchange, to bind a new one');
+  if (!isName(exchange))
+    throw refuse(`exchange must be the name of an existing exchange, with 1 to ${LONGEST_NAME} bytes`);
+  const routingKeys: unknown[] = [routingKey].flat();
+  if (routingKeys.length === 0 || !routingKeys.every(isKey))
+    throw refuse(
+      "exchange needs routingKey: a key or a list of keys. Use '#' for all of a topic exchange, and '' for a fanout",
+    );
+  const name = `from_${firstName}`;
+  return { source: sourceOfQueue(source ?? name), name: ownName(name), url, binding: { exchange, routingKeys } };
+}
+
+/** Our queue and its bindings. It is empty for an existing queue, and never contains the exchange. */
+export function topologyOf({ name, binding }: ForeignQueue, broker: { major: number; prefix: string }): Topology {
+  if (!binding || typeof name === 'string') return { exchanges: [], queues: [], bindings: [] };
+  const queue = quorumQueue(broker, name);
+  const bindings = binding.routingKeys.map((routingKey) => ({
+    exchange: binding.exchange,
+    queue: queue.name,
+    routingKey,
+  }));
+  return { exchanges: [], queues: [queue], bindings };
+}
+
+/** Finds kinds that would compete for a queue, or share a line in the books. */
+export function faultsOfQueues(kinds: Kinds): string[] {
+  const all = queuesOf(kinds);
+  return all.flatMap(({ kind, queue }, index) =>
+    all.slice(0, index).flatMap((other) => {
+      const both = `kinds "${other.kind.name}" and "${kind.name}"`;
+      // URLs without a value may stand for different brokers.
+      const isSameBroker = queue.url !== '' && queue.url === other.queue.url;
+      if (isSameBroker && typeof queue.name === 'string' && queue.name === other.queue.name)
+        return `${both} both read the queue ${queue.name}, so each would get only a part of its messages. Use one kind with "on"`;
+      return queue.source === other.queue.source
+        ? `${both} both have the source ${queue.source}. If their queues are different ones, give one of them the option source`
+        : [];
+    }),
+  );
+}
+
+const NO_URL = 'its url has no value. Set the variable that it comes from, or remove url to use RABBITMQ_URL';
+
+/** Throws a `ConfigurationError` if the option `url` has no value. */
+export function brokerUrlOf({ url, source }: ForeignQueue, rabbitmq: Pick<OwnBroker, 'url'>): string {
+  if (url === '') throw new ConfigurationError(`${source}: ${NO_URL}`);
+  return url ?? rabbitmq.url;
+}
+
+function virtualHostOf(text: string): string {
+  const { protocol, hostname, port, pathname } = new URL(text);
+  const host = hostname === 'localhost' ? '127.0.0.1' : hostname;
+  return `${host}:${port || (protocol === 'amqps:' ? 5671 : 5672)}/${pathname.slice(1).toLowerCase() === '%2f' ? '' : pathname.slice(1)}`;
+}
+
+/** Whether two lists of URLs have a virtual host in common. */
+export const isSameVirtualHost = (urls: string, others: string): boolean =>
+  splitUrls(urls).some((url) => splitUrls(others).map(virtualHostOf).includes(virtualHostOf(url)));
+
+/** Finds a mistake that depends on the settings: a missing URL, or a queue or an exchange that is ours. */
+export function faultOfQueue(queue: ForeignQueue, rabbitmq: OwnBroker, kinds: Kinds): string | undefined {
+  if (queue.url === '') return `${queue.source}: ${NO_URL}`;
+  if (!isSameVirtualHost(brokerUrlOf(queue, rabbitmq), rabbitmq.url)) return undefined;
+
+  const name = queue.binding?.exchange ?? realName(rabbitmq, queue.name);
+  const broker = { major: 0, prefix: rabbitmq.prefix };
+  const retry = { ttlDelays: [Number(/\d+$/.exec(name)?.[0] ?? 0)], delayedExchange: true };
+  const lanes = lanesOf(kinds);
+  const names = [...lanes.all.keys()];
+  const { exchanges, queues } = consumerTopology(broker, retry, names);
+  const bound = queuesOf(kinds).flatMap(({ queue: one }) => (one.binding ? { name: realName(broker, one.name) } : []));
+  const own = queue.binding
+    ? exchanges
+    : [...queues, ...intakeTopology(broker, lanes, names).queues, ...kafkaRelayTopology(broker).queues, ...bound];
+  if (!own.some((one) => one.name === name)) return undefined;
+  const advice =
+    rabbitmq.prefix === ''
+      ? 'If another program uses this name, set RABBITMQ_PREFIX'
+      : 'Name one that belongs to another program';
+  return `${queue.source}: ${name} is one of our own ${queue.binding ? 'exchanges' : 'queues'}. ${advice}`;
+}
+
+/** A missing URL is left out, because only the consumers of its queue need it. */
+export const collisionsOf = (kinds: Kinds, rabbitmq: OwnBroker): string[] =>
+  queuesOf(kinds).flatMap(({ queue }) => (queue.url === '' ? [] : (faultOfQueue(queue, rabbitmq, kinds) ?? [])));

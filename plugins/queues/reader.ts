@@ -1,0 +1,119 @@
+import type { ConsumeMessage } from 'amqplib';
+import type { Inlet } from '../../messages/inlet.ts';
+import {
+  type BrokerAccess,
+  type BrokerConnection,
+  onChannel,
+  openConnection,
+  replyCodeOf,
+} from '../../rabbitmq/connection.ts';
+import { keepRawProperties } from '../../rabbitmq/raw-properties.ts';
+import { createSubscription, subscribeInOrder } from '../../rabbitmq/subscription.ts';
+import type { Name } from '../../rabbitmq/topology.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { brokerUrlOf, type ForeignQueue } from './queue.ts';
+
+/** Opens a connection to the virtual host of a queue. Rejects with a `BrokerUnavailableError`, or a `ConfigurationError`. */
+export async function connectTo(queue: ForeignQueue, rabbitmq: BrokerAccess, name: string): Promise<BrokerConnection> {
+  const isForeign = queue.url !== undefined;
+  const connection = await openConnection(brokerUrlOf(queue, rabbitmq), { ...rabbitmq, name, isForeign });
+  keepRawProperties(connection);
+  return connection;
+}
+
+/** RabbitMQ 4.2.6 and 4.3.0 refuse a passive declaration unless the user has `configure`. Reading a queue must not depend on one. */
+export function unlessRefused(error: unknown): 'refused' {
+  if (replyCodeOf(error) !== 403) throw error;
+  return 'refused';
+}
+
+export const NO_COUNTS =
+  'the broker refuses to count its messages and consumers, which the balance and ordered kinds need. If it is RabbitMQ 4.2.6 or 4.3.0, ' +
+  'upgrade it, or give the user the permission configure on the queue';
+
+export class StreamError extends ConfigurationError {}
+
+/**
+ * AMQP does not report the type of a queue. But only a stream accepts a consumer with an offset, and the refusal names any other type.
+ * This takes no message, and needs only the permission to read.
+ */
+export async function probeQueueType(
+  connection: BrokerConnection,
+  name: string,
+): Promise<'stream' | 'classic' | 'other'> {
+  try {
+    await onChannel(connection, async (channel) => {
+      await channel.prefetch(1);
+      await channel.consume(name, () => undefined, { arguments: { 'x-stream-offset': 'next' } });
+    });
+    return 'stream';
+  } catch (error) {
+    if (replyCodeOf(error) !== 406) throw error;
+    return String(error).includes('queue type rabbit_classic_queue') ? 'classic' : 'other';
+  }
+}
+
+/** Rejects with a `StreamError` if the queue is a stream. */
+export async function refuseStream(connection: BrokerConnection, { name }: ForeignQueue): Promise<void> {
+  if (typeof name !== 'string' || (await probeQueueType(connection, name)) !== 'stream') return;
+  throw new StreamError(
+    `queue ${name} is a stream, so messages that arrive while no consumer runs would be skipped. Use a classic or quorum queue, or get a copy of each message with from: { exchange, routingKey }`,
+  );
+}
+
+/** The next batch arrives while one is being stored. */
+const BATCHES_AHEAD = 2;
+
+/**
+ * Reads a queue without declaring or changing it. `read` waits for deliveries until its signal is aborted. It then yields those that the
+ * broker has already sent, because returning them would count toward the delivery limit of a quorum queue. It rejects if the queue is
+ * missing or deleted, or may not be read. The connection pauses while too many bytes are unacknowledged, so it must not be shared.
+ */
+export const queueInlet = (
+  connection: BrokerConnection,
+  queue: Name,
+  { batchSize, batchWait, onOpen }: { batchSize: number; batchWait: number; onOpen?: () => void },
+): Inlet<ConsumeMessage> => ({
+  async *read({ signal }) {
+    if (signal.aborted) return;
+    const subscription = await createSubscription(connection, queue, BATCHES_AHEAD * batchSize);
+    const drain = () => subscription.drain();
+    signal.addEventListener('abort', drain);
+    try {
+      if (signal.aborted as boolean) drain();
+      onOpen?.();
+      for (;;) {
+        const deliveries = await subscription.next(batchSize, batchWait);
+        if (deliveries.length === 0) return;
+        const confirm = () => Promise.resolve().then(() => subscription.acknowledge(deliveries));
+        yield { size: deliveries.length, messages: () => deliveries, confirm, failure: subscription.failure };
+      }
+    } finally {
+      signal.removeEventListener('abort', drain);
+      await subscription.close();
+    }
+  },
+});
+
+/** Like `queueInlet`, for the only reader of a queue. It returns the deliveries that it has not yielded, which keeps their order. */
+export const orderedQueueInlet = (
+  connection: BrokerConnection,
+  queue: Name,
+  { onOpen }: { onOpen: () => void },
+): Inlet<ConsumeMessage> => ({
+  async *read({ signal }) {
+    if (signal.aborted) return;
+    const subscription = await subscribeInOrder(connection, queue, signal);
+    try {
+      onOpen();
+      for (;;) {
+        const deliveries = await subscription.next();
+        if (deliveries.length === 0) return;
+        const confirm = () => Promise.resolve().then(() => subscription.acknowledge(deliveries));
+        yield { size: deliveries.length, messages: () => deliveries, confirm, failure: subscription.failure };
+      }
+    } finally {
+      await subscription.close();
+    }
+  },
+});

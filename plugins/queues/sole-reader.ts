@@ -1,0 +1,65 @@
+// Gives the queue of an ordered kind a single reader. We cannot add `x-single-active-consumer` to an existing queue, and quorum queues ignore
+// that a consumer is exclusive, so our consumers agree on one in the destination.
+import { randomUUID } from 'node:crypto';
+import { claimQueue, releaseQueue } from '../../db/destination/queue-readers.ts';
+import type { Pool } from '../../db/pool.ts';
+import { escapeUnicode } from '../../messages/failure.ts';
+import type { BrokerConnection } from '../../rabbitmq/connection.ts';
+import { readQueue } from '../../rabbitmq/management.ts';
+import { inTime } from '../../runtime/abort.ts';
+import type { ForeignQueue } from './queue.ts';
+import { NO_COUNTS, unlessRefused } from './reader.ts';
+
+/** Milliseconds for which a claim lasts, after which it is renewed, and for which giving it up may delay a shutdown. */
+const CLAIM_TIME = 10_000;
+const RENEWED_AFTER = 2_000;
+const RELEASE_TIMEOUT = 1_000;
+/** Milliseconds after which a consumer that stays on the queue is reported. The previous reader may need a moment to leave. */
+const TIME_TO_LEAVE = 10_000;
+
+const CROWDED =
+  'it has another consumer, and an ordered kind needs the queue for itself. If that belongs to another program, stop it, or get a copy of ' +
+  'each message with from: { exchange, routingKey }';
+
+export function createSoleReader({ name, source }: ForeignQueue, pool: Pool) {
+  const self = { source: escapeUnicode(source), reader: randomUUID() };
+  let claimedAt: number | undefined;
+  let crowdedSince: number | undefined;
+
+  async function claim(): Promise<boolean> {
+    const now = performance.now();
+    claimedAt = (await claimQueue(pool, self, CLAIM_TIME)) ? now : undefined;
+    return claimedAt !== undefined;
+  }
+
+  async function countConsumers(connection: BrokerConnection): Promise<number> {
+    const state = await readQueue(connection, name).catch(unlessRefused);
+    if (state === 'refused') throw new Error(NO_COUNTS);
+    return state.consumers;
+  }
+
+  return {
+    /**
+     * Resolves with true if this process may subscribe now. It waits until the queue has no consumer, because only then has the previous reader
+     * returned its deliveries. Rejects if another consumer stays, or if a server is unavailable.
+     */
+    async mayBegin(connection: BrokerConnection): Promise<boolean> {
+      const isCrowded = (await claim()) && (await countConsumers(connection)) > 0;
+      crowdedSince = isCrowded ? (crowdedSince ?? performance.now()) : undefined;
+      if (crowdedSince !== undefined && performance.now() - crowdedSince > TIME_TO_LEAVE) throw new Error(CROWDED);
+      // The claim may have run out while the broker was slow to answer.
+      return !isCrowded && claimedAt !== undefined && performance.now() - claimedAt < RENEWED_AFTER;
+    },
+    /** Renews the claim. Resolves with false if it is lost, or if the queue has a second consumer. Rejects if a server is unavailable. */
+    async mayContinue(connection: BrokerConnection): Promise<boolean> {
+      if (claimedAt !== undefined && performance.now() - claimedAt < RENEWED_AFTER) return true;
+      return (await claim()) && (await countConsumers(connection)) <= 1;
+    },
+    /** Lets another consumer take over at once. Never rejects. */
+    async release(): Promise<void> {
+      if (claimedAt === undefined) return;
+      claimedAt = undefined;
+      await inTime(releaseQueue(pool, self), RELEASE_TIMEOUT).catch(() => undefined);
+    },
+  };
+}

@@ -1,0 +1,81 @@
+import type { ConsumeMessage } from 'amqplib';
+import { type Receipt, receive } from '../../db/destination/messages/receive.ts';
+import type { Pool } from '../../db/pool.ts';
+import { type Arrival, type Incoming, placedArrivalOf } from '../../messages/incoming.ts';
+import type { AnyKind, Kinds } from '../../messages/kind.ts';
+import type { Lanes } from '../../messages/lanes.ts';
+import { readTraceparent } from '../../rabbitmq/headers.ts';
+import type { Publish } from '../../rabbitmq/publisher.ts';
+import { decodeDelivery } from './decode.ts';
+import { describeDelivery } from './headers.ts';
+
+export interface StoreOptions {
+  kind: AnyKind;
+  source: string;
+  queueName: string;
+  kinds: Kinds;
+  lanes: Lanes;
+  pool: Pool;
+  /** Publishes to our broker. */
+  publish: Publish;
+  attemptLogTtl: number;
+  /** Repeats a step until it succeeds. Rejects once the process stops. */
+  retry: <T>(step: () => Promise<T>) => Promise<T>;
+  /** Throws if the broker has taken the deliveries back. */
+  beforeCommit?: (() => void) | undefined;
+  logIgnored?: (type: string) => void;
+}
+
+export interface Stored {
+  /** The IDs of the messages that need a ticket. */
+  due: string[];
+  /** True if all deliveries would be recognized if the broker delivered them again. */
+  isRepeatable: boolean;
+}
+
+/** Resolves when all deliveries are durable in the destination, so that they can be acknowledged. */
+export type StoreDeliveries = (deliveries: readonly ConsumeMessage[], options: StoreOptions) => Promise<Stored>;
+
+export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
+  const incoming = deliveries.map((delivery) => incomingOf(delivery, options.kind, options));
+  // Messages without a key get their IDs here, so repeating the statement does not store them twice.
+  const arrivals = incoming.map((one) => placedArrivalOf(one, options.lanes));
+  const isRepeatable = incoming.every(({ key }) => key !== undefined);
+  const receipts = await receiveAll(arrivals, isRepeatable ? { ...options, beforeCommit: undefined } : options);
+  for (const { ignoredType } of arrivals) if (ignoredType !== undefined) options.logIgnored?.(ignoredType);
+  return { due: receipts.flatMap(({ messageId, needsTicket }) => (needsTicket ? messageId : [])), isRepeatable };
+};
+
+/** Resolves with a receipt for each arrival, in their order, once none of them is refused. */
+export async function receiveAll(
+  arrivals: readonly Arrival[],
+  { pool, retry, beforeCommit }: Pick<StoreOptions, 'pool' | 'retry' | 'beforeCommit'>,
+): Promise<Receipt[]> {
+  const done = new Map<Arrival, Receipt>();
+  await retry(async () => {
+    const open = arrivals.filter((arrival) => !done.has(arrival));
+    const receipts = await receive(pool, open, beforeCommit);
+    for (const [index, arrival] of open.entries()) {
+      const receipt = receipts[index];
+      if (receipt && receipt.status !== 'refused') done.set(arrival, receipt);
+    }
+    const refused = receipts.find(({ status }) => status === 'refused');
+    if (refused) throw new Error(`message ${refused.messageId} was refused: ${refused.error ?? ''}`);
+  });
+  return arrivals.flatMap((arrival) => done.get(arrival) ?? []);
+}
+
+/** Decodes a delivery as the option `from` of the kind says. Never throws. */
+export function incomingOf(
+  delivery: ConsumeMessage,
+  kind: AnyKind,
+  { source, queueName }: Pick<StoreOptions, 'source' | 'queueName'>,
+): Incoming {
+  const { content: bytes, fields } = delivery;
+  const { redelivered } = fields;
+  const { shown, exact } = describeDelivery(delivery, queueName);
+  const { key, payload, metadata } = decodeDelivery(bytes, shown, kind, exact);
+  const { headers } = metadata;
+  const traceparent = readTraceparent({ traceparent: headers.traceparent ?? headers['ce-traceparent'] });
+  return { kind, source, key, payload, bytes, metadata, traceparent, redelivered };
+}

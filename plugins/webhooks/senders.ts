@@ -1,0 +1,181 @@
+// The signature schemes of the built-in senders.
+import { createSecretKey, hash, type KeyObject } from 'node:crypto';
+import { decodeJson } from '../../messages/incoming.ts';
+import { fieldsOf } from '../../messages/body.ts';
+import { unknownOptions } from '../../runtime/options.ts';
+import { isSecret, isStandardSecret, signatureOf, standardKeyOf } from '../../runtime/signatures.ts';
+import {
+  InvalidSignatureError,
+  isSameSignature,
+  type SenderWebhook,
+  type WebhookEvent,
+  type WebhookRequest,
+} from './hook.ts';
+
+export interface SenderOptions {
+  /** The signing secret, or during a rotation a list such as `[current, previous]`. Only the first one is required. */
+  secret: string | undefined | readonly (string | undefined)[];
+}
+
+/** The options of a sender that signs the time of each request. */
+export interface TimedSenderOptions extends SenderOptions {
+  /** How many seconds the signed time may differ from the clock of this machine. By default 300. */
+  tolerance?: number;
+}
+
+/** The options of a sender that signs only the body. */
+export interface UntimedSenderOptions extends SenderOptions {
+  /**
+   * Selects the key of an event. By default, it is the delivery ID in the headers, which the sender does not sign. With `body`, a captured
+   * request is also recognized under another delivery ID, but distinct events with the same body become one message.
+   */
+  keyFrom?: 'id' | 'body';
+}
+
+/** Accepts Stripe's events. The key is the `id` of the event. */
+export const stripe = (options: TimedSenderOptions): SenderWebhook =>
+  senderOf('stripe', options, ['tolerance'], (request, secrets) => {
+    const parts = headerOf(request, 'stripe-signature').split(',');
+    const [time = ''] = withPrefix(parts, 't=');
+    checkSignature(withPrefix(parts, 'v1='), secrets, `${time}.`, request, 'hex');
+    checkTime(time, options);
+    const { id, type } = fieldsOf(request.json());
+    return { key: textOf(id) ?? keyOfBody(request), type: textOf(type), json: request.raw };
+  });
+
+/** Accepts GitHub's events, as JSON or as a form. The key is the header `X-GitHub-Delivery`. */
+export const github = (options: UntimedSenderOptions): SenderWebhook =>
+  senderOf('github', options, ['keyFrom'], (request, secrets) => {
+    checkSignature(withPrefix([headerOf(request, 'x-hub-signature-256')], 'sha256='), secrets, '', request, 'hex');
+    // The content type is not signed, so the body decides.
+    const field = request.raw.toString('latin1', 0, 8) === 'payload=' ? textOf(request.form()?.payload) : undefined;
+    const { action } = fieldsOf(field === undefined ? request.json() : fieldsOf(decodeJson(field)).data);
+    return {
+      key: keyOf(request, 'x-github-delivery', options),
+      type: headerOf(request, 'x-github-event'),
+      action: textOf(action),
+      json: field ?? request.raw,
+    };
+  });
+
+/** Accepts Shopify's events. The key is the header `Shopify-Webhook-Id`, with or without `X-`, and the type is the topic. */
+export const shopify = (options: UntimedSenderOptions): SenderWebhook =>
+  senderOf('shopify', options, ['keyFrom'], (request, secrets) => {
+    const { headers } = request;
+    // A request may have the signature under both names, so the topic decides.
+    const brand = headers['shopify-topic'] && !headers['x-shopify-topic'] ? 'shopify' : 'x-shopify';
+    checkSignature([headerOf(request, `${brand}-hmac-sha256`)], secrets, '', request, 'base64');
+    return {
+      key: keyOf(request, `${brand}-webhook-id`, options),
+      type: headerOf(request, `${brand}-topic`),
+      action: textOf(headers['shopify-action']),
+      json: request.raw,
+    };
+  });
+
+/** Accepts the events of senders that follow Standard Webhooks or use Svix. The key is the header `webhook-id` or `svix-id`. */
+export function standardWebhooks(options: TimedSenderOptions): SenderWebhook {
+  const keys = secretsOf(options).map((secret) => standardKeyOf(secret.trim()));
+  const read = (request: WebhookRequest): WebhookEvent => {
+    const brand = request.headers['webhook-signature'] === undefined && request.headers['svix-id'] ? 'svix' : 'webhook';
+    const signatures = withPrefix(headerOf(request, `${brand}-signature`).split(' '), 'v1,');
+    const [key, time] = [headerOf(request, `${brand}-id`), headerOf(request, `${brand}-timestamp`)];
+    checkSignature(signatures, keys, `${key}.${time}.`, request, 'base64');
+    checkTime(time, options);
+    return { key, type: textOf(fieldsOf(request.json()).type), json: request.raw };
+  };
+  return senderOf('standardWebhooks', options, ['tolerance'], read);
+}
+
+/** Recognizes values with which a sender never signs. GitHub lets its users choose any secret. */
+const SECRET_FAULTS: Partial<Record<string, (secret: string) => string | false>> = {
+  stripe: (secret) =>
+    /^(sk|rk|pk|we)_/.test(secret)
+      ? 'a secret is an API key or an ID. Use the signing secret of the endpoint, which begins with whsec_'
+      : faultOfCopy(secret),
+  shopify: (secret) =>
+    /^shp(at|ca|pa|ua)_/.test(secret)
+      ? 'a secret is an access token. Use the client secret of the app, or the signing secret in the settings of the store'
+      : faultOfCopy(secret),
+  standardWebhooks: (secret) =>
+    !isStandardSecret(secret) &&
+    'a secret is not whsec_ followed by base64. Copy it from the sender, or encode a plain secret as base64',
+};
+
+const faultOfCopy = (secret: string): string | false =>
+  /["'`,\\]|[^ -~]|^whsec_.* /.test(secret) &&
+  'a secret contains quotes, a separator or another character that the sender does not use. Copy it again, and pass several secrets as a list';
+
+function senderOf(
+  name: string,
+  options: SenderOptions,
+  optional: readonly string[],
+  read: (request: WebhookRequest, secrets: readonly KeyObject[]) => WebhookEvent,
+): SenderWebhook {
+  const ownFaults = new Set(secretsOf(options).flatMap((secret) => SECRET_FAULTS[name]?.(secret.trim()) || []));
+  const faults = [...faultsOf(options, optional), ...ownFaults].map((fault) => `${name}(): ${fault}`);
+  // White space around a secret usually comes from a file or from echo, but it may have been pasted at the sender, too.
+  const forms = new Set(secretsOf(options).flatMap((secret) => [secret.trim(), secret]));
+  const secrets = [...forms].map((secret) => createSecretKey(secret, 'utf8'));
+  const webhook = (request: WebhookRequest): WebhookEvent => {
+    // The web process cannot see the faults at startup if another hook wraps this one.
+    if (faults.length > 0) throw new TypeError(faults.join('\n'));
+    return read(request, secrets);
+  };
+  return Object.assign(webhook, { faults });
+}
+
+const secretsOf = (options: unknown): string[] => [fieldsOf(options).secret].flat().filter(isSecret);
+
+function faultsOf(options: unknown, optional: readonly string[]): string[] {
+  const { secret, tolerance = 1, keyFrom = 'id' } = fieldsOf(options);
+  const faults = unknownOptions(fieldsOf(options), ['secret', ...optional]);
+  if (!isSecret([secret].flat()[0]))
+    faults.push(
+      "the secret is missing or empty. Pass the sender's signing secret as { secret }, and set the variable that it comes from for the web process",
+    );
+  if (typeof tolerance !== 'number' || !(tolerance > 0)) faults.push('tolerance must be a number of seconds above 0');
+  if (keyFrom !== 'id' && keyFrom !== 'body') faults.push('keyFrom must be "id" or "body"');
+  return faults;
+}
+
+function headerOf({ headers }: WebhookRequest, name: string): string {
+  const value = headers[name];
+  if (!value) throw new InvalidSignatureError(`The header ${name} is missing.`);
+  return value;
+}
+
+/** The parts that begin with `prefix`, without it. */
+const withPrefix = (parts: readonly string[], prefix: string): string[] =>
+  parts.filter((part) => part.startsWith(prefix)).map((part) => part.slice(prefix.length));
+
+/** Throws unless one of the signatures is the HMAC-SHA256 of `head` and the body, with one of the keys. */
+function checkSignature(
+  signatures: readonly string[],
+  keys: readonly KeyObject[],
+  head: string,
+  { raw }: WebhookRequest,
+  encoding: 'hex' | 'base64',
+): void {
+  const isValid = keys.some((key) => {
+    const expected = signatureOf(key, head, raw, encoding);
+    return signatures.some((signature) => isSameSignature(signature, expected));
+  });
+  if (!isValid) throw new InvalidSignatureError();
+}
+
+/** `time` is in seconds since 1970. */
+function checkTime(time: string, { tolerance = 300 }: TimedSenderOptions): void {
+  const age = Math.floor(Date.now() / 1_000) - Number(time);
+  if (Math.abs(age) <= tolerance) return;
+  throw new InvalidSignatureError(
+    `The signed time differs from the receiver's clock by more than ${tolerance} seconds. Sign the request again, or correct the clock.`,
+  );
+}
+
+const keyOf = (request: WebhookRequest, header: string, { keyFrom }: UntimedSenderOptions): string =>
+  keyFrom === 'body' ? keyOfBody(request) : headerOf(request, header);
+
+const keyOfBody = ({ raw }: WebhookRequest): string => `sha256:${hash('sha256', raw, 'hex')}`;
+
+const textOf = (value: unknown): string | undefined => (typeof value === 'string' && value !== '' ? value : undefined);

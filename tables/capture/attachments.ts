@@ -1,0 +1,139 @@
+import pg from 'pg';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import type { Pool } from '../../db/pool.ts';
+import { isRecordedKey, type KeyShape, type RecordedKey } from './keys.ts';
+import { askSource } from './server.ts';
+import { changesOf, describeTable, OWN_TRIGGERS, stemOf, type TableShape } from './table.ts';
+import type { Holder } from './triggers.ts';
+
+export type Database = Pool | pg.ClientBase;
+
+/** A row of `ingestion.attached_tables`. It remains after its table is detached. */
+export interface Attachment extends RecordedKey {
+  /** The name of the table when `attach` or a source last looked. */
+  name: string;
+  namespace: string;
+  /** Undefined if the table is known to be detached. */
+  stem: string | undefined;
+  /** The only source that may publish it. Undefined until a source has opened it. */
+  source: string | undefined;
+  /** False if `attach` has not run in this database since release 1.2.0, which had no columns for these three. */
+  hasColumns: boolean;
+  /** Null until a source has opened the table. Undefined if the database has no column for it. */
+  keyShape?: KeyShape | null;
+  /** The version at which its key was last replaced, and the namespaces of its earlier keys. */
+  keySince?: number;
+  formerNamespaces?: readonly string[];
+}
+
+export const exists = async (client: Database, table: string): Promise<boolean> =>
+  (await askSource(client, { text: 'select where to_regclass($1) is not null', values: [table] })).length > 0;
+
+export async function readAttachments(client: Database): Promise<Attachment[]> {
+  if (!(await exists(client, 'ingestion.attached_tables'))) return [];
+  const found = await askSource<{
+    row: Omit<Attachment, 'hasColumns'> & {
+      key_numbers?: number[];
+      key_shape?: KeyShape;
+      key_since?: number;
+      former_namespaces?: string[];
+    };
+    hasColumns: boolean;
+    hasKeyShape: boolean;
+  }>(
+    client,
+    `select jsonb_strip_nulls(to_jsonb(t) - 'definition' - 'targets') as row, to_jsonb(t) ? 'stem' as "hasColumns",
+            to_jsonb(t) ? 'key_shape' as "hasKeyShape"
+       from ingestion.attached_tables t order by name`,
+  );
+  const taken = new Set(found.map(({ row }) => row.stem));
+  return found.map(
+    ({ row: { name, namespace, stem, key, key_numbers: keyNumbers, source, ...row }, hasColumns, hasKeyShape }) => ({
+      ...{ name, namespace, key, keyNumbers, source, hasColumns },
+      ...(hasKeyShape && { keyShape: row.key_shape ?? null }),
+      ...(row.key_since !== undefined && { keySince: row.key_since, formerNamespaces: row.former_namespaces ?? [] }),
+      // Release 1.2.0 recorded neither the stem nor the key.
+      stem: stem ?? (key || taken.has(stemOf(name)) ? undefined : stemOf(name)),
+    }),
+  );
+}
+
+/** Finds the attachment of a table through its triggers, which stay with it when it is renamed. */
+export const attachmentOf = (all: readonly Attachment[], table: TableShape): Attachment | undefined =>
+  table.triggers.length > 0 ? all.find(({ stem }) => stem === table.stem) : undefined;
+
+/** Finds the table that has the triggers of an attachment, under its current name. */
+export async function findHolder(client: Database, { stem }: Pick<Attachment, 'stem'>): Promise<Holder | undefined> {
+  const [holder] = await askSource<Holder>(client, {
+    text: `select format('%I.%I', nspname, relname) as name, relkind = 'p' as "isPartitioned", relispartition as "isPartition"
+             from ${OWN_TRIGGERS} join pg_class c on c.oid = tgrelid join pg_namespace n on n.oid = relnamespace where stem = $1 limit 1`,
+    values: [stem],
+  });
+  return holder;
+}
+
+/** Finds an attachment by the name that a user has given, although its table may no longer exist. */
+export async function findAttachment(client: Database, given: string): Promise<Attachment | undefined> {
+  const all = await readAttachments(client);
+  const table = await describeTable(client, given).catch((error: unknown) => {
+    if (!(error instanceof ConfigurationError)) throw error;
+    return undefined;
+  });
+  const names = table ? [table.name] : [given, `public.${given}`];
+  return (table && attachmentOf(all, table)) ?? all.find(({ name }) => names.includes(name));
+}
+
+/** The columns from which the message IDs of a table are derived no longer identify its rows. */
+export class KeyChangedError extends ConfigurationError {}
+
+/** Rejects with a `KeyChangedError` if the list contains the values of other columns than the key. */
+export async function requireSameKey(client: Database, table: TableShape, attachment: Attachment): Promise<void> {
+  // Release 1.2.0 did not record the key, and only accepted primary keys.
+  const isSame = attachment.key
+    ? isRecordedKey(table.columns, table.key, attachment)
+    : table.hasPrimaryKey && (await countKeyColumns(client, table)) === table.key.length;
+  if (!isSame)
+    throw new KeyChangedError(`${lostKey(table, attachment)}. Restore it, or detach the table and attach it again`);
+}
+
+/** In a list, the key comes before the column `n`. Counting this way includes columns that were dropped with their type. */
+async function countKeyColumns(client: Database, table: TableShape): Promise<number> {
+  const text = `select attnum - 1 as count from pg_attribute where attrelid = to_regclass($1) and attname = 'n'`;
+  return (await askSource<{ count: number }>(client, { text, values: [changesOf(table)] }))[0]?.count ?? 0;
+}
+
+export const lostKey = ({ name }: Pick<TableShape, 'name'>, { key }: RecordedKey): string =>
+  `${name} was attached with ${key ? `the key (${key.join(', ')})` : 'a key'}, which is now gone, not unique, or allows nulls`;
+
+/**
+ * SQL that records the new name of a table. An attachment that has this name gets a suffix. If its kind is not known, all rows are
+ * published again, because the default kind of a copy follows the name of its table.
+ */
+export function renameSql(all: readonly Attachment[], { namespace, stem }: Attachment, name: string): string {
+  const literal = (text: string | undefined) => (text === undefined ? 'null' : pg.escapeLiteral(text));
+  const other = all.find((one) => one.name === name && one.namespace !== namespace);
+  const makeRoom = `
+update ingestion.attached_tables set name = name || '~' || left(namespace::text, 8), stem = coalesce(stem, ${literal(other?.stem)})
+ where name = ${literal(name)} and namespace <> '${namespace}';`;
+  return `${other ? makeRoom : ''}
+update ingestion.attached_tables t
+   set name = ${literal(name)}, stem = ${literal(stem)}, walk_requested = walk_requested or to_jsonb(t) ->> 'targets' is null
+ where namespace = '${namespace}';
+`;
+}
+
+/** Like `describeTable`, but the error also says if an attached table has been renamed. */
+export const describeAttached = (client: Database, given: string): Promise<TableShape> =>
+  describeTable(client, given).catch(async (error: unknown) => {
+    const attachment = error instanceof ConfigurationError ? await findAttachment(client, given) : undefined;
+    const holder = attachment && (await findHolder(client, attachment));
+    if (!attachment || !holder || holder.name === attachment.name) throw error;
+    throw new ConfigurationError(
+      `${attachment.name} has been renamed to ${holder.name}. Use the new name in the config; its messages and its waiting changes are ` +
+        'kept. For a copy, set the options table and name of copyOf to their previous values, unless you rename the table in the destination, too',
+    );
+  });
+
+/** Quotes a name for a shell. */
+export const asArgument = (name: string): string =>
+  /^[\w.]+$/.test(name) ? name : `'${name.replaceAll("'", `'\\''`)}'`;

@@ -1,0 +1,81 @@
+import { isUtf8 } from 'node:buffer';
+import { isDatabaseError } from '../../db/errors.ts';
+import { isolateRefused, type Pool } from '../../db/pool.ts';
+import { askSource } from './server.ts';
+
+/** Bytes that the server cannot convert to UTF-8. The encoding SQL_ASCII accepts any bytes, and WIN1252 has five without a meaning. */
+export class BadBytes {
+  /** As in a string constant `E'...'`, such as `Jos\351`. */
+  readonly escaped: string;
+  /** With U+FFFD in place of everything that is not UTF-8. */
+  readonly lossy: string;
+  /** The encoding of the database. */
+  readonly encoding: string;
+
+  constructor(bytes: Buffer, encoding: string) {
+    const escape = (char: string) => (char === '\\' ? '\\\\' : `\\${char.charCodeAt(0).toString(8).padStart(3, '0')}`);
+    this.escaped = bytes.toString('latin1').replaceAll(/[^ -~]|\\/g, escape);
+    this.lossy = bytes.toString();
+    this.encoding = encoding;
+  }
+}
+
+const isUnconvertible = (error: unknown): boolean =>
+  isDatabaseError(error, 'character_not_in_repertoire', 'untranslatable_character');
+
+/**
+ * Reads rows whose texts may contain bad bytes, for which the server would refuse the whole result. `read` selects each such text as
+ * `select(expression)`. If it fails because of bad bytes, it is called again to read the texts as bytes, and these are converted one by one.
+ */
+export async function readTexts<Result extends { rows: unknown[][] }>(
+  pool: Pool,
+  read: (select: (text: string) => string) => Promise<Result>,
+): Promise<Result> {
+  try {
+    return await read((text) => text);
+  } catch (error) {
+    if (!isUnconvertible(error)) throw error;
+  }
+  const result = await read((text) => `convert_to(${text}, 'SQL_ASCII')`);
+  const texts = await convert(
+    pool,
+    result.rows.flat().filter((value) => Buffer.isBuffer(value)),
+  );
+  return { ...result, rows: result.rows.map((row) => row.map((value) => texts.get(value) ?? value)) };
+}
+
+async function convert(pool: Pool, values: readonly Buffer[]): Promise<Map<unknown, string | BadBytes>> {
+  const [{ encoding } = { encoding: '' }] = await askSource<{ encoding: string }>(
+    pool,
+    'select getdatabaseencoding() as encoding',
+  );
+  if (encoding === 'SQL_ASCII')
+    return new Map(values.map((bytes) => [bytes, isUtf8(bytes) ? bytes.toString() : new BadBytes(bytes, encoding)]));
+  const texts = new Map<unknown, string | BadBytes>();
+  const text =
+    'select convert_from(bytes, $2) as text from unnest($1::bytea[]) with ordinality u (bytes, n) order by n';
+  const refused = await isolateRefused(
+    values,
+    async (some) => {
+      const rows = await askSource<{ text: string }>(pool, { text, values: [some, encoding] });
+      rows.forEach((row, n) => texts.set(some[n], row.text));
+    },
+    (error) => isUnconvertible(error) || undefined,
+  );
+  for (const { item } of refused) texts.set(item, new BadBytes(item, encoding));
+  return texts;
+}
+
+const MARK = '<invalid bytes> ';
+
+/** The text that stands for a value of a key in messages and cursors. */
+export const keyText = (value: string | BadBytes): string =>
+  typeof value === 'string' ? value : `${MARK}${value.escaped}`;
+
+/** Whether a text may be one that `keyText` has made of bad bytes. */
+export const isMarked = (text: string): boolean => text.startsWith(MARK);
+
+/** SQL that reverses `keyText`. A database in UTF8 has no bad bytes, so a text that looks like them is the key itself. */
+export const unmarked = (text: string): string => `
+  case when ${text} ~ $re$^${MARK}([ -[\\]-~]|\\\\\\\\|\\\\[0-3][0-7][0-7])*$$re$ and current_setting('server_encoding') <> 'UTF8'
+       then convert_from(decode(substr(${text}, ${MARK.length + 1}), 'escape'), current_setting('server_encoding')::name) else ${text} end`;

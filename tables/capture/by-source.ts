@@ -1,0 +1,89 @@
+// A running source attaches and detaches the tables that its patterns match. It hardly waits for a lock, and tries again later instead.
+import { isDeepStrictEqual } from 'node:util';
+import pg from 'pg';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { hasRow, type Pool, type PoolClient, withClient } from '../../db/pool.ts';
+import { planTables } from './attach.ts';
+import { type Attachment, type Database, findHolder, readAttachments } from './attachments.ts';
+import { detachStep } from './detach.ts';
+import { startOverSql } from './key-shape.ts';
+import { onSource } from './server.ts';
+import { asScript, type Step } from './steps.ts';
+import { describeTable } from './table.ts';
+import { warnOfPublications } from './warnings.ts';
+
+/** Writers and migrations queue behind a request for a lock, so this is also how long they may have to wait. */
+const LOCK_TIMEOUT = '100ms';
+const TURN = `hashtextextended('ingestion.attach', 0)`;
+
+/**
+ * Plans and runs steps while no other process of a source does, and resolves with whether there were any. An error closes the connection,
+ * which ends its transaction and its turn.
+ */
+export const runBriefly = (pool: Pool, plan: (client: PoolClient) => Promise<Step[]>): Promise<boolean> =>
+  onSource(() =>
+    withClient(pool, async (client) => {
+      await client.query(`set local lock_timeout = '1s'; select pg_advisory_lock(${TURN})`);
+      const steps = await plan(client);
+      for (const step of steps) await client.query(asScript([step], LOCK_TIMEOUT));
+      await client.query(`select pg_advisory_unlock(${TURN})`);
+      return steps.length > 0;
+    }),
+  );
+
+/**
+ * Attaches a table, unless it has our triggers. Its name stays with the `source` whose books count its earlier messages. Rejects with an error for
+ * which `isLocked` is true if the table is busy.
+ */
+export const attachBriefly = (pool: Pool, name: string, source: string | undefined): Promise<boolean> =>
+  runBriefly(pool, async (client) => {
+    const table = await describeTable(client, name);
+    if (table.triggers.length > 0) return [];
+    await refusePublications(client);
+    const steps = await planTables(client, [table]);
+    if (source === undefined) return steps;
+    const claim = `update ingestion.attached_tables set source = ${pg.escapeLiteral(source)} where name = ${pg.escapeLiteral(name)};`;
+    return steps.map((step) => (step === steps.at(-1) ? { ...step, sql: step.sql + claim } : step));
+  });
+
+/**
+ * Attaches the table that has the name of an attachment afresh, unless the attachment has changed since it was read. It takes one transaction,
+ * because a table that is only detached would stay so.
+ */
+export const attachAgainBriefly = (pool: Pool, attachment: Attachment, startsOver: boolean): Promise<boolean> =>
+  runBriefly(pool, async (client) => {
+    const { name } = attachment;
+    if (!(await isUnchanged(client, attachment))) return [];
+    await refusePublications(client);
+    const steps = await planTables(client, [{ ...(await describeTable(client, name)), triggers: [] }]);
+    const texts = [...steps.map(({ sql }) => sql), startsOver ? `${startOverSql(name)};` : ''];
+    return [{ subject: name, sql: texts.join('\n') }];
+  });
+
+async function refusePublications(client: PoolClient): Promise<void> {
+  const [publication] = await warnOfPublications(client);
+  if (publication !== undefined) throw new ConfigurationError(publication.replace(/\.$/, ''));
+}
+
+const isUnchanged = async (client: Database, attachment: Attachment): Promise<boolean> =>
+  (await readAttachments(client)).some((one) => isDeepStrictEqual(one, attachment));
+
+/**
+ * Removes an attachment, unless it has changed since it was read, or its triggers are no longer on the table `expected`. A table that has become
+ * a partition counts as gone.
+ */
+export const detachBriefly = (pool: Pool, attachment: Attachment, expected: string | undefined): Promise<boolean> =>
+  runBriefly(pool, async (client) => {
+    const isSame = await isUnchanged(client, attachment);
+    const holder = await findHolder(client, attachment);
+    const name = holder?.isPartition ? undefined : holder?.name;
+    return isSame && name === expected ? [detachStep(attachment, holder)] : [];
+  });
+
+/** Whether the destination has no row of a table. Otherwise, it may have some. */
+export const hasPublishedNothing = (client: Database, { namespace }: Attachment): Promise<boolean> =>
+  onSource(() =>
+    hasRow(client, 'select from ingestion.attached_tables where namespace = $1 and published = 0 and walk is null', [
+      namespace,
+    ]),
+  );

@@ -1,0 +1,184 @@
+import pg from 'pg';
+import type { Pool } from '../../db/pool.ts';
+import { askSource, askTogether } from './server.ts';
+import { unmarked } from './bad-bytes.ts';
+import { asListed, lastEntryOf } from './list.ts';
+import {
+  askBriefly,
+  type Entries,
+  isLocked,
+  probeOfRows,
+  type Publishable,
+  serverOf,
+  setLocally,
+  WITHOUT_SYNC,
+} from './pages.ts';
+import { changesOf, keyNames } from './table.ts';
+import { type KeptTarget, walksOf } from './targets.ts';
+
+type Attached = Pick<Publishable, 'shape'>;
+
+/** Rejects with the error that publishing the table would cause, without reading or changing a row. */
+export async function probeTable(client: Pool | pg.ClientBase, table: Publishable): Promise<void> {
+  const changes = changesOf(table.shape);
+  await askBriefly(
+    client,
+    `${probeOfRows(table)}; delete from ${changes} where n < 0 and false;
+     update ingestion.attached_tables set published = published where false`,
+  );
+}
+
+/** Adds rows to the list of changes, whether they exist or not. The types of the table must not change their keys. */
+export async function listKeys(
+  pool: Pool,
+  { shape }: Publishable,
+  keys: readonly (readonly string[])[],
+): Promise<void> {
+  const names = keyNames(shape).join(', ');
+  const arrays = shape.key.map((_, n) => `$${n + 1}::text[]`);
+  const values = asListed(shape, keyNames(shape).map(unmarked));
+  await askSource(pool, {
+    text: `insert into ${changesOf(shape)} (${names}, rows) select ${values.join(', ')}, 0 from unnest(${arrays.join(', ')}) k (${names})`,
+    values: shape.key.map((_, n) => keys.map((key) => key[n])),
+  });
+}
+
+/**
+ * Removes what was published from the list of changes. Rows that have changed since stay in it. Resolves with false, and changes nothing, if
+ * the server was restarted or replaced, or the list was rewritten, after the entries were read.
+ */
+export async function confirmChanges(
+  pool: Pool,
+  { shape }: Publishable,
+  { numbers, places, server }: Entries,
+): Promise<boolean> {
+  const confirm = async (lockTimeout: string, locking: string) => {
+    const list = changesOf(shape);
+    // The subquery makes PostgreSQL go to the places instead of scanning.
+    const given = 'ctid = any (array(select unnest($2::tid[])))';
+    const found = locking ? `ctid = any (array(select ctid from ${list} where ${given} ${locking}))` : given;
+    // A place may have been used again, so the number has to match, too.
+    const text = `
+      with gone as (
+        delete from ${list} where ${found} and n = any ($3::bigint[]) and ${serverOf(shape)} = $4 returning rows
+      ), counted as (
+        update ingestion.attached_tables set published = published + sum.rows
+          from (select sum(rows) as rows from gone) sum where name = $1 and sum.rows <> 0
+      )
+      select where ${serverOf(shape)} = $4`;
+    const statements = [
+      { text: `select ${setLocally({ ...WITHOUT_SYNC, lock_timeout: lockTimeout })}` },
+      { text, values: [shape.name, places, numbers, server] },
+    ];
+    const [, here] = await askTogether(pool, statements);
+    return here === 1;
+  };
+  // A writer that has merged entries holds them until its transaction ends. Skipping them at once would lock each entry before deleting it.
+  return confirm('20ms', '').catch((error: unknown) => {
+    if (!isLocked(error)) throw error;
+    return confirm('0', 'for update skip locked');
+  });
+}
+
+/** Resolves with the last entry in the list of changes, or undefined if it is empty. */
+export async function lastChange(pool: Pool, { shape }: Publishable): Promise<string | undefined> {
+  const text = `select ${lastEntryOf(shape)}::text as last`;
+  return (await askBriefly<{ last: string | null }>(pool, text))[0]?.last ?? undefined;
+}
+
+export async function hasPublished(pool: Pool, { shape }: Publishable): Promise<boolean> {
+  const text = 'select from ingestion.attached_tables where name = $1 and published <> 0';
+  return (await askSource(pool, { text, values: [shape.name] })).length > 0;
+}
+
+/** SQL for whether all rows of a table are being published, or will be. `name` is an expression for its name. */
+export const isInSnapshot = (name: string): string => `
+  exists (select from ingestion.attached_tables a, pg_control_system() s
+           where a.name = ${name} and (walk_requested or walk is not null or a.system_identifier <> s.system_identifier))`;
+
+/** The latest version that the database has assigned. */
+export async function latestVersion(pool: Pool): Promise<number> {
+  const text = 'select last_value::float8 as version from ingestion.versions';
+  return (await askSource<{ version: number }>(pool, text))[0]?.version ?? 0;
+}
+
+export interface RowCounts {
+  rows: number;
+  /** New rows that have not been published yet, minus deleted ones whose deletion has not been published yet. */
+  unpublished: number;
+  /** Published rows that have changed since. After a migration that has changed values, these are all rows until a snapshot has ended. */
+  changed: number;
+  /** The version at which the last complete snapshot began. Rows with lower versions no longer exist. */
+  lastWalk: number | undefined;
+  /** Rows that a snapshot has published so far, and how long it has taken, in seconds. During the first one, `rows` is an estimate. */
+  walk: { rows: number; seconds: number } | undefined;
+}
+
+/** SQL for the number of rows according to the statistics. `pg_partition_tree` would wait for locked partitions. */
+const estimateOf = (name: string): string => `
+  (with recursive tree as (select to_regclass(${pg.escapeLiteral(name)})::oid as id union select inhrelid from tree join pg_inherits on inhparent = id)
+   select coalesce(sum(greatest(reltuples, 0)), 0)::float8 from tree join pg_class on oid = id where relkind = 'r')`;
+
+/** Counts the rows of a table. Its snapshots are those in which the target with the `slot` takes part, by default all. */
+export async function countRows(pool: Pool, { shape }: Attached, slot?: string): Promise<RowCounts> {
+  const [row] = await askBriefly<{
+    published: number | null;
+    estimate: number;
+    unpublished: number;
+    changed: number;
+    walked: number;
+    seconds: number | null;
+    lastWalk: number | null;
+    version: number | null;
+    targets: KeptTarget[] | null;
+  }>(
+    pool,
+    `
+      select published::float8 as published, last_walk::float8 as "lastWalk", walked_rows::float8 as walked,
+             walk::float8 as version, to_jsonb(a) -> 'targets' as targets,
+             case when walk is not null then extract(epoch from now() - walk_began_at)::float8 end as seconds,
+             c.unpublished, ${estimateOf(shape.name)} as estimate,
+             -- A database that release 1.2.0 has attached may lack this column.
+             greatest(c.changed, case when coalesce(last_walk, 0) <= (to_jsonb(a) #>> '{definition,outdatedAt}')::bigint then published end) as changed
+        from ingestion.attached_tables a,
+             (select coalesce(sum(rows), 0)::float8 as unpublished, count(*) filter (where rows = 0 and not is_new)::float8 as changed
+                from (select sum(rows) as rows, min(n) filter (where rows = 1) is not distinct from min(n) as is_new
+                        from ${changesOf(shape)} group by ${keyNames(shape).join(', ')}) k) c
+       where name = ${pg.escapeLiteral(shape.name)}`,
+  );
+  const { published = null, estimate = 0, unpublished = 0, changed = 0, walked = 0, seconds = null } = row ?? {};
+  const target = row?.targets?.find((one) => one.slot === slot);
+  const own = walksOf({ walk: row?.version ?? null, lastWalk: row?.lastWalk ?? null }, target);
+  const lastWalk = own.lastWalk ?? undefined;
+  const walk = seconds === null || own.walk === null ? undefined : { rows: walked, seconds };
+  if (published !== null) {
+    // A kind that was added to the table has only the rows of its first snapshot.
+    const missing = walk && target?.skipped && lastWalk === undefined ? Math.max(0, published - walked) : 0;
+    return { rows: published + unpublished, unpublished: unpublished + missing, changed, lastWalk, walk };
+  }
+  const rows = Math.max(estimate, walked);
+  return { rows, unpublished: rows - (walk?.rows ?? 0), changed, lastWalk, walk };
+}
+
+/** The changes that wait to be published. */
+export interface Backlog {
+  /** Entries in a list of changes or in the outbox, plus an estimate of the rows that a snapshot has yet to publish. */
+  size: number;
+  /** The numbers of the oldest and the newest entry, or null if there is none. */
+  oldest: number | null;
+  newest: number | null;
+}
+
+export const NO_BACKLOG: Backlog = { size: 0, oldest: null, newest: null };
+
+export async function readBacklog(pool: Pool, { shape }: Attached): Promise<Backlog> {
+  const [row = NO_BACKLOG] = await askBriefly<Backlog>(
+    pool,
+    `select count(*) + coalesce((
+              select greatest(0, coalesce(published, ${estimateOf(shape.name)}) - case when walk is null then 0 else walked_rows end)
+                from ingestion.attached_tables where name = ${pg.escapeLiteral(shape.name)} and (walk_requested or walk is not null)), 0) as size,
+            min(n)::float8 as oldest, max(n)::float8 as newest
+       from ${changesOf(shape)}`,
+  );
+  return row;
+}

@@ -1,0 +1,258 @@
+// Hashes of rows, which the source and the destination compute with the same statements so that no values have to be sent.
+import pg from 'pg';
+import { refusalOf } from '../../db/errors.ts';
+import { baseTypeOf, textOf } from '../../db/exact-text.ts';
+import { isolateRefused, rowsOf } from '../../db/pool.ts';
+
+export interface ColumnType {
+  /** Without quotes. */
+  name: string;
+  /** The type as the table declares it. */
+  declared: string;
+  /** The type without its domains and limits, such as `numeric` for a domain over `numeric(10, 2)`. */
+  type: string;
+  /** Columns with the same value here sort in the same order. */
+  order: string;
+}
+
+/**
+ * How a value is written for hashing. `text` is how its type writes it, and `given` is the text as it was published, which only differs after a
+ * `map`. The others make equal values of different types look the same.
+ */
+export const FORMS = ['text', 'given', 'number', 'json', 'time', 'trimmed'] as const;
+export type Form = (typeof FORMS)[number];
+
+/** One side of a comparison. `transact` runs statements with the settings under which values have the same text on every server. */
+export interface Compared {
+  /** As in SQL. */
+  table: string;
+  /** An SQL condition on the columns of the table. Other rows count as missing. */
+  where?: string | undefined;
+  key: readonly ColumnType[];
+  columns: readonly (ColumnType & { form: Form })[];
+  transact: <T>(work: (client: pg.ClientBase) => Promise<T>) => Promise<T>;
+}
+
+/** The values of a primary key as text. */
+export type Key = string[];
+
+/** The rows whose keys are greater than `after` and at most `upTo`. Null leaves an end open. */
+export interface KeyRange {
+  after: Key | null;
+  upTo: Key | null;
+}
+
+export interface RowDigest {
+  digest: string;
+  /** One digest for each column. */
+  columns: string[];
+}
+
+/** Resolves with the columns of a table or view, which are none if it does not exist. */
+export const describeColumns = (client: pg.Pool | pg.ClientBase, table: string): Promise<ColumnType[]> =>
+  rowsOf(
+    client,
+    `select name, declared, type,
+            case when type in ('smallint', 'integer', 'bigint') then 'integer'
+                 else concat_ws(' ', replace(type, 'character varying', 'text'), case collname when 'default' then (
+                        select concat_ws(' ', d ->> 'datcollate', nullif(d ->> 'datlocprovider', 'c'), d ->> 'daticulocale', d ->> 'datlocale')
+                          from to_jsonb((select d from pg_database d where datname = current_database())) d) else collname end, labels) end as "order"
+       from (select attnum, attname::text as name, format_type(atttypid, atttypmod) as declared, ${baseTypeOf('atttypid')} as type, collname::text,
+                    (select md5(array_agg(enumlabel order by enumsortorder)::text) from pg_enum
+                      where enumtypid in (atttypid, (select typbasetype from pg_type where oid = atttypid))) as labels
+               from pg_attribute left join pg_collation c on c.oid = attcollation
+              where attrelid = to_regclass($1) and attnum > 0 and not attisdropped) a
+      order by attnum`,
+    [table],
+  );
+
+const FAMILIES: readonly [Form, string[]][] = [
+  ['number', ['smallint', 'integer', 'bigint', 'numeric', 'real', 'double precision', 'money']],
+  ['json', ['json', 'jsonb']],
+  ['time', ['date', 'timestamp without time zone', 'timestamp with time zone']],
+  ['trimmed', ['character', 'character varying', 'text']],
+];
+
+const familyOf = (type: string): Form | undefined =>
+  FAMILIES.find(([, types]) => types.includes(type.replace('[]', '')))?.[0];
+const isArray = ({ type }: ColumnType): boolean => type.endsWith('[]');
+
+/** The form in which a column of the source is compared with one of the destination. With `isMapped`, it may be published as any text. */
+export function formOf(source: ColumnType, destination: ColumnType, isMapped = false): Form {
+  if (source.declared === destination.declared) return 'text';
+  const plain = isMapped ? 'given' : 'text';
+  const form = familyOf(destination.type);
+  // Spaces at the end of a text only mean nothing in a column that pads it.
+  if (form === undefined || (form === 'trimmed' && destination.type.replace('[]', '') !== 'character')) return plain;
+  if (isArray(destination)) return isArray(source) && familyOf(source.type) === form ? form : plain;
+  return isMapped || (!isArray(source) && [form, 'trimmed'].includes(familyOf(source.type) ?? '')) ? form : plain;
+}
+
+/** Whether all values of a column can be written in a form. A text may or may not be a number, for example. */
+export const hasForm = ({ type }: ColumnType, form: Form): boolean =>
+  form === 'text' || form === 'given' || familyOf(type) === form;
+
+function valueOf(column: Compared['columns'][number]): string {
+  const { form } = column;
+  const name = pg.escapeIdentifier(column.name);
+  const text = textOf({ name, type: column.declared, baseType: column.type });
+  if (form === 'text' || form === 'given') return text;
+  const write = (value: string): string =>
+    ({
+      number: `trim_scale((${value})::numeric)::text`,
+      json: `(${value})::jsonb::text`,
+      time: `(${value})::timestamptz::text`,
+      trimmed: `rtrim(${value})`,
+    })[form];
+  if (!isArray(column)) return write(form === 'json' || form === 'time' ? `t.${name}` : text);
+  return `case when t.${name} is not null then concat(array_dims(t.${name}), array(select ${write('e')} from unnest((${text})::text[]) e)) end`;
+}
+
+/** The rows of a side, as relation `t`. */
+const relationOf = ({ table, where }: Compared): string =>
+  where === undefined ? `${table} t` : `(select * from ${table} t where (${where}\n)) t`;
+
+const rowOf = ({ columns }: Compared): string => `row(${columns.map(valueOf).join(', ')})::text`;
+
+/** Hashes the UTF-8 bytes of a text. SQL_ASCII keeps the bytes that it was given, and a conversion would refuse invalid ones. */
+const digestOf = (text: string): string =>
+  `md5(convert_to(${text}, case getdatabaseencoding() when 'SQL_ASCII' then 'SQL_ASCII' else 'UTF8' end))`;
+
+const namesOf = ({ key }: Pick<Compared, 'key'>): string[] => key.map(({ name }) => `t.${pg.escapeIdentifier(name)}`);
+
+/** The type to which a key of the other side is cast. It must not cut the key short, as `character` and `bit` would. */
+export const castOf = ({ type, order }: Pick<ColumnType, 'type' | 'order'>): string =>
+  order === 'integer' ? 'bigint' : type.replace(/^character(?! )/, 'bpchar').replace(/^bit(?! )/, '"bit"');
+
+/** The clauses that select the rows of a range in the order of their keys, and their parameters from `$2` on. */
+export function clausesOf(side: Compared, { after, upTo }: KeyRange): { from: string; values: string[] } {
+  const order = namesOf(side).join(', ');
+  const values: string[] = [];
+  const bound = (operator: string, key: Key | null) =>
+    key
+      ? `(${order}) ${operator} (${side.key.map((one, n) => `$${values.push(key[n] ?? '') + 1}::text::${castOf(one)}`).join(', ')})`
+      : 'true';
+  return {
+    from: `from ${relationOf(side)} where ${bound('>', after)} and ${bound('<=', upTo)} order by ${order}`,
+    values,
+  };
+}
+
+export const keyTextOf = (side: Compared): string =>
+  `array[${namesOf(side)
+    .map((name) => `${name}::text collate "C"`)
+    .join(', ')}]`;
+
+export interface RangeHash {
+  rows: number;
+  hash: string;
+  /** The key of the last row if there were `limit` rows. */
+  last: Key | null;
+}
+
+/** Hashes the first `limit` rows of a range. Equal rows only have different hashes if the databases differ in encoding or byte order. */
+export function hashRange(side: Compared, range: KeyRange, limit: number): Promise<RangeHash> {
+  const { from, values } = clausesOf(side, range);
+  const text = `
+    select count(*)::int as rows, coalesce(sum(hash), 0)::text as hash,
+           case when count(*) = $1::int then (
+             select ${keyTextOf(side)} from (select ${namesOf(side).join(', ')} ${from} offset $1::int - 1 limit 1) t) end as last
+      from (select hashtextextended(${rowOf(side)}, 0) as hash ${from} limit $1::int) hashed`;
+  return side.transact(async (client) => {
+    const [found = { rows: 0, hash: '0', last: null }] = await rowsOf<RangeHash>(client, text, [limit, ...values]);
+    return found;
+  });
+}
+
+/** Lists the first `limit` rows of a range. */
+export function listRange(side: Compared, range: KeyRange, limit: number): Promise<{ key: Key; digest: string }[]> {
+  const { from, values } = clausesOf(side, range);
+  const text = `select ${keyTextOf(side)} as key, ${digestOf(rowOf(side))} as digest ${from} limit $1`;
+  return side.transact((client) => rowsOf(client, text, [limit, ...values]));
+}
+
+/** SQL for looking up rows: `given` is a relation `k` of keys `k1`, `k2` and so on, whose numbers `n` begin with 1. */
+export function lookupOf(side: Pick<Compared, 'key'>, keys: readonly Key[]) {
+  const names = side.key.map((_, n) => `k${n + 1}`);
+  const arrays = side.key.map((_, n) => `$${n + 1}::text[]`).join(', ');
+  const typed = side.key.map((one, n) => `k${n + 1}::${castOf(one)} as k${n + 1}`).join(', ');
+  return {
+    given: `(select n, ${typed} from unnest(${arrays}) with ordinality as k (${names.join(', ')}, n)) k`,
+    isSame: namesOf(side)
+      .map((name, n) => `${name} = k.k${n + 1}`)
+      .join(' and '),
+    values: side.key.map((_, n) => keys.map((key) => key[n])),
+  };
+}
+
+/**
+ * A relation `d` with the `RowDigest` of the row that `isSame` finds, or with nulls. If a table without a primary key has the row twice,
+ * the digest differs from that of a single row.
+ */
+export const digestsOf = (side: Compared, isSame: string, withColumns: boolean): string => `
+  lateral (select string_agg(${digestOf(rowOf(side))}, '') as digest,
+                  ${withColumns ? `min(array[${side.columns.map((one) => digestOf(`quote_nullable(${valueOf(one)})`)).join(', ')}]::text[])` : 'null'} as columns
+             from ${relationOf(side)} where ${isSame}) d`;
+
+/** Resolves with one result of `find` for each key, and with null for a key that does not fit the types of the table. */
+export async function forKeys<Item, Found>(
+  keys: readonly Item[],
+  find: (some: readonly Item[]) => Promise<Found[]>,
+): Promise<(Found | null)[]> {
+  const found = new Map<Item, Found>();
+  await isolateRefused(
+    keys,
+    async (some) => (await find(some)).forEach((one, n) => found.set(some[n] as Item, one)),
+    refusalOf,
+  );
+  return keys.map((key) => found.get(key) ?? null);
+}
+
+/** Resolves with the digest of each row, or with null if the table has no such row. */
+export const findDigests = (side: Compared, keys: readonly Key[]): Promise<(string | null)[]> =>
+  forKeys(keys, async (some) => {
+    const { given, isSame, values } = lookupOf(side, some);
+    const text = `select d.digest from ${given}, ${digestsOf(side, isSame, false)} order by k.n`;
+    const rows = await side.transact((client) => rowsOf<{ digest: string | null }>(client, text, values));
+    return rows.map(({ digest }) => digest);
+  });
+
+/** Resolves with the keys of the rows that these keys find, as the table spells them, or with null if it has no such row. */
+export const findKeys = (side: Compared, keys: readonly Key[]): Promise<(Key | null)[]> =>
+  forKeys(keys, async (some) => {
+    const { given, isSame, values } = lookupOf(side, some);
+    const text = `select (select ${keyTextOf(side)} from ${relationOf(side)} where ${isSame} limit 1) as key from ${given} order by k.n`;
+    const rows = await side.transact((client) => rowsOf<{ key: Key | null }>(client, text, values));
+    return rows.map(({ key }) => key);
+  });
+
+/** The digest of a row whose values cannot be converted. No stored row has it. */
+const UNFIT: RowDigest = { digest: 'unfit', columns: [] };
+
+/** Resolves with the digests that rows with these published values have. A row without values can equal no other. */
+export async function digestValues(
+  side: Compared,
+  rows: readonly (Readonly<Record<string, unknown>> | undefined)[],
+): Promise<RowDigest[]> {
+  const typed = side.columns.map((column, n) => {
+    const value = `(r ->> ${n})`;
+    const isTyped =
+      column.form === 'text' || (isArray(column) && hasForm(column, column.form) && column.form !== 'given');
+    // Amounts are published as numbers, because the input of `money` depends on `lc_monetary`.
+    const amount = /^money(\[\])?$/.test(column.type) ? `::${column.type.replace('money', 'numeric')}` : '';
+    const sql = `${isTyped ? `${value}${amount}::${column.declared}` : value} as ${pg.escapeIdentifier(column.name)}`;
+    return { sql, column: isTyped ? column : { ...column, declared: 'text', type: 'text' } };
+  });
+  const one: Compared = {
+    ...side,
+    ...{ table: `(select ${typed.map(({ sql }) => sql).join(', ')})`, where: undefined },
+    columns: typed.map(({ column }) => column),
+  };
+  const text = `select d.* from json_array_elements($1::json) with ordinality given (r, n), ${digestsOf(one, 'true', true)} order by n`;
+  const given = rows.filter((row) => row !== undefined);
+  const found = await forKeys(given, (some) => {
+    const values = JSON.stringify(some.map((row) => side.columns.map(({ name }) => row[name])));
+    return side.transact((client) => rowsOf<RowDigest>(client, text, [values]));
+  });
+  return rows.map((row) => (row && found.shift()) ?? UNFIT);
+}

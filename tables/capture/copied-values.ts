@@ -1,0 +1,87 @@
+// The catalog does not show where a migration has copied values to, so these statements compare the values themselves.
+import pg from 'pg';
+import { isDatabaseError } from '../../db/errors.ts';
+
+/** Shorter texts are often equal, or part of another one, by chance. */
+export const SHORTEST = { equal: 4, contained: 8 };
+/** So are zeros, the null of JSON, and timestamps. */
+const COMMON = '^([0.]*$|null$|[0-9-]{10}[ T][0-9:]{8})';
+/** Unrelated tables share words such as statuses, dates, UUIDs, and JSON with nothing but flags. */
+const ORDINARY = String.raw`^([A-Z]?[a-z_]{1,20}|[A-Z_]{1,20}|\d{4}-\d\d-\d\d|[0-9a-f]{8}-[0-9a-f-]{27}|([][{}, 0]|"\w+":|true|false|null)+)$`;
+/** A string in JSON. If a colon follows, it is the name of a field. */
+const QUOTED = String.raw`("(?:[^"\\]|\\.)*")(\s*:)?`;
+/** Larger values are not compared, because a config may leave them out to save reading them. */
+const LARGEST_BYTES = 10_000;
+/** The rows of a new column that are looked for, and the rows of another table among which they are. */
+export const SAMPLE = { sought: 200, searched: 20_000 };
+
+interface Column {
+  number: number;
+  name: string;
+  category?: string;
+}
+
+function textOf({ name, category }: Column): string {
+  const value = `t.${pg.escapeIdentifier(name)}`;
+  const ofBytes = `case when pg_typeof(${value}) = 'bytea'::regtype then encode(${value}::text::bytea, 'escape') else ${value}::text end`;
+  const text = category === 'U' ? ofBytes : `${value}::text`;
+  return `(${text} collate "C")`;
+}
+const isSmall = ({ name }: Column) => `pg_column_size(t.${pg.escapeIdentifier(name)}) <= ${LARGEST_BYTES}`;
+
+/** Wraps the SQL for a `value` of row `t`, so that reading it fails if its column has the value of a hidden one. See `copyIn`. */
+export function unlessCopied(value: string, column: Column, hidden: readonly Column[]): string {
+  const cases = hidden.map((one) => {
+    const [own, other] = [textOf(column), textOf(one)];
+    // Plain SQL cannot raise an error, except by a cast. The cast depends on the row, so that the planner does not evaluate it.
+    return `when ${isSmall(one)} and (length(${other}) >= ${SHORTEST.equal} and ${own} = ${other}
+                                      or length(${other}) >= ${SHORTEST.contained} and strpos(${own}, ${other}) > 0) and ${other} !~ '${COMMON}'
+            then ('column ${column.number} has values of hidden column ${one.number}' || left(${own}, 0))::bool`;
+  });
+  return `case when case ${cases.join(' ')} else true end then ${value} end`;
+}
+
+/** Returns the numbers of the two columns if an error comes from `unlessCopied`. */
+export function copyIn(error: unknown): { to: number; from: number } | undefined {
+  const found = isDatabaseError(error) && /column (\d+) has values of hidden column (\d+)/.exec(error.message);
+  return found ? { to: Number(found[1]), from: Number(found[2]) } : undefined;
+}
+
+/** Some columns and rows of a table. */
+export interface Part {
+  name: string;
+  columns: readonly Column[];
+  where?: string | undefined;
+  /** Even its ordinary values count, except inside of JSON. */
+  isSecret?: boolean;
+  /** Searching it has taken too long, so only as many rows are read as for a sample. */
+  isSlow?: boolean;
+}
+
+function textsOf({ name, columns, where = 'true', isSlow }: Part): string {
+  const texts = columns.map((one) => {
+    const isNested = one.category === 'A' || one.category === 'C';
+    return `case when ${isSmall(one)} then ${isNested ? `to_json(t.${pg.escapeIdentifier(one.name)})::text` : textOf(one)} end`;
+  });
+  return `select whole from (select array[${texts.join(', ')}] as texts from ${name} t where ${where} limit ${isSlow ? SAMPLE.sought : SAMPLE.searched}) r, unnest(texts) whole
+           where length(whole) >= ${SHORTEST.contained}`;
+}
+
+/** The values are the texts themselves and the strings in their JSON. Only hashes leave the database, or appear in its log. */
+const valuesOf = (texts: string) => `
+  select v, v = whole as is_whole, hashtextextended(quoted, 0) as hash from (${texts}) texts, lateral (
+    select whole, to_json(whole)::text union all
+    select btrim(m[1], '"'), m[1] from regexp_matches(case when left(whole, 1) in ('{', '[', '"') then whole end, ${pg.escapeLiteral(QUOTED)}, 'g') m
+     where m[2] is null and length(m[1]) >= ${SHORTEST.contained + 2}) parts (v, quoted)`;
+
+/** SQL for the hashes of the first values of a column. */
+export const sampleOf = (name: string, column: Column, where?: string): string =>
+  `select distinct hash::text from (${valuesOf(`${textsOf({ name, columns: [column], where })} limit ${SAMPLE.sought}`)}) sample`;
+
+/** SQL for those of the `hashes` whose values are in the first rows of a part. */
+export const findAmong = (part: Part, hashes: readonly string[]): string => `
+  select hash::text from (select * from (${valuesOf(textsOf(part))}) sample where hash in (select unnest('{${hashes.join()}}'::int8[])) offset 0) found
+   where v !~ '${COMMON}' and (${part.isSecret ? `is_whole and v !~ '^[[{]' or` : ''} v !~ ${pg.escapeLiteral(ORDINARY)}) group by hash`;
+
+export const findAnyValue = (table: string, { name }: Column): string =>
+  `select from ${table} where num_nonnulls(${pg.escapeIdentifier(name)}) > 0 limit 1`;

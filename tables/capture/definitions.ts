@@ -1,0 +1,182 @@
+import pg from 'pg';
+import { isDatabaseError } from '../../db/errors.ts';
+import type { Pool } from '../../db/pool.ts';
+import { askSource } from './server.ts';
+import { FIRST_CUSTOM_ID, TRIGGERS } from './table.ts';
+
+type ByName<Value> = Readonly<Record<string, Value>>;
+
+/** The catalog's description of a table. Some migrations change values without firing a trigger, and only the catalog shows that. */
+export interface Definition {
+  /** The file of the table, or of each partition. A rewrite replaces it. */
+  files: ByName<number>;
+  columns: ByName<{
+    /** Identifies the column, its type, the fields of composite types, and the expression of a generated column. */
+    identity: string;
+    /** The transaction that last altered the column. */
+    altered: string;
+    /** A hash of each enum label that its values can contain. */
+    labels: ByName<string>;
+  }>;
+  /** The columns that give older rows a value without storing it: generated ones, and those that were added with a default. */
+  filled?: readonly string[];
+  hasRowSecurity?: boolean;
+  /** A stamp of the fields of each composite type that its values can contain. */
+  composites?: ByName<string>;
+  /** Our triggers on the table and its partitions. `altered` is the transaction that last created, enabled or disabled one. */
+  triggers: ByName<{ name: string; table: string; isOnRoot: boolean; isEnabled: boolean; altered: string }>;
+}
+
+const stampOfFields = (type: string): string =>
+  `(select coalesce(string_agg(xmin::text, ' ' order by attnum), '') from pg_attribute where attrelid = ${type} and attnum > 0)`;
+
+const DEFINITIONS = `
+  with recursive roots as materialized (
+    select place, to_regclass(name)::oid as root from unnest($1::text[]) with ordinality given (name, place)
+  ), tree as (
+    -- pg_partition_tree would wait for locked partitions.
+    select root, root as id from roots
+     union select root, inhrelid from tree join pg_inherits on inhparent = id join pg_class c on c.oid = inhrelid where relispartition
+  ), types as (
+    select root, attnum as number, atttypid as id from roots join pg_attribute on attrelid = root where atttypid >= ${FIRST_CUSTOM_ID}
+     union select root, number, part from types join pg_type t on t.oid = id, lateral (
+             select typbasetype union all select typelem
+              union all select atttypid from pg_attribute where attrelid = typrelid
+              -- Only PostgreSQL 14 and later have multiranges.
+              union all select rngsubtype from pg_range r
+                         where typtype in ('r', 'm') and t.oid in (rngtypid, (to_jsonb(r) ->> 'rngmultitypid')::oid)
+           ) parts (part) where part >= ${FIRST_CUSTOM_ID}
+  )
+  select (select coalesce(jsonb_object_agg(id, relfilenode::int8), '{}') from tree join pg_class c on c.oid = id
+           where tree.root = roots.root) as files,
+         (select coalesce(jsonb_object_agg(a.attname, jsonb_build_object(
+                   'identity', concat_ws(' ', a.attnum, a.atttypid,
+                     (select d.oid from pg_attrdef d where adrelid = a.attrelid and adnum = a.attnum and a.attgenerated <> ''),
+                     (select string_agg(concat_ws(' ', f.attname, f.atttypid), ' ' order by id, f.attnum)
+                        from types join pg_type t on t.oid = id join pg_attribute f on f.attrelid = typrelid
+                       where types.root = a.attrelid and number = a.attnum and f.attnum > 0)),
+                   'altered', a.xmin::text,
+                   'labels', (select coalesce(jsonb_object_agg(e.oid, hashtextextended(enumlabel, 0)::text), '{}')
+                                from types join pg_enum e on enumtypid = id where types.root = a.attrelid and number = a.attnum))), '{}')
+            from pg_attribute a where a.attrelid = root and a.attnum > 0 and not a.attisdropped) as columns,
+         array(select distinct attname::text from tree join pg_attribute on attrelid = id
+                where tree.root = roots.root and (atthasmissing or attgenerated <> '') order by 1) as filled,
+         (select relrowsecurity from pg_class where oid = root) as "hasRowSecurity",
+         (select coalesce(jsonb_object_agg(typrelid, ${stampOfFields('typrelid')}), '{}') from types join pg_type t on t.oid = id
+           where types.root = roots.root and typrelid <> 0) as composites,
+         (select coalesce(jsonb_object_agg(concat_ws(' ', id, tgname), jsonb_build_object(
+                   'name', tgname, 'table', id::regclass::text, 'isOnRoot', id = tree.root and tgparentid = 0, 'isEnabled', tgenabled in ('O', 'A'),
+                   'altered', g.xmin::text)), '{}')
+            from tree join pg_trigger g on tgrelid = id
+           where tree.root = roots.root and tgname ~ '^ingestion_(insert|update|delete|move|truncate)') as triggers
+    from roots order by place`;
+
+/** Reads the definitions of tables, in the order of their names. It is empty for a table that does not exist. Locks none of them. */
+export const readDefinitions = (client: Pool | pg.ClientBase, names: readonly string[]): Promise<Definition[]> =>
+  askSource<Definition>(client, { name: 'read_definitions', text: DEFINITIONS, values: [names] });
+
+export const missingTriggers = ({ triggers }: Definition): string[] =>
+  TRIGGERS.filter(
+    (name) =>
+      !Object.values(triggers).some(
+        (one) => one.isOnRoot && one.name.replace(/(?<!truncate)_[\da-f]{8}$/, '') === name,
+      ),
+  );
+
+/** The names whose values differ. Those that only one side has are ignored. */
+const differing = <Value>(
+  before: ByName<Value>,
+  now: ByName<Value>,
+  of: (value: Value) => unknown = (value) => value,
+) =>
+  Object.entries(now).flatMap(([name, value]) =>
+    Object.hasOwn(before, name) && of(before[name] as Value) !== of(value) ? name : [],
+  );
+
+/**
+ * Returns why published rows may have changed without an entry in the list of changes, or undefined if they have not. `published` are the
+ * names of the columns that matter. VACUUM FULL and CLUSTER replace files without altering a column, and `set not null` does the opposite.
+ */
+export function unlistedChange(before: Definition, now: Definition, published: readonly string[]): string | undefined {
+  const firstOf = (names: readonly string[]) => published.find((name) => names.includes(name));
+  const replaced = firstOf(differing(before.columns, now.columns, ({ identity }) => identity));
+  if (replaced !== undefined) return `column ${replaced} was replaced or has another type`;
+  const altered = firstOf(differing(before.columns, now.columns, (column) => column.altered));
+  if (altered !== undefined && differing(before.files, now.files).length > 0) return `column ${altered} was rewritten`;
+  const relabeled = published.find(
+    (name) => differing(before.columns[name]?.labels ?? {}, now.columns[name]?.labels ?? {}).length > 0,
+  );
+  if (relabeled !== undefined) return `an enum label of column ${relabeled} was renamed`;
+  if (differing(before.triggers, now.triggers, (trigger) => trigger.altered).length > 0)
+    return 'its triggers were disabled or replaced in the meantime';
+  return undefined;
+}
+
+/** Reads the definitions that sources have kept, by table. Resolves with undefined if release 1.2.0 has attached the database. */
+export async function readKeptDefinitions(client: Pool | pg.ClientBase): Promise<Map<string, Definition> | undefined> {
+  const found = await askSource(
+    client,
+    `select from pg_attribute where attrelid = 'ingestion.attached_tables'::regclass and attname = 'definition'`,
+  );
+  if (found.length === 0) return undefined;
+  const text = `select name, definition - 'outdatedAt' as definition from ingestion.attached_tables where definition is not null`;
+  const rows = await askSource<{ name: string; definition: Definition }>(client, text);
+  return new Map(rows.map(({ name, definition }) => [name, definition]));
+}
+
+/** Keeps a definition. If the published rows are outdated, it also requests a snapshot, and they count as changed until that has ended. */
+export async function keepDefinition(
+  pool: Pool,
+  name: string,
+  definition: Definition,
+  isOutdated: boolean,
+): Promise<void> {
+  await askSource(pool, {
+    text: `
+      update ingestion.attached_tables
+         set walk_requested = walk_requested or $3,
+             definition = $2::jsonb || jsonb_build_object('outdatedAt',
+               case when $3 then (select to_jsonb(last_value) from ingestion.versions) else definition -> 'outdatedAt' end)
+       where name = $1`,
+    values: [name, JSON.stringify(definition), isOutdated],
+  });
+}
+
+/** The permissions that the user of the connection has on a table. */
+export async function readAccess(
+  client: Pool | pg.ClientBase,
+  table: string,
+): Promise<{ user: string; mayRead: boolean; hasPolicy: boolean }> {
+  const [{ user } = { user: '' }] = await askSource<{ user: string }>(
+    client,
+    'select quote_ident(current_user) as user',
+  );
+  const [access] = await askSource<{ mayRead: boolean; hasPolicy: boolean }>(client, {
+    text: `select has_table_privilege(id, 'select') as "mayRead", row_security_active(id) as "hasPolicy" from to_regclass($1) id`,
+    values: [table],
+  }).catch((error: unknown) => {
+    // The user may not even use its schema.
+    if (isDatabaseError(error, 'insufficient_privilege')) return [];
+    throw error;
+  });
+  return { user, mayRead: access?.mayRead === true, hasPolicy: access?.hasPolicy === true };
+}
+
+/**
+ * SQL for whether a table still has the columns, enum labels, fields and row-level security of a definition. It is much cheaper than reading the
+ * definition again. Types can change without a lock on the table.
+ */
+export function hasColumnsOf(table: string, { columns, composites = {}, hasRowSecurity = false }: Definition): string {
+  const literal = (value: object) => `${pg.escapeLiteral(JSON.stringify(value))}::jsonb`;
+  const altered = Object.fromEntries(Object.entries(columns).map(([name, column]) => [name, column.altered]));
+  const labels = Object.fromEntries(Object.values(columns).flatMap((column) => Object.entries(column.labels)));
+  const hasFields = Object.entries(composites).map(([id, stamp]) => `${stampOfFields(id)} = '${stamp}' and`);
+  const hasColumns = `${hasFields.join(' ')}
+    (select relrowsecurity from pg_class where oid = ${pg.escapeLiteral(table)}::regclass) = ${String(hasRowSecurity)} and
+    (select jsonb_object_agg(attname, xmin::text) from pg_attribute
+      where attrelid = ${pg.escapeLiteral(table)}::regclass and attnum > 0 and not attisdropped) = ${literal(altered)}`;
+  if (Object.keys(labels).length === 0) return hasColumns;
+  return `${hasColumns} and
+    (select jsonb_object_agg(oid, hashtextextended(enumlabel, 0)::text) from pg_enum
+      where enumtypid = any (array(select distinct enumtypid from pg_enum where oid = any ('{${Object.keys(labels).join()}}')))) = ${literal(labels)}`;
+}

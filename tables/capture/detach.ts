@@ -1,0 +1,107 @@
+import pg from 'pg';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { rowsOf } from '../../db/pool.ts';
+import { type Attachment, asArgument, exists, findAttachment, findHolder, readAttachments } from './attachments.ts';
+import { formerKeysOf } from './former-keys.ts';
+import type { Step } from './steps.ts';
+import { changesOf } from './table.ts';
+import { dropAllSql, type Holder } from './triggers.ts';
+
+/** Returns the steps that detach tables, which may no longer exist. Without names, it removes what the tables have shared. */
+export async function planDetach(client: pg.ClientBase, names: readonly string[]): Promise<Step[]> {
+  if (names.length === 0) return [await planRemoval(client)];
+  const steps: Step[] = [];
+  for (const attachment of await findAttached(client, names)) {
+    const holder = await findHolder(client, attachment);
+    const { subject, sql } = detachStep(attachment, holder);
+    // A table that was renamed finds its messages under the new name when it is attached again.
+    const name = pg.escapeLiteral(subject);
+    const rename = `
+update ingestion.attached_tables set name = ${name}
+ where namespace = '${attachment.namespace}' and not exists (select from ingestion.attached_tables where name = ${name});`;
+    steps.push({ subject, sql: subject === attachment.name ? sql : sql + rename });
+  }
+  return steps;
+}
+
+/** The namespace of the message IDs stays, and so do the names of the key from which they are derived. */
+export function detachStep({ name, namespace, stem = '', hasColumns }: Attachment, holder: Holder | undefined): Step {
+  const forget = `update ingestion.attached_tables set published = null, walk = null, walked = null${hasColumns ? ', stem = null' : ''}
+ where namespace = '${namespace}';\n`;
+  const unlisted = hasColumns ? `delete from ingestion.unlisted_changes where stem = ${pg.escapeLiteral(stem)};\n` : '';
+  const former = `do $$ begin delete from ${formerKeysOf({ stem })}; exception when undefined_table then null; end $$;\n`;
+  return { subject: holder?.name ?? name, sql: dropAllSql({ stem }, holder) + forget + unlisted + former };
+}
+
+export const isAttached = async (client: pg.ClientBase, { stem }: Attachment): Promise<boolean> =>
+  stem !== undefined &&
+  ((await exists(client, changesOf({ stem }))) || (await findHolder(client, { stem })) !== undefined);
+
+async function findAttached(client: pg.ClientBase, names: readonly string[]): Promise<Attachment[]> {
+  const found = new Map<string, Attachment>();
+  for (const name of names) {
+    const attachment = await findAttachment(client, name);
+    if (!attachment || !(await isAttached(client, attachment)))
+      throw new ConfigurationError(`${name} is not attached. Write its name with the schema, such as public.invoices`);
+    found.set(attachment.namespace, attachment);
+  }
+  return [...found.values()];
+}
+
+/** Returns a warning for each of the tables whose destination is not up to date. */
+export async function warnOfWaitingChanges(client: pg.ClientBase, names: readonly string[]): Promise<string[]> {
+  const warnings: string[] = [];
+  for (const { name, namespace, stem = '', hasColumns } of await findAttached(client, names)) {
+    if (!(await exists(client, changesOf({ stem })))) continue;
+    const unlisted = hasColumns
+      ? ` union all select rows from ingestion.unlisted_changes where stem = ${pg.escapeLiteral(stem)}`
+      : '';
+    const [waiting] = await rowsOf<{ changes: number; deletions: number; isInSnapshot: boolean }>(
+      client,
+      `select changes, deletions, walk_requested or walk is not null as "isInSnapshot"
+         from ingestion.attached_tables,
+              (select count(*)::float8 as changes, count(*) filter (where rows = -1)::float8 as deletions
+                 from (select rows from ${changesOf({ stem })}${unlisted}) entries) counts
+        where namespace = $1`,
+      [namespace],
+    );
+    if (waiting?.changes)
+      warnings.push(
+        `${name} has changes that have not been published: ${waiting.changes}, of which ${waiting.deletions} are deletions. Detaching discards ` +
+          'them, so the destination keeps the previous state of these rows. It catches up if you attach the table again.',
+      );
+    else if (waiting?.isInSnapshot)
+      warnings.push(
+        `The source has not finished publishing all rows of ${name}, so the destination may lack some of them.`,
+      );
+  }
+  return warnings;
+}
+
+async function planRemoval(client: pg.ClientBase): Promise<Step> {
+  if (!(await exists(client, 'ingestion.outbox'))) throw new ConfigurationError('This database is not attached');
+  const attached: string[] = [];
+  for (const one of await readAttachments(client))
+    if (await isAttached(client, one)) attached.push(asArgument(one.name));
+  if (attached.length > 0) throw new ConfigurationError(`Detach these tables first: ${attached.join(' ')}`);
+  const sql = `
+lock table ingestion.outbox;
+do $$
+begin
+  if exists (select from ingestion.outbox) then
+    raise exception 'ingestion.outbox has unpublished messages. Run the source until it is empty';
+  end if;
+  -- If the database is attached again, the books need the number of messages that were sent.
+  if not exists (select from ingestion.outbox_sent s where messages > 0 or to_jsonb(s) -> 'others' <> '{}') then
+    drop table ingestion.outbox_sent;
+  end if;
+end
+$$;
+drop function if exists ingestion.send(text, json), ingestion.send(text, json, timestamptz), ingestion.send(text, json, interval),
+  ingestion.cancel, ingestion.complete_entry, ingestion.next_version, ingestion.key_columns, ingestion.find_key, ingestion.key_text,
+  ingestion.note_slowly, ingestion.merge_entries, ingestion.note_tables, ingestion.adapt_list, ingestion.is_valid, ingestion.list_types;
+drop table if exists ingestion.outbox, ingestion.unlisted_changes, ingestion.former_keys, ingestion.hidden_tables, ingestion.inventories;
+drop sequence ingestion.versions;
+`;
+  return { subject: 'ingestion.outbox', sql };
+}

@@ -1,0 +1,61 @@
+// What `init --from` has to know about two databases, besides the list of tables.
+import pg from 'pg';
+import { hasRow, rowsOf } from '../../db/pool.ts';
+import type { Step } from './steps.ts';
+
+interface Survey {
+  database: string;
+  /** The major version of PostgreSQL. */
+  version: number;
+  isStandby: boolean;
+  /** Whether the user may create the schema `ingestion`, or tables in it. */
+  mayCreate: boolean;
+  /** The statements that allow this. */
+  grant: string;
+}
+
+export async function surveyDatabase(client: pg.ClientBase): Promise<Survey> {
+  const [survey] = await rowsOf<Survey>(
+    client,
+    `select current_database() as database, current_setting('server_version_num')::int / 10000 as version,
+            pg_is_in_recovery() as "isStandby",
+            coalesce(has_schema_privilege(n.oid, 'create'), has_database_privilege(current_database(), 'create')) as "mayCreate",
+            case when n.oid is null then format('grant create on database %I to %I', current_database(), current_user)
+                 else format('grant usage, create on schema ingestion to %I', current_user) end as grant
+       from (select) one left join pg_namespace n on nspname = 'ingestion'`,
+  );
+  if (survey === undefined) throw new Error('PostgreSQL has not described the database');
+  return survey;
+}
+
+/** The columns of each table that can hold a text or bytes. */
+export const readTextColumns = (client: pg.ClientBase, tables: readonly string[]) =>
+  rowsOf<{ table: string; columns: string[] }>(
+    client,
+    `select name as table, array_agg(attname::text order by attnum) as columns
+       from unnest($1::text[]) name join pg_attribute on attrelid = to_regclass(name) join pg_type t on t.oid = atttypid
+      where attnum > 0 and not attisdropped and typcategory in ('S', 'U', 'A') group by name order by name`,
+    [tables],
+  );
+
+/** Returns those of the names for which the database has a table. */
+export async function findExisting(client: pg.ClientBase, tables: readonly string[]): Promise<string[]> {
+  const text = `select format('%I.%I', nspname, relname) as name from pg_class c join pg_namespace n on n.oid = relnamespace
+                 where format('%I.%I', nspname, relname) = any ($1) order by 1`;
+  return (await rowsOf<{ name: string }>(client, text, [tables])).map(({ name }) => name);
+}
+
+/** Returns those of the tables that a source has published, or has begun to publish. */
+export async function findPublished(client: pg.ClientBase, tables: readonly string[]): Promise<string[]> {
+  if (!(await hasRow(client, `select where to_regclass('ingestion.attached_tables') is not null`))) return [];
+  const text = `select name from ingestion.attached_tables
+                 where name = any ($1) and (last_walk is not null or walk is not null or to_jsonb(attached_tables) ->> 'source' is not null)`;
+  return (await rowsOf<{ name: string }>(client, text, [tables])).map(({ name }) => name);
+}
+
+/** After this step, a source publishes all rows of the tables as if for the first time. */
+export const restartStep = (tables: readonly string[]): Step => ({
+  subject: 'schema ingestion',
+  sql: `update ingestion.attached_tables set walk_requested = true, walk = null, last_walk = null
+         where name in (${tables.map((name) => pg.escapeLiteral(name)).join(', ')});`,
+});

@@ -1,0 +1,76 @@
+// A message belongs to one spelling of a key. After a migration, the types of a table may reject that spelling, or change it, as from 1 to 1.00.
+// A list of changes cannot hold such a former key, so its deletion waits in a table of its own.
+import pg from 'pg';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { forKeys, type Key } from './compare.ts';
+import { type Pool, rowsOf } from '../../db/pool.ts';
+import { isMarked } from './bad-bytes.ts';
+import { listKeys } from './changes.ts';
+import { type Page, type Publishable, readPageOfKeys, type SpelledKey, withSettings } from './pages.ts';
+import { askSource } from './server.ts';
+import type { TableShape } from './table.ts';
+
+/** Finds out how the types of a table spell some keys. */
+export async function spellKeys(pool: Pool, shape: TableShape, keys: readonly Key[]): Promise<SpelledKey[]> {
+  const columns: Map<string | undefined, string | undefined>[] = [];
+  for (const [n, { type, baseType = type }] of shape.key.entries()) {
+    const values = [...new Set(keys.map((key) => key[n] ?? ''))];
+    // A wider column writes the integer 1 as 1.00.
+    const via = /^(smallint|integer|bigint)$/.test(baseType) ? '::numeric' : '';
+    const text = `select value${via}::${type}::text as text from unnest($1::text[]) with ordinality v (value, n) order by n`;
+    const found = await forKeys(values, (some) =>
+      withSettings(pool, (client) => rowsOf<{ text: string }>(client, text, [some])),
+    );
+    columns.push(new Map(values.map((value, at) => [value, isMarked(value) ? value : found[at]?.text])));
+  }
+  return keys.map((key) => {
+    const spelled = columns.flatMap((column, n) => column.get(key[n]) ?? []);
+    return { key, spelled: spelled.length === key.length ? spelled : null };
+  });
+}
+
+/** Has the source publish the rows with these keys again, or the deletion of each key that no row spells like this. */
+export async function publishAgain(pool: Pool, table: Publishable, keys: readonly Key[]): Promise<void> {
+  const { shape } = table;
+  const [current, former]: [Key[], Key[]] = [[], []];
+  for (const { key, spelled } of await spellKeys(pool, shape, keys))
+    (key.every((value, n) => value === spelled?.[n]) ? current : former).push(key);
+  await listKeys(pool, table, current);
+  if (former.length === 0) return;
+  if (!shape.listsTexts)
+    throw new ConfigurationError(
+      `An earlier release has attached ${shape.name}, so keys that its types no longer allow cannot be deleted. Repeat attach`,
+    );
+  await askSource(pool, {
+    text: 'insert into ingestion.former_keys (stem, key) select $1, json_array_elements($2)',
+    values: [shape.stem, JSON.stringify(former)],
+  });
+}
+
+/** SQL for the former keys of a table that wait to be published. */
+export const formerKeysOf = ({ stem }: Pick<TableShape, 'stem'>): string =>
+  `ingestion.former_keys where stem = ${pg.escapeLiteral(stem)}`;
+
+/** Reads a page of former keys, unless none are left. `confirm` removes them. */
+export async function readFormerKeys(
+  pool: Pool,
+  table: Publishable,
+  limit: number,
+): Promise<{ page: Page; confirm: () => Promise<void> } | undefined> {
+  const { shape } = table;
+  const entries = await askSource<{ id: string; key: Key }>(
+    pool,
+    `select id, key from ${formerKeysOf(shape)} order by id limit ${limit}`,
+  );
+  if (entries.length === 0) return undefined;
+  const keys = entries.map(({ key }) => key);
+  const page = await readPageOfKeys(pool, table, await spellKeys(pool, shape, keys));
+  const values = [entries.slice(0, page.rows.length).map(({ id }) => id)];
+  const text = `delete from ${formerKeysOf(shape)} and id = any ($1::uuid[])`;
+  return {
+    page,
+    confirm: async () => {
+      await askSource(pool, { text, values });
+    },
+  };
+}

@@ -1,0 +1,91 @@
+import {
+  clausesOf,
+  type Compared,
+  digestsOf,
+  forKeys,
+  type Key,
+  type KeyRange,
+  keyTextOf,
+  lookupOf,
+} from './compare.ts';
+import { hasRow, type Pool, rowsOf } from '../../db/pool.ts';
+import { askSource } from './server.ts';
+import { isInSnapshot } from './changes.ts';
+import { formerKeysOf } from './former-keys.ts';
+import { isEntryOf } from './list.ts';
+import type { Publishable, SpelledKey } from './pages.ts';
+import { sizeOf } from './row-texts.ts';
+import { changesOf, keyNames, type TableShape } from './table.ts';
+
+/** The digests of a row, and whether its source still has to publish it. */
+export interface RowState {
+  /** The transaction that has written the row, or null if there is no such row or it is filtered. */
+  stamp: string | null;
+  isPending: boolean;
+  digest: string | null;
+  columns: string[] | null;
+}
+
+/** Resolves with the rows that a snapshot has published so far, or with null unless one is in progress or has been requested. */
+export async function snapshotProgress(pool: Pool, { shape }: Publishable): Promise<number | null> {
+  const text = `
+    select case when walk is null or walk_requested then 0 else walked_rows::float8 end as rows
+      from ingestion.attached_tables where name = $1 and ${isInSnapshot('$1')}`;
+  return (await askSource<{ rows: number }>(pool, { text, values: [shape.name] }))[0]?.rows ?? null;
+}
+
+/**
+ * Resolves with the state of each row, or with null if the database refuses to read it. Only a row that spells its key alike counts. Call it
+ * after reading the rows, so that a stamp is never older than the text.
+ */
+export async function inspectRows(
+  shape: TableShape,
+  side: Compared,
+  keys: readonly SpelledKey[],
+): Promise<(RowState | null)[]> {
+  const columns = keyNames(shape).map((name) => `k.${name}`);
+  const possible = keys.flatMap(({ spelled }) => (spelled ? [spelled] : []));
+  const states = await forKeys(possible, (some) => {
+    const { given, isSame, values } = lookupOf(side, some);
+    const text = `
+      select d.digest, d.columns, r.stamp, r.key, ${isInSnapshot(`$${values.length + 1}`)}
+             or exists (select from ${changesOf(shape)} c where ${isEntryOf(shape, columns)}) as "isPending"
+        from ${given} cross join ${digestsOf(side, isSame, true)}
+             left join lateral (select xmin::text as stamp, ${keyTextOf(side)} as key from ${shape.name} t
+                                 where ${isSame} and d.digest is not null offset 0) r on true
+       order by k.n`;
+    return side.transact((client) => rowsOf<RowState & { key: Key | null }>(client, text, [...values, shape.name]));
+  });
+  return keys.map(({ key, spelled }) => {
+    if (!spelled) return ABSENT;
+    const state = states.shift();
+    if (!state) return null;
+    return key.every((value, n) => value === state.key?.[n]) ? state : { ...ABSENT, isPending: state.isPending };
+  });
+}
+
+const ABSENT: RowState = { stamp: null, isPending: false, digest: null, columns: null };
+
+/** The bytes that one question of a comparison covers, unless a single row has more. */
+const RANGE_BYTES = 32 * 1024 * 1024;
+
+/** Lowers `limit` to the rows at the beginning of a range that can be compared at once. Only a table with TOAST data can have large rows. */
+export const rowsThatFit = (shape: TableShape, side: Compared, range: KeyRange, limit: number): Promise<number> =>
+  side.transact(async (client) => {
+    const toasted = `
+      select from pg_class where oid = any ($1::regclass || array(select relid from pg_partition_tree($1))) and pg_relation_size(reltoastrelid) > 0`;
+    if (!(await hasRow(client, toasted, [shape.name]))) return limit;
+    const { from, values } = clausesOf(side, range);
+    const text = `
+      select n::int from (select row_number() over w as n, sum(size) over w as bytes
+                            from (select ${shape.columns.map(sizeOf).join(' + ')} as size ${from} limit $1) t window w as (rows unbounded preceding)) t
+       where bytes > ${RANGE_BYTES} limit 1`;
+    return (await rowsOf<{ n: number }>(client, text, [limit, ...values]))[0]?.n ?? limit;
+  });
+
+/** Counts the entries in the list of changes up to the entry `last`, and the former keys. */
+export async function countEntries(pool: Pool, { shape }: Publishable, last: string): Promise<number> {
+  const former = shape.listsTexts ? `(select count(*) from ${formerKeysOf(shape)})` : '0';
+  const text = `select (count(*) + ${former})::int as entries from ${changesOf(shape)} where n <= $1`;
+  return (await askSource<{ entries: number }>(pool, { text, values: [last] }))[0]?.entries ?? 0;
+}

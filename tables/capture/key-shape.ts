@@ -1,0 +1,33 @@
+// Message IDs are derived from the key. So a table whose key is replaced starts over, with a new namespace and a snapshot.
+import pg from 'pg';
+import { readColumns } from './describe.ts';
+import type { Attachment, Database } from './attachments.ts';
+import type { KeyShape } from './keys.ts';
+import { askSource, onSource } from './server.ts';
+import type { TableShape } from './table.ts';
+
+export async function readKeyColumns(client: Database, { name, key }: TableShape) {
+  const all = await onSource(() => readColumns(client, name));
+  return key.flatMap(({ plainName }) => all.find((one) => one.name === plainName) ?? []);
+}
+
+/** SQL that makes the source start over with a table. */
+export const startOverSql = (table: string): string =>
+  `update ingestion.attached_tables set key_shape = '{"isReleased": true}' where name = ${pg.escapeLiteral(table)}`;
+
+/** `next_version` holds its lock until the commit, so a page with a higher version sees the new namespace, and is dropped if it has the old one. */
+const STARTS_OVER = `, key_since = ingestion.next_version(), namespace = gen_random_uuid(), former_namespaces = former_namespaces || namespace,
+  published = null, walk_requested = true, walk = null, walked = null, walked_rows = 0, reruns = null`;
+
+/** Records the current key, unless another process has been faster. */
+export async function keepKeyShape(
+  client: Database,
+  { namespace }: Attachment,
+  shape: KeyShape,
+  startsOver: boolean,
+): Promise<void> {
+  await askSource(client, {
+    text: `update ingestion.attached_tables set key_shape = $2${startsOver ? STARTS_OVER : ''} where namespace = $1`,
+    values: [namespace, JSON.stringify(shape)],
+  });
+}

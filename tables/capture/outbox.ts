@@ -1,0 +1,98 @@
+import type pg from 'pg';
+import { hasRow, type Pool } from '../../db/pool.ts';
+import { onSource } from './server.ts';
+import { type BadBytes, readTexts } from './bad-bytes.ts';
+import { type Backlog, NO_BACKLOG } from './changes.ts';
+import { askBriefly, WAITS_BRIEFLY, withSettings } from './pages.ts';
+
+export const OUTBOX = 'ingestion.outbox';
+
+/** Messages that applications have sent, oldest first. */
+export interface Sent {
+  n: string;
+  messageId: string;
+  kind: string | BadBytes;
+  data: string | BadBytes;
+  sendAt?: Date | undefined;
+  /** It is not a message, but cancels the earlier one with its ID. The books do not count it. */
+  cancels?: boolean;
+}
+
+/** An outbox of release 1.2.0 lacks these columns. In a lateral subquery, their names then refer to this row. */
+const ADDED_COLUMNS = '(select null::timestamptz as send_at, false as cancels) added';
+
+export const hasOutbox = (client: Pool | pg.ClientBase): Promise<boolean> =>
+  onSource(() => hasRow(client, 'select where to_regclass($1) is not null', [OUTBOX]));
+
+/** Rejects with the error that publishing the outbox would cause, without reading or changing a row. */
+export async function probeOutbox(client: Pool | pg.ClientBase): Promise<void> {
+  await askBriefly(
+    client,
+    `select * from ingestion.outbox limit 0; delete from ingestion.outbox where false;
+     update ingestion.outbox_sent set messages = messages where false`,
+  );
+}
+
+/** Resolves with the number of the newest message, or undefined if the outbox is empty. */
+export async function lastSent(pool: Pool): Promise<string | undefined> {
+  const [row] = await askBriefly<{ last: string | null }>(pool, 'select max(n)::text as last from ingestion.outbox');
+  return row?.last ?? undefined;
+}
+
+export async function readOutbox(pool: Pool, { limit, last }: { limit: number; last: string }): Promise<Sent[]> {
+  const { rows } = await readTexts(pool, (select) =>
+    withSettings(pool, async (client) => {
+      await client.query(`select ${WAITS_BRIEFLY}`);
+      return client.query<[string, string, Sent['kind'], Sent['data'], number | null, boolean]>({
+        text: `select o.* from ${ADDED_COLUMNS}, lateral (
+                 select n::text, message_id, ${select('kind')}, ${select('data::text')}, ceil(extract(epoch from send_at) * 1000)::float8, cancels
+                   from ingestion.outbox o where n <= $2 order by o.n limit $1) o
+                order by o.n::bigint`,
+        values: [limit, last],
+        rowMode: 'array',
+      });
+    }),
+  );
+  return rows.map(([n, messageId, kind, data, time, cancels]) => ({
+    n,
+    messageId,
+    kind,
+    data,
+    sendAt: time === null ? undefined : new Date(time),
+    cancels,
+  }));
+}
+
+export async function confirmOutbox(pool: Pool, sent: readonly Sent[]): Promise<void> {
+  // After a failover, another message may have the number of one that was lost.
+  const text = `
+    with gone as (delete from ingestion.outbox where n = any ($1::bigint[]) and message_id = any ($2::uuid[]) returning n)
+    update ingestion.outbox_sent set messages = messages + (select count(*) from gone where n <> all ($3::bigint[]))`;
+  const commands = sent.filter(({ cancels }) => cancels).map(({ n }) => n);
+  await withSettings(pool, (client) =>
+    client.query(text, [sent.map(({ n }) => n), sent.map(({ messageId }) => messageId), commands]),
+  );
+}
+
+/** Counts the messages of a source. One that has handed the outbox over keeps those that it has sent. */
+export async function countOutbox(pool: Pool, source: string): Promise<{ rows: number; unpublished: number }> {
+  // Release 1.2.0 had no columns for sources.
+  const [row] = await askBriefly<{
+    sent: { messages: number; source?: string | null; others?: object };
+    unsent: number;
+  }>(
+    pool,
+    `select to_jsonb(s) as sent, (select count(*)::float8 from ingestion.outbox where not cancels) as unsent
+       from ingestion.outbox_sent s, ${ADDED_COLUMNS}`,
+  );
+  if (!row) return { rows: 0, unpublished: 0 };
+  const { sent, unsent } = row;
+  if ((sent.source ?? source) === source) return { rows: sent.messages + unsent, unpublished: unsent };
+  return { rows: Number(new Map(Object.entries(sent.others ?? {})).get(source) ?? 0), unpublished: 0 };
+}
+
+export async function readOutboxBacklog(pool: Pool): Promise<Backlog> {
+  const text =
+    'select count(*)::float8 as size, min(n)::float8 as oldest, max(n)::float8 as newest from ingestion.outbox';
+  return (await askBriefly<Backlog>(pool, text))[0] ?? NO_BACKLOG;
+}

@@ -1,0 +1,80 @@
+// Partitions come and go with their rows, and no trigger fires for that. These checks notice when a table needs a snapshot because of it.
+import pg from 'pg';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
+import { isDatabaseError } from '../../db/errors.ts';
+import type { Pool } from '../../db/pool.ts';
+import type { Definition } from './definitions.ts';
+import { isEntryOf, keyOfEntry } from './list.ts';
+import { askBriefly, type Entries, isLocked } from './pages.ts';
+import { isCanceled } from './server.ts';
+import { changesOf, keyNames, type TableShape } from './table.ts';
+
+/** Resolves with why the rows of a table may have changed since the definition `before`, or with undefined if its list has all changes. */
+export async function partitionChange(
+  pool: Pool,
+  shape: TableShape,
+  before: Definition,
+  now: Definition,
+): Promise<string | undefined> {
+  const known = Object.keys(before.files);
+  // A restored or replaced table has only new IDs.
+  if (!shape.isPartitioned || !known.some((id) => id in now.files)) return undefined;
+  if (known.some((id) => !(id in now.files))) return 'a partition was dropped or detached';
+  const watched = new Set(Object.keys(before.triggers).map((name) => /^(\d+) ingestion_truncate_/.exec(name)?.[1]));
+  // The first file of a table has its ID. A partition with partitions has no file.
+  const leaves = Object.entries(now.files).filter(([, file]) => file !== 0);
+  if (leaves.some(([id, file]) => !watched.has(id) && file !== (before.files[id] ?? Number(id))))
+    return 'a partition may have been truncated before it had a trigger for that';
+  const added = leaves.flatMap(([id]) => (id in before.files ? [] : id));
+  return added.length > 0 && (await mayHaveUnlistedRows(pool, shape, added))
+    ? 'a partition with rows was attached'
+    : undefined;
+}
+
+/** No page is read from an unknown partition, so each row that was inserted since it became one still has its entry. */
+async function mayHaveUnlistedRows(pool: Pool, shape: TableShape, ids: readonly string[]): Promise<boolean> {
+  const list = changesOf(shape);
+  const key = shape.key.map(({ name }) => `t.${name}`);
+  try {
+    const used = await askBriefly<{ bounds: string }>(
+      pool,
+      `select coalesce(pg_get_partition_constraintdef(id), 'true') as bounds
+         from unnest('{${ids.join()}}'::oid[]) id where pg_relation_size(id) > 0`,
+    );
+    if (used.length === 0) return false;
+    const found = await askBriefly(
+      pool,
+      `set local statement_timeout = ${responseTimeout(2_000)};
+       select from ${shape.name} t where (${used.map(({ bounds }) => `(${bounds})`).join(' or ')})
+          and (select sum(c.rows) from ${list} c where ${isEntryOf(shape, key)}) is distinct from 1
+        union all select from ${list} group by ${keyNames(shape).join(', ')} having sum(rows) < 0 limit 1`,
+    );
+    return found.length > 0;
+  } catch (error) {
+    if (isCanceled(error) || isLocked(error) || isDatabaseError(error)) return true;
+    throw error;
+  }
+}
+
+/** SQL for whether a table has no other partitions than those of a definition. */
+export function hasPartitionsOf({ isPartitioned }: TableShape, { files }: Definition): string {
+  if (!isPartitioned) return 'true';
+  const parents = Object.keys(files).filter((id) => files[id] === 0);
+  return `not exists (select inhrelid from pg_inherits where inhparent = any ('{${parents.join()}}')
+                       except select unnest('{${Object.keys(files).join()}}'::oid[]))`;
+}
+
+/** Whether one of the entries belongs to a new row that is gone without a deletion. Its partition came and went between two checks. */
+export async function hasVanishedRow(pool: Pool, shape: TableShape, { places }: Entries): Promise<boolean> {
+  const list = changesOf(shape);
+  const isSameEntry = keyNames(shape).map((name) => `e.${name} = c.${name}`);
+  const isSameRow = keyOfEntry(shape).map((value, n) => `t.${shape.key[n]?.name ?? ''} = ${value}`);
+  const found = await askBriefly(
+    pool,
+    `set local enable_seqscan = off;
+     select from ${list} c where c.ctid = any (${pg.escapeLiteral(places)}) and c.rows > 0
+        and (select sum(rows) from ${list} e where ${isSameEntry.join(' and ')}) > 0
+        and not exists (select from ${shape.name} t where ${isSameRow.join(' and ')} offset 0) limit 1`,
+  );
+  return found.length > 0;
+}

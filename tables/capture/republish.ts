@@ -1,0 +1,164 @@
+// Requests to publish rows again. They use the snapshots and the list of changes, so they survive crashes like any other change.
+//
+// A rerun also has to make consumers process rows that they know. The source keeps the version at which it was requested, and every later
+// version of those rows carries that number. So it does not matter which of them reaches a consumer first, or how often.
+import { castOf, type Key } from './compare.ts';
+import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
+import { FINDS_OPERATORS } from '../../db/search-path.ts';
+import { unmarked } from './bad-bytes.ts';
+import { type Page, type Publishable, type Rerun, WAITS_BRIEFLY } from './pages.ts';
+import { onSource } from './server.ts';
+import { requestSnapshot } from './snapshots.ts';
+import { changesOf, keyNames, type TableShape } from './table.ts';
+
+type Attached = Pick<Publishable, 'shape'>;
+
+type Bounds = Pick<Rerun, 'from' | 'to'>;
+
+/** A range is forgotten after this many microseconds, which versions count, so that ranges do not pile up. */
+const RANGE_KEPT = 30 * 24 * 60 * 60 * 1_000_000;
+
+const typesOf = ({ key }: TableShape): string[] =>
+  key.map(({ type, baseType = type }) =>
+    castOf({ type: baseType, order: /^(smallint|integer)$/.test(baseType) ? 'integer' : '' }),
+  );
+
+const isWhole = ({ from, to }: Bounds): boolean => from.length + to.length === 0;
+
+/** SQL for whether the key in `columns` is within the bounds. It adds its parameters to `values`. */
+function isWithin(shape: TableShape, columns: readonly string[], { from, to }: Bounds, values: unknown[]): string {
+  const types = typesOf(shape);
+  const compare = (operator: string, bound: Key) =>
+    bound.length === 0
+      ? 'true'
+      : `(${columns.slice(0, bound.length).join(', ')}) ${operator} (${bound.map((value, n) => `$${values.push(value)}::text::${types[n] ?? ''}`).join(', ')})`;
+  return `${compare('>=', from)} and ${compare('<=', to)}`;
+}
+
+/** Whether the database can keep reruns. One that release 1.2.0 has attached cannot. */
+export const keepsReruns = (pool: Pool): Promise<boolean> =>
+  onSource(() =>
+    hasRow(pool, `select from pg_attribute where attrelid = 'ingestion.attached_tables'::regclass and attname = $1`, [
+      'reruns',
+    ]),
+  );
+
+/**
+ * Requests that the rows within the bounds are published again, and that the kind `rerun` processes them even if they are unchanged. Resolves
+ * with their number, or with undefined for a whole table. Rejects with the database's error if a bound does not fit the key.
+ */
+export const requestRepublish = (
+  pool: Pool,
+  { shape }: Attached,
+  given: Bounds,
+  rerun: string | undefined,
+): Promise<number | undefined> =>
+  onSource(() =>
+    inTransaction(pool, async (client) => {
+      await client.query(`select ${FINDS_OPERATORS}`);
+      const bounds = { from: await fixed(client, shape, given.from), to: await fixed(client, shape, given.to) };
+      const isIdle = !(await hasRow(client, `select from ${changesOf(shape)} limit 1`, []));
+      const rows = isWhole(bounds) ? undefined : await listRange(client, shape, bounds);
+      if (rerun !== undefined && rows !== 0) await addRerun(client, shape, { kind: rerun, ...bounds }, isIdle);
+      if (isWhole(bounds)) await requestSnapshot(client, { shape });
+      return rows;
+    }),
+  );
+
+/** A text such as `today` has to keep the meaning that it has now. */
+async function fixed(client: PoolClient, shape: TableShape, bound: Key): Promise<Key> {
+  const types = typesOf(shape);
+  const texts = bound.map((_, n) => `$${n + 1}::text::${types[n] ?? ''}::text`);
+  const [row] = await rowsOf<{ key: Key }>(client, `select array[${texts.join(', ')}]::text[] as key`, bound);
+  return row?.key ?? [];
+}
+
+async function listRange(client: PoolClient, shape: TableShape, bounds: Bounds): Promise<number> {
+  const columns = shape.key.map(({ name }) => `t.${name}`);
+  const values: unknown[] = [];
+  const { rowCount } = await client.query({
+    text: `insert into ${changesOf(shape)} (${keyNames(shape).join(', ')}, rows)
+           select ${columns.join(', ')}, 0 from ${shape.name} t where ${isWithin(shape, columns, bounds, values)}`,
+    values,
+    query_timeout: 30 * 60_000,
+  } as { text: string });
+  return rowCount ?? 0;
+}
+
+/**
+ * `next_version` holds its lock until the commit, so every page with a higher version is read afterwards. With `isIdle`, all earlier ranges
+ * have been published.
+ */
+async function addRerun(
+  client: PoolClient,
+  shape: TableShape,
+  added: Omit<Rerun, 'version' | 'types'>,
+  isIdle: boolean,
+): Promise<void> {
+  const [{ version } = { version: 0 }] = await rowsOf<{ version: number }>(
+    client,
+    'select ingestion.next_version()::float8 as version',
+  );
+  const text = 'select reruns from ingestion.attached_tables where name = $1';
+  const [{ reruns } = { reruns: null }] = await rowsOf<{ reruns: Rerun[] | null }>(client, text, [shape.name]);
+  const isReplaced = (one: Rerun) =>
+    one.kind === added.kind &&
+    (isWhole(added) || JSON.stringify([one.from, one.to]) === JSON.stringify([added.from, added.to]));
+  const hasExpired = (one: Rerun) => isIdle && !isWhole(one) && one.version < version - RANGE_KEPT;
+  const kept = reruns?.filter((one) => !isReplaced(one) && !hasExpired(one)) ?? [];
+  await client.query('update ingestion.attached_tables set reruns = $2 where name = $1', [
+    shape.name,
+    JSON.stringify([...kept, { ...added, version, types: typesOf(shape).join() }]),
+  ]);
+}
+
+/** Resolves with the version of the latest rerun of each row of a page, by kind. It is 0 for a row that has none. */
+export async function findReruns(
+  pool: Pool,
+  shape: TableShape,
+  { rows, reruns: all }: Page,
+): Promise<Map<string, number[]>> {
+  const reruns = all.filter((one) => isWhole(one) || one.types === typesOf(shape).join());
+  const ranges = reruns.filter((one) => !isWhole(one));
+  const within = ranges.length === 0 ? [] : await findWithin(pool, shape, ranges, rows);
+  const versions = new Map<string, number[]>();
+  for (const rerun of reruns) {
+    const ofKind = versions.get(rerun.kind) ?? rows.map(() => 0);
+    versions.set(rerun.kind, ofKind);
+    if (isWhole(rerun)) ofKind.fill(rerun.version);
+    else for (const n of within[ranges.indexOf(rerun)] ?? []) ofKind[n] = rerun.version;
+  }
+  return versions;
+}
+
+/** Resolves with the indexes of the rows that are within each of the ranges. Only the database knows how keys sort. */
+async function findWithin(
+  pool: Pool,
+  shape: TableShape,
+  ranges: readonly Bounds[],
+  rows: Page['rows'],
+): Promise<number[][]> {
+  const names = keyNames(shape);
+  // The types may reject the key of a deleted row, which needs no rerun.
+  const exists = ({ text, tooLarge, badBytes, isFiltered }: Page['rows'][number]) =>
+    text ?? tooLarge ?? badBytes ?? isFiltered;
+  const values: unknown[] = names.map((_, n) => rows.map((row) => (exists(row) ? row.key[n] : null)));
+  const typed = typesOf(shape).map((type, n) => `(${unmarked(`k${n + 1}`)})::${type}`);
+  const lists = ranges.map(
+    (range) => `array_to_json(array(select n from keys where ${isWithin(shape, names, range, values)}))`,
+  );
+  // The empty half of the union gives the keys the collations of their columns.
+  const text = `
+    with keys (${names.join(', ')}, n) as materialized (
+      select ${shape.key.map(({ name }) => name).join(', ')}, 0 from ${shape.name} where false
+       union all select ${typed.join(', ')}, n - 1
+        from unnest(${names.map((_, n) => `$${n + 1}::text[]`).join(', ')}) with ordinality k (${names.join(', ')}, n))
+    select array[${lists.join(', ')}] as lists`;
+  const [row] = await onSource(() =>
+    inTransaction(pool, async (client) => {
+      await client.query(`select ${WAITS_BRIEFLY}, ${FINDS_OPERATORS}`);
+      return rowsOf<{ lists: number[][] }>(client, text, values);
+    }),
+  );
+  return row?.lists ?? [];
+}

@@ -1,0 +1,91 @@
+import { setTimeout } from 'node:timers/promises';
+import pg from 'pg';
+import { CodedError, reasonOf } from '../../runtime/logger.ts';
+import { isDatabaseError } from '../../db/errors.ts';
+
+/** SQL that runs in a transaction of its own, and locks at most one table of the application. */
+export interface Step {
+  /** The object that it changes, such as the name of the table. */
+  subject: string;
+  sql: string;
+  /** Whether it creates tables or columns, which a subscriber of logical replication would lack. */
+  addsTables?: boolean;
+  /** Without it, everything is correct, but slower. */
+  isOptional?: boolean;
+  /** The list that it rebuilds. Writers wait for that, and the longer the list is, the longer they wait. */
+  rebuilds?: string;
+}
+
+/** Milliseconds for which a step is repeated while transactions use its table. */
+const RETRY_FOR = 60_000;
+/** The shortest pause between two attempts, in milliseconds. */
+const SHORTEST_PAUSE = 50;
+
+/** Runs the steps in order. If one fails, those before it stay in effect. */
+export async function runPlan(client: pg.ClientBase, steps: readonly Step[]): Promise<void> {
+  for (const step of steps) await runStep(client, step);
+}
+
+/** SQL that an administrator can run as it is. */
+export const asScript = (steps: readonly Step[], lockTimeout = '2s'): string =>
+  steps.map(({ sql }) => `begin;\nset local lock_timeout = '${lockTimeout}';\n${sql}\ncommit;\n`).join('\n');
+
+async function runStep(client: pg.ClientBase, step: Step): Promise<void> {
+  const giveUpAt = Date.now() + RETRY_FOR;
+  for (;;) {
+    const startedAt = Date.now();
+    try {
+      await client.query(asScript([step]));
+      return;
+    } catch (error) {
+      await client.query('rollback');
+      if (!isDatabaseError(error, 'lock_not_available', 'deadlock_detected')) throw failureOf(step, error);
+      if (Date.now() >= giveUpAt) {
+        const why = `transactions or a vacuum have been using ${step.subject} for a minute. Repeat the command when it is less busy`;
+        throw new CodedError('TABLE_BUSY', why, { cause: error });
+      }
+      // Writers get more time than they have just waited behind us.
+      await setTimeout(SHORTEST_PAUSE + 1.5 * (Date.now() - startedAt));
+    }
+  }
+}
+
+function failureOf({ subject }: Step, error: unknown): CodedError {
+  const advice = isDatabaseError(error, 'insufficient_privilege')
+    ? '. This user needs the permissions SELECT and TRIGGER on each table and partition, and a schema "ingestion" of its own: create schema ' +
+      'ingestion authorization USER. Or let an administrator run what --dry-run prints'
+    : '';
+  return new CodedError('ATTACH_FAILED', `${subject}: ${reasonOf(error)}${advice}`, { cause: error });
+}
+
+/** Quotes the body of a function with a tag that none of the names in it contains. */
+export function dollarQuoted(body: string): string {
+  let tag = '$$';
+  while (`${body}\n`.includes(tag)) tag = `$_${tag.slice(1)}`;
+  return `${tag}${body}\n${tag}`;
+}
+
+/**
+ * SQL that follows the first lock of a step. Until then, we held nothing that the application could wait for. Now PostgreSQL would abort
+ * a writer that has waited for `deadlock_timeout` while we wait for that writer, so the step has to fail first. `isExclusive`: the
+ * following locks conflict with readers, too.
+ */
+export function giveWay(table: string, isExclusive: boolean): string {
+  const readers = isExclusive ? '' : ` and mode not in ('AccessShareLock', 'RowShareLock')`;
+  return `
+-- From here on, this transaction fails rather than cause a deadlock.
+do ${dollarQuoted(`
+declare
+  tables oid[] := array(with recursive tree (id) as (
+    select ${pg.escapeLiteral(table)}::regclass::oid union select inhrelid from pg_inherits join tree on id = inhparent) table tree);
+begin
+  if exists (select from pg_locks
+              where granted and relation = any (tables)${readers} and pid in (select pid from pg_locks where not granted)
+                and database = (select oid from pg_database where datname = current_database())) then
+    raise lock_not_available using message = 'a transaction that uses the table is waiting for a lock. Try again';
+  end if;
+  perform set_config('lock_timeout', greatest(1, least(setting::int, 2000) / 2 / (cardinality(tables) + 2))::text, true)
+     from pg_settings where name = 'deadlock_timeout';
+end`)};
+`;
+}

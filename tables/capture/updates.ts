@@ -1,0 +1,119 @@
+// A running source keeps its objects in the application's database up to date: after an upgrade, a renamed key, or a new partition.
+import type pg from 'pg';
+import { type Logger, reasonOf } from '../../runtime/logger.ts';
+import { isDatabaseError } from '../../db/errors.ts';
+import { hasRow, type Pool, withClient } from '../../db/pool.ts';
+import { planRefresh, planShared, withGrants } from './attach.ts';
+import { type Attachment, type Database, readAttachments } from './attachments.ts';
+import { runBriefly } from './by-source.ts';
+import { hasOutbox } from './outbox.ts';
+import { askBriefly, isLocked } from './pages.ts';
+import { onSource } from './server.ts';
+import type { Step } from './steps.ts';
+import { warnOfPublications } from './warnings.ts';
+
+export const OUTDATED =
+  'The database has triggers or functions of an earlier release, which change lastval() and can block migrations of the application. ' +
+  'Run: order-ingestion attach DATABASE_URL. If this user may not, let an administrator run what the command prints with --dry-run';
+
+/** A longer list is published first, because writers wait while it is rebuilt. */
+const MAX_REBUILT_ENTRIES = 100_000;
+/** Milliseconds until a failed update is repeated. Each attempt on a busy table delays its writers. */
+const RETRY = { busy: 5_000, refused: 60_000 };
+
+type Plan = (client: pg.ClientBase) => Promise<Step[]>;
+
+const isNeeded = (steps: readonly Step[]): boolean => steps.some(({ isOptional }) => !isOptional);
+
+const attachmentsOf = async (client: Database, system: string): Promise<Attachment[]> =>
+  (await readAttachments(client)).filter(({ stem, source = system }) => stem !== undefined && source === system);
+
+/** Whether `OUTDATED` applies to a source. Changes nothing. */
+export async function isOutdated(client: pg.ClientBase, system: string): Promise<boolean> {
+  if (!(await hasOutbox(client))) return false;
+  if (isNeeded(await planShared(client))) return true;
+  for (const one of await attachmentsOf(client, system)) if (isNeeded(await planRefresh(client, one))) return true;
+  return false;
+}
+
+interface Options {
+  pool: Pool;
+  system: string;
+  /** If false, the source only checks. */
+  migrates: boolean;
+  logger: Logger;
+}
+
+/**
+ * Returns a function that updates what it can, and resolves with whether `OUTDATED` still applies. It takes the names of the tables that have
+ * not changed since the last call, and rejects only if the database is unavailable.
+ */
+export function createUpdater({ pool, system, migrates, logger }: Options) {
+  /** When to try again, for each subject that has steps left. */
+  const pending = new Map<string, number>();
+  /** The shared objects are updated once, so that sources of two releases do not take turns. */
+  let hasShared = false;
+
+  /** Resolves with the steps that are left. */
+  async function update(subject: string, plan: Plan): Promise<Step[]> {
+    const steps = await onSource(() => withClient(pool, plan));
+    const retryAt = pending.get(subject) ?? 0;
+    if (steps.length > 0) {
+      pending.set(subject, retryAt);
+      try {
+        if (!migrates || performance.now() < retryAt || (await wouldDisturb(pool, steps))) return steps;
+        await runBriefly(pool, async (client) => withGrants(await plan(client)));
+        logger.info(`updated the triggers and functions of ${subject}`);
+      } catch (error) {
+        if (!isRefusal(error)) throw error;
+        pending.set(subject, performance.now() + (isLocked(error) ? RETRY.busy : RETRY.refused));
+        if (retryAt === 0 && isNeeded(steps)) logger.warn(`could not update ${subject} yet: ${reasonOf(error)}`);
+        return steps;
+      }
+    }
+    pending.delete(subject);
+    return [];
+  }
+
+  let wasOutdated = false;
+
+  async function updateAll(unchanged: readonly string[]): Promise<boolean> {
+    const skipped = new Set(hasShared ? unchanged : []);
+    if (!hasShared) {
+      const isStandby = await onSource(() => hasRow(pool, 'select where pg_is_in_recovery()'));
+      if (isStandby || !(await hasOutbox(pool))) return false;
+      if (isNeeded(await update('schema ingestion', planShared))) return true;
+    }
+    const left: Step[] = [];
+    for (const one of await attachmentsOf(pool, system))
+      if (!skipped.has(one.name) || pending.has(one.name))
+        left.push(...(await update(one.name, (client) => planRefresh(client, one))));
+    hasShared = true;
+    return isNeeded(left);
+  }
+
+  return async (unchanged: readonly string[]): Promise<boolean> => {
+    try {
+      wasOutdated = await updateAll(unchanged);
+    } catch (error) {
+      // Opening the tables reports why our own ones cannot be read.
+      if (!isRefusal(error)) throw error;
+    }
+    return wasOutdated;
+  };
+}
+
+const isRefusal = (error: unknown): boolean => isDatabaseError(error) || isLocked(error);
+
+/** Whether steps would stop the subscribers of a publication, or keep writers waiting. */
+async function wouldDisturb(pool: Pool, steps: readonly Step[]): Promise<boolean> {
+  for (const { addsTables, rebuilds } of steps) {
+    if (addsTables && (await onSource(() => withClient(pool, warnOfPublications))).length > 0) return true;
+    if (
+      rebuilds &&
+      (await askBriefly(pool, `select from ${rebuilds} offset ${MAX_REBUILT_ENTRIES} limit 1`)).length > 0
+    )
+      return true;
+  }
+  return false;
+}

@@ -1,0 +1,108 @@
+// The queries with which a running source polls its database. Their number does not depend on the number of tables.
+import pg from 'pg';
+import type { Pool } from '../../db/pool.ts';
+import { readAttachments } from './attachments.ts';
+import { uniqueKeysOf } from './keys.ts';
+import { lastEntryOf } from './list.ts';
+import { OUTBOX } from './outbox.ts';
+import { askSource, askTogether } from './server.ts';
+import { digestOf, OWN_TRIGGERS, type TableShape } from './table.ts';
+
+/** The pending work of a source. */
+export interface Work {
+  /** The last entry of each list of changes that is not empty, by the name of its table, and the last message in the outbox. */
+  changes: ReadonlyMap<string, string>;
+  /** The tables whose rows are all being published, or will be. */
+  snapshots: ReadonlySet<string>;
+  /** The tables that have former keys to publish. */
+  former: ReadonlySet<string>;
+}
+
+const WAITS_BRIEFLY = { name: 'wait_briefly', text: `select set_config('lock_timeout', '200ms', true)` };
+
+/**
+ * Asks all lists for work with one prepared statement. It does not touch the tables of the application, so their locks do not affect it.
+ * Rejects with an error for which `isLocked` is true if one of our own tables is locked.
+ */
+export async function findWork(
+  pool: Pool,
+  tables: readonly Pick<TableShape, 'name' | 'stem' | 'listsTexts'>[],
+  hasOutbox: boolean,
+): Promise<Work> {
+  const changes = new Map<string, string>();
+  const snapshots = new Set<string>();
+  const former = new Set<string>();
+  const parts = tables.map(
+    (table) =>
+      `select ${pg.escapeLiteral(table.name)}, last from ${lastEntryOf(table)} l (last) where last is not null`,
+  );
+  if (hasOutbox) parts.push(`select '${OUTBOX}', max(n) from ${OUTBOX} having max(n) is not null`);
+  if (tables.length > 0)
+    parts.push(`
+      select name, null from ingestion.attached_tables
+       where walk_requested or walk is not null or system_identifier <> (select system_identifier from pg_control_system())`);
+  if (tables.some(({ listsTexts }) => listsTexts))
+    parts.push('select name, -1 from ingestion.attached_tables where stem in (select stem from ingestion.former_keys)');
+  if (parts.length === 0) return { changes, snapshots, former };
+  const text = parts.join(' union all ');
+  const names = new Set(tables.map(({ name }) => name));
+  const onRow = ([name, last]: readonly (string | null)[]) => {
+    if (last && last !== '-1') changes.set(name ?? '', last);
+    else if (name && names.has(name)) (last ? former : snapshots).add(name);
+  };
+  await askTogether(pool, [WAITS_BRIEFLY, { name: `find_work_${digestOf(text)}`, text, onRow }]);
+  return { changes, snapshots, former };
+}
+
+/** Each change of a row in the catalog gives it another `xmin`. Only the statistics of a table are updated in place. */
+const stampOf = (rows: string): string =>
+  `(select count(*) || ' ' || coalesce(sum(hashtext(c.xmin::text)), 0) from ${rows})`;
+
+const STAMP = `
+  with triggers as materialized (select tgrelid, xmin from pg_trigger where tgname >= 'ingestion_' and tgname < 'ingestion\`'),
+       attached as (select array(select distinct tgrelid from triggers) as ids)
+  select concat_ws(' ', pg_is_in_recovery(),
+           ${stampOf(`pg_class c where relkind in ('r', 'p', 'f', 'c') and relpersistence <> 't'`)},
+           ${stampOf('triggers c')},
+           ${stampOf('pg_attribute c where attrelid = any (ids) and attnum > 0')},
+           ${stampOf('pg_index c where indrelid = any (ids)')},
+           ${stampOf('pg_enum c')}) as stamp
+    from attached`;
+
+/** A text that changes with nearly every migration. It is much cheaper to read than the definitions of the tables. */
+export const readCatalogStamp = async (pool: Pool): Promise<string | undefined> =>
+  (await askSource<{ stamp: string }>(pool, { name: 'read_catalog_stamp', text: STAMP }))[0]?.stamp;
+
+const CONDITIONS = `
+  select format('%I.%I', nspname, relname) as name, stem,
+         concat_ws(' ', ${uniqueKeysOf('c.oid')}, has_schema_privilege(n.oid, 'usage'), has_table_privilege(c.oid, 'select'),
+           row_security_active(c.oid), relhassubclass, (select l.oid || ' ' || l.xmin from pg_class l where l.oid = to_regclass('ingestion.changes_' || stem)),
+           c.oid in (select relation from pg_locks where mode = 'AccessExclusiveLock' and granted)) as condition
+    from ${OWN_TRIGGERS} join pg_class c on c.oid = tgrelid join pg_namespace n on n.oid = relnamespace
+   where tgname = 'ingestion_insert'`;
+
+/**
+ * Returns a text for each attached table that changes with whatever publishing needs besides its `Definition`: its keys, the permissions,
+ * its list, its source, and a lock. A table with unlisted changes has none, because only opening it moves them to its list.
+ */
+export async function readConditions(pool: Pool): Promise<Map<string, string>> {
+  const all = await readAttachments(pool);
+  const unlisted = all.some(({ key }) => key)
+    ? await askSource<{ stem: string }>(
+        pool,
+        'select stem from ingestion.attached_tables a where exists (select from ingestion.unlisted_changes u where u.stem = a.stem)',
+      )
+    : [];
+  const tables = await askSource<{ name: string; stem: string; condition: string }>(pool, {
+    name: 'read_conditions',
+    text: CONDITIONS,
+  });
+  return new Map(
+    tables
+      .filter(({ stem }) => !unlisted.some((one) => one.stem === stem))
+      .map(({ name, stem, condition }) => [
+        name,
+        `${condition} ${JSON.stringify(all.find((one) => one.stem === stem))}`,
+      ]),
+  );
+}

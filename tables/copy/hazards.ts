@@ -1,0 +1,79 @@
+import pg from 'pg';
+import { baseTypeOf } from '../../db/exact-text.ts';
+import { hasRow, rowsOf } from '../../db/pool.ts';
+
+/** Reads what `doctor` needs to know about copied tables, beyond what a consumer reads. */
+
+/** Resolves with the types of a table's columns by name, without their domains. */
+export async function readTypes(client: pg.Pool | pg.ClientBase, table: string): Promise<Map<string, string>> {
+  const text = `select attname::text, ${baseTypeOf('atttypid', 'atttypmod')} from pg_attribute
+                 where attrelid = to_regclass($1) and attnum > 0 and not attisdropped order by attnum`;
+  return new Map(await rowsOf<[string, string]>(client, { text, values: [table], rowMode: 'array' }));
+}
+
+export interface Trigger {
+  /** The OID of the table. */
+  id: number;
+  table: string;
+  name: string;
+  /** Whether it can change a row before it is written. */
+  isBefore: boolean;
+  /** The body of its function, without comments. */
+  source: string;
+  firstArgument: string;
+}
+
+/** Reads the triggers that fire for our writes, including those of partitions. */
+export const readTriggers = (client: pg.ClientBase, ids: readonly number[]): Promise<Trigger[]> =>
+  rowsOf(
+    client,
+    `select id::int8::float8 as id, tgrelid::regclass::text as table, quote_ident(tgname) as name, tgtype & 3 = 3 as "isBefore",
+            regexp_replace(prosrc, '--[^\\n]*', '', 'g') as source, split_part(encode(tgargs, 'escape'), '\\000', 1) as "firstArgument"
+       from pg_trigger join pg_proc p on p.oid = tgfoid
+            join unnest($1::oid[]) id on id = coalesce(pg_partition_root(tgrelid), tgrelid)
+      where not tgisinternal and tgparentid = 0 and tgenabled in ('O', 'A') order by 2, 3`,
+    [ids],
+  );
+
+interface Sequence {
+  /** The OID of the table. */
+  id: number;
+  column: string;
+  sequence: string;
+  /** The statement that advances it. */
+  setval: string;
+}
+
+/** Reads the sequences of integer columns that have never been used, or that are behind the primary key of their table. */
+export async function readLaggingSequences(client: pg.ClientBase, ids: readonly number[]): Promise<Sequence[]> {
+  const sequences = await rowsOf<
+    Omit<Sequence, 'setval'> & { table: string; name: string; last: string | null; isKey: boolean }
+  >(
+    client,
+    `select attrelid::int8::float8 as id, attrelid::regclass::text as table, attname as column, quote_ident(attname) as name,
+            seqrelid::regclass::text as sequence,
+            case when has_sequence_privilege(seqrelid, 'select, usage') then pg_sequence_last_value(seqrelid) end as last,
+            exists (select from pg_constraint where conrelid = attrelid and contype = 'p' and conkey[1] = attnum) as "isKey"
+       from pg_attribute, lateral (
+              select objid from pg_depend
+               where classid = 'pg_class'::regclass and refobjid = attrelid and refobjsubid = attnum and deptype = 'i'
+               union
+              select refobjid from pg_attrdef d join pg_depend on classid = 'pg_attrdef'::regclass and objid = d.oid
+               where adrelid = attrelid and adnum = attnum) used (id) join pg_sequence on seqrelid = used.id
+      where attrelid = any ($1::oid[]) and atttypid in ('int2'::regtype, 'int4'::regtype, 'int8'::regtype) order by 2, attnum`,
+    [ids],
+  );
+  const lagging: Sequence[] = [];
+  for (const { table, name, last, isKey, ...found } of sequences) {
+    const highest = `max(${name})`;
+    if (
+      last === null ||
+      (isKey && (await hasRow(client, `select from ${table} having ${highest} > $1::bigint`, [last])))
+    )
+      lagging.push({
+        ...found,
+        setval: `select setval(${pg.escapeLiteral(found.sequence)}, ${highest}) from ${table}`,
+      });
+  }
+  return lagging;
+}

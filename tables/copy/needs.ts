@@ -1,0 +1,323 @@
+import type pg from 'pg';
+import type { Kinds } from '../../messages/kind.ts';
+import type { Attempt } from '../../messages/message.ts';
+import { StillReferencedError } from '../../db/errors.ts';
+import { rowsOf } from '../../db/pool.ts';
+import { tableOf } from '../../db/destination/sinks/table.ts';
+import {
+  type Action,
+  type ForeignKey,
+  readForeignKeys,
+  readUniqueIndexes,
+  type Side,
+  type UniqueIndex,
+} from './catalog.ts';
+import { copiesAmong, hasAll, isSameRow, type Part, POSITION, quoted, withChanges } from './parts.ts';
+
+/**
+ * Finds out how changes of copies depend on each other. With regard to a constraint, a change can make a value *arrive* in its table, and make
+ * one *leave*. A reference that arrives needs its parent. A parent that leaves needs its references to leave. A unique value that arrives
+ * needs to leave the row that has it.
+ */
+
+/** A change can only be written together with `other` or after it. Without `other`, the change that it needs is not among the given ones. */
+export interface Need {
+  attempt: Attempt;
+  other: Attempt | undefined;
+  /** Says what is wrong as long as the need is not met. */
+  reason: string;
+  /** If PostgreSQL checks this need row by row: the column of `other` in which a temporary value meets it. */
+  spare: Spare | undefined;
+}
+
+export interface Spare {
+  column: string;
+  mayBeNull: boolean;
+}
+
+/** A query for pairs of changes, `n` and `other`. */
+type Question = Pick<Need, 'reason'> & { text: string; spare?: Spare | undefined };
+
+export async function findNeeds(client: pg.ClientBase, parts: readonly Part[], kinds: Kinds): Promise<Need[]> {
+  const ids = parts.map(({ table }) => table.id);
+  const references = await referencesOf(client, parts, kinds);
+  const indexes = await readUniqueIndexes(client, ids);
+  return ask(client, parts, [
+    ...references.flatMap((reference) => [
+      ...needsParent(parts, reference),
+      ...needsChildren(parts, reference, WAITING),
+    ]),
+    ...indexes.flatMap((index) => needsValue(parts, index, references)),
+  ]);
+}
+
+/**
+ * Rejects with a `StillReferencedError` if one statement with these changes would make a foreign key change or delete rows of a copy. Only
+ * their source may do that: it publishes no row that it still has unchanged, so nothing would bring such a row back. `when` is
+ * `before parking` if temporary values are going to separate the old children of a value from its new ones.
+ */
+export async function refuseCascades(
+  client: pg.ClientBase,
+  parts: readonly Part[],
+  kinds: Kinds,
+  when?: 'before parking',
+): Promise<void> {
+  const locks = parts.flatMap((part, n) =>
+    [
+      ...(part.gone.length > 0 && part.table.actsOnDelete ? [`gone${n}`] : []),
+      ...(part.put.length > 0 && !hasAll(part.key, part.table.actsOnUpdateOf) ? [`put${n}`] : []),
+    ].map(
+      (changes) =>
+        `(select count(*) from (select from ${tableOf(part.kind)} t join ${changes} s on ${isSameRow(part)} for update of t) l)`,
+    ),
+  );
+  if (locks.length === 0) return;
+  const guarded = (await referencesOf(client, parts, kinds)).filter(({ onDelete, onUpdate }) =>
+    [onDelete, onUpdate].includes('guarded'),
+  );
+  const questions = guarded.flatMap((reference) => [
+    ...needsChildren(parts, reference, ['guarded']),
+    ...(when ? [] : getsChildren(parts, reference)),
+  ]);
+  if (questions.length === 0) return;
+  // The locks come first, so that no other transaction can add a child after the check.
+  const { text, values } = withChanges(parts);
+  await client.query(`${text} select ${locks.join(', ')}`, values);
+  const unmet = (await ask(client, parts, questions)).find(({ other }) => !other);
+  if (unmet) throw new StillReferencedError(unmet.reason);
+}
+
+/** An action is `guarded` if it would change a copy. We treat it like `restrict`. */
+type Reference = Omit<ForeignKey, 'onDelete' | 'onUpdate'> &
+  Record<'onDelete' | 'onUpdate', Action | 'guarded'> & {
+    /** Whether it refers to the natural key of its parent. */
+    isNatural: boolean;
+  };
+
+async function referencesOf(client: pg.ClientBase, parts: readonly Part[], kinds: Kinds): Promise<Reference[]> {
+  const copies = copiesAmong(kinds);
+  const ids = parts.map(({ table }) => table.id);
+  const references = (await readForeignKeys(client, ids, copies.map(tableOf))).map(
+    (key): Omit<Reference, 'isNatural'> => {
+      const children = copies.filter((_, n) => key.childCopies.includes(n));
+      const isCopied = children.some(
+        ({ columns, copying }) =>
+          copying?.hasAllColumns === true || key.child.columns.some((name) => columns.includes(name)),
+      );
+      const guard = (action: Action, isHarmful: boolean) => (action === 'changes' && isHarmful ? 'guarded' : action);
+      // The consumer does not know the key of the child's source, so an update may change a copied column that is not listed.
+      return {
+        ...key,
+        onDelete: guard(key.onDelete, key.deletes ? children.length > 0 : isCopied),
+        onUpdate: guard(key.onUpdate, children.length > 0),
+      };
+    },
+  );
+  const natural = parts.flatMap((part) => {
+    const { table, key, columns, put, gone } = part;
+    const isAlone = parts.every((other) => other === part || other.table.id !== table.id);
+    if (!isAlone || put.length === 0 || gone.length === 0) return [];
+    if (key.some(({ sequence, isGenerated }) => sequence !== null || isGenerated)) return [];
+    const found = references.find(
+      ({ parent, onDelete }) =>
+        parent.id === table.id &&
+        (onDelete === 'guarded' || onDelete === 'restrict') &&
+        hasAll(columns, parent.columns) &&
+        !key.every(({ name }) => parent.columns.includes(name)),
+    );
+    return found?.parent ?? [];
+  });
+  return references.map((one) => ({
+    ...one,
+    isNatural: natural.some(({ id, columns }) => id === one.parent.id && columns.join() === one.parent.columns.join()),
+  }));
+}
+
+/**
+ * A change of the primary key arrives as a deletion and a new row. If children refer to other columns of that row, its *natural key*, they
+ * stay as they are and forbid the deletion. So a new row that has the natural key of a deleted one is written as an update of it.
+ */
+export async function withNaturalKeys(client: pg.ClientBase, parts: readonly Part[], kinds: Kinds): Promise<Part[]> {
+  if (!parts.some(({ put, gone }) => put.length > 0 && gone.length > 0)) return [...parts];
+  const references = await referencesOf(client, parts, kinds);
+  return parts.map((part) => {
+    const { parent } = references.find(({ isNatural, parent }) => isNatural && parent.id === part.table.id) ?? {};
+    return { ...part, naturalKey: part.columns.filter(({ name }) => parent?.columns.includes(name)) };
+  });
+}
+
+async function ask(client: pg.ClientBase, parts: readonly Part[], questions: readonly Question[]): Promise<Need[]> {
+  if (questions.length === 0) return [];
+  const { text, values } = withChanges(parts);
+  const selects = questions.map((one, n) => `select distinct ${n}, n::int, other::int from (${one.text}) q`);
+  const rows = await rowsOf<[number, number, number | null]>(client, {
+    text: `${text} ${selects.join(' union all ')}`,
+    values,
+    rowMode: 'array',
+  });
+  const attempts = parts.flatMap(({ put, gone }) => [...put, ...gone]);
+  return rows.map(([question, n, other]) => {
+    const { reason, spare } = questions[question] as Question;
+    return { attempt: attempts[n] as Attempt, other: other === null ? undefined : attempts[other], reason, spare };
+  });
+}
+
+function needsParent(parts: readonly Part[], { name, child, parent }: Reference): Question[] {
+  const children = arriving(parts, child);
+  if (children === undefined) return [];
+  const text = `
+    select a.n, b.n as other from ${outerJoin(children, arriving(parts, parent), valuesOf(child))}
+       and (b.n is not null or not exists (select from ${stored(parent)} t where ${areEqual('t', 'a', valuesOf(child))}))`;
+  const reason = `it violates foreign key constraint "${name}", because its parent is not in table ${parent.table}`;
+  return [{ text, reason }];
+}
+
+const WAITING: readonly Reference['onDelete'][] = ['no action', 'restrict', 'guarded'];
+
+function needsChildren(parts: readonly Part[], reference: Reference, actions: typeof WAITING): Question[] {
+  const { child } = reference;
+  const parents = leavingParents(parts, reference);
+  if (parents === undefined) return [];
+  const referring = `(
+    select a.n, t.relation, t.place, a.successor from ${parents} a join ${stored(child)} t on ${areEqual('t', 'a', valuesOf(child))}
+     where ${hasAction(reference, actions)})`;
+  const text = `select a.n, coalesce(b.n, a.successor) as other from ${outerJoin(referring, leaving(parts, child), PLACE)}`;
+  return [{ text, reason: stillReferenced(reference) }];
+}
+
+/** The parents that leave, each with the `successor` that keeps its children: a change that gives the same value to another row. */
+function leavingParents(parts: readonly Part[], reference: Reference): string | undefined {
+  const { parent, isNatural } = reference;
+  const parents = leaving(parts, parent);
+  if (parents === undefined) return undefined;
+  const succeeds = `${hasAction(reference, ['no action'])} or (${String(isNatural)} and a.is_gone and b.is_new)`;
+  const successors = arriving(parts, parent);
+  return successors === undefined
+    ? `(select *, null::bigint as successor from ${parents} a)`
+    : `(select a.*, case when ${succeeds} then b.n end as successor from ${outerJoin(parents, successors, valuesOf(parent))})`;
+}
+
+/** Finds parents that leave while a reference to them arrives. Actions run at the end of a statement, so they would reach the new child. */
+function getsChildren(parts: readonly Part[], reference: Reference): Question[] {
+  const [parents, children] = [leavingParents(parts, reference), arriving(parts, reference.child)];
+  if (parents === undefined || children === undefined) return [];
+  const text = `
+    select a.n, null as other from ${outerJoin(parents, children, valuesOf(reference.parent))}
+       and num_nulls(b.n) = 0 and a.successor is null and ${hasAction(reference, ['guarded'])}`;
+  return [{ text, reason: stillReferenced(reference) }];
+}
+
+const stillReferenced = ({ name, child }: Reference): string =>
+  `it violates foreign key constraint "${name}", because rows of table ${child.table} still refer to it`;
+
+/** Whether leaving parent `a` triggers one of the actions. */
+const hasAction = ({ onDelete, onUpdate }: Reference, actions: typeof WAITING): string =>
+  `case when a.is_gone then ${String(actions.includes(onDelete))} else ${String(actions.includes(onUpdate))} end`;
+
+function needsValue(parts: readonly Part[], index: UniqueIndex, references: readonly Reference[]): Question[] {
+  const part = parts.find(({ table }) => table.id === index.id);
+  const arrivals = arriving(parts, index);
+  if (!part || arrivals === undefined || hasAll(part.key, index.columns)) return [];
+  const holders = `(select a.n, t.relation, t.place from ${arrivals} a join ${stored(index)} t on ${areEqual('t', 'a', valuesOf(index))})`;
+  return [
+    {
+      text: `select a.n, b.n as other from ${outerJoin(holders, leaving(parts, index), PLACE)}`,
+      reason: `it violates unique constraint "${index.name}", because another row has the same value`,
+      spare: index.isDeferrable ? undefined : spareColumn(part, index, references),
+    },
+  ];
+}
+
+/** Chooses the column of a unique index in which a temporary value does the least harm. */
+function spareColumn({ columns, key }: Part, index: UniqueIndex, references: readonly Reference[]): Spare | undefined {
+  const isIn = (side: 'parent' | 'child', name: string) =>
+    references.some((one) => one[side].id === index.id && one[side].columns.includes(name));
+  const candidates = columns.filter(
+    (column) =>
+      index.columns.includes(column.name) && !(key.includes(column) || column.isGenerated || column.sequence !== null),
+  );
+  // A null would cascade to the children, which would then lose their parent.
+  const nullable = candidates.find(({ name, isNullable }) => isNullable && index.allowsNulls && !isIn('parent', name));
+  // A column of a foreign key only accepts a temporary value if the key is deferred.
+  const { name } = nullable ?? candidates.findLast((column) => !isIn('child', column.name)) ?? candidates[0] ?? {};
+  return name === undefined ? undefined : { column: name, mayBeNull: nullable !== undefined };
+}
+
+/** The columns that identify a stored row. */
+const PLACE = ['relation', 'place'];
+const valuesOf = ({ values }: Side): string[] => values.map((_, n) => `v${n}`);
+const keysOf = ({ key }: Part): string[] => key.map((_, n) => `k${n}`);
+const areEqual = (a: string, b: string, names: readonly string[]): string =>
+  names.map((name) => `${a}.${name} = ${b}.${name}`).join(' and ');
+const listOf = (row: string, names: readonly string[]): string => names.map((name) => `${row}.${name}`).join(', ');
+
+/**
+ * Joins `b` to `a`, and begins the `where` clause. PostgreSQL has no statistics of the changes, so it may run a left join as a nested loop
+ * over both. It never does so with a full join, and it cannot see that `num_nulls` makes this one a left join.
+ */
+const outerJoin = (a: string, b: string | undefined, names: readonly string[]): string =>
+  b === undefined
+    ? `${a} a, (select null::bigint as n) b where true`
+    : `${a} a full join ${b} b on ${areEqual('a', 'b', names)} where num_nulls(a.n) = 0`;
+
+const selected = (side: Side, part?: Part): string =>
+  [
+    ...side.values.map((value, n) => `${value} as v${n}`),
+    ...(part?.key ?? []).map((column, n) => `${quoted(column)} as k${n}`),
+  ].join(', ');
+
+/** The rows of the table that a constraint applies to. */
+const stored = (side: Side, part?: Part): string =>
+  `(select tableoid as relation, ctid as place, ${selected(side, part)} from ${side.table} where ${side.where})`;
+
+/** For each part of a table, the changes that a constraint can see. `n` is their position among all changes. */
+function changesOf(parts: readonly Part[], side: Side): { part: Part; put?: string; gone?: string }[] {
+  let before = -1;
+  return parts.flatMap((part, n) => {
+    const first = before;
+    before += part.put.length + part.gone.length;
+    if (part.table.id !== side.id) return [];
+    const put = `(select ${POSITION} + ${first} as n, ${selected(side, part)}, coalesce(${side.where}, false) as applies from put${n})`;
+    const gone = `(select ${POSITION} + ${first + part.put.length} as n, ${selected({ ...side, values: [] }, part)} from gone${n})`;
+    return {
+      part,
+      ...(part.put.length > 0 && hasAll(part.columns, side.columns) && { put }),
+      ...(part.gone.length > 0 && { gone }),
+    };
+  });
+}
+
+const unionOf = (selects: readonly string[]): string | undefined =>
+  selects.length === 0 ? undefined : `(${selects.join(' union all ')})`;
+
+/** The changes that give their row a value that it does not have yet, with this value and whether the row is new. Undefined if there can be none. */
+function arriving(parts: readonly Part[], side: Side): string | undefined {
+  const values = valuesOf(side);
+  return unionOf(
+    changesOf(parts, side).flatMap(({ part, put }) =>
+      put === undefined
+        ? []
+        : `select n, ${listOf('s', values)},
+                  not exists (select from ${stored(side, part)} t where ${areEqual('t', 's', keysOf(part))}) as is_new from ${put} s
+            where applies and num_nulls(${listOf('s', values)}) = 0
+              and not exists (select from ${stored(side, part)} t where ${areEqual('t', 's', [...keysOf(part), ...values])})`,
+    ),
+  );
+}
+
+/** The changes that take a value from their row, with this value and the row's place. Undefined if there can be none. */
+function leaving(parts: readonly Part[], side: Side): string | undefined {
+  const values = valuesOf(side);
+  return unionOf(
+    changesOf(parts, side).flatMap(({ part, put, gone }) => {
+      const select = (changes: string, isGone: boolean) => `
+        select n, ${String(isGone)} as is_gone, ${listOf('t', [...PLACE, ...values])}
+          from ${changes} s join ${stored(side, part)} t on ${areEqual('t', 's', keysOf(part))}`;
+      const differs = `not applies or row(${listOf('s', values)}) is distinct from row(${listOf('t', values)})`;
+      return [
+        ...(gone === undefined ? [] : [select(gone, true)]),
+        ...(put === undefined || hasAll(part.key, side.columns) ? [] : [`${select(put, false)} where ${differs}`]),
+      ];
+    }),
+  );
+}

@@ -1,0 +1,93 @@
+import type { Kinds } from '../../messages/kind.ts';
+import type { Attempt } from '../../messages/message.ts';
+import { inTransaction, type Pool } from '../../db/pool.ts';
+import { findNeeds, type Need, type Spare } from './needs.ts';
+import { partsOf } from './parts.ts';
+
+/** Attempts whose changes can only be written in one statement. */
+export interface Group {
+  attempts: Attempt[];
+  /** The rows that have to give up a unique value before that statement, and the column in which they get a temporary one. */
+  parked: ({ attempt: Attempt } & Spare)[];
+}
+
+export interface Order {
+  /** Each group comes after those that it needs. Neighbors can be joined. */
+  groups: Group[];
+  /** The attempts that need a change that is missing, directly or through others. */
+  blocked: { attempt: Attempt; reason: string }[];
+}
+
+/** Finds an order in which the constraints of the destination accept the changes of copies. Writes nothing. */
+export const orderCopies = (pool: Pool, attempts: readonly Attempt[], kinds: Kinds): Promise<Order> =>
+  inTransaction(pool, async (client) =>
+    orderOf(attempts, await findNeeds(client, await partsOf(client, attempts), kinds)),
+  );
+
+export const joined = (groups: readonly Group[]): Group => ({
+  attempts: groups.flatMap(({ attempts }) => attempts),
+  parked: groups.flatMap(({ parked }) => parked),
+});
+
+function orderOf(attempts: readonly Attempt[], needs: readonly Need[]): Order {
+  const needsOf = new Map(attempts.map((attempt) => [attempt, [] as Need[]]));
+  for (const need of needs) needsOf.get(need.attempt)?.push(need);
+  const order: Order = { groups: [], blocked: [] };
+  const blocked = new Set<Attempt>();
+  const isUnmet = ({ other }: Need) => !other || blocked.has(other);
+  const othersOf = (attempt: Attempt) => (needsOf.get(attempt) ?? []).flatMap(({ other }) => other ?? []);
+  for (const members of componentsOf(attempts, othersOf)) {
+    const own = members.flatMap((attempt) => needsOf.get(attempt) ?? []);
+    const unmet = own.find(isUnmet);
+    if (unmet) {
+      for (const attempt of members) blocked.add(attempt);
+      for (const attempt of members)
+        order.blocked.push({ attempt, reason: (needsOf.get(attempt)?.find(isUnmet) ?? unmet).reason });
+      continue;
+    }
+    const inside = new Set(members);
+    const parked = own.flatMap(({ other, spare }) =>
+      spare !== undefined && other?.outcome.state === 'stored' && inside.has(other) ? { attempt: other, ...spare } : [],
+    );
+    order.groups.push({ attempts: members, parked });
+  }
+  return order;
+}
+
+/**
+ * The strongly connected components of a graph, each after those that it points to (Tarjan's algorithm). It does not recurse, because a
+ * chain of rows can be longer than the stack.
+ */
+function componentsOf<Node>(nodes: readonly Node[], targetsOf: (node: Node) => Node[]): Node[][] {
+  const components: Node[][] = [];
+  /** Visited nodes without a component. */
+  const open: Node[] = [];
+  /** The position of each visited node in `open`. It becomes infinite when the node gets its component. */
+  const positions = new Map<Node, number>();
+  const path: { position: number; lowest: number; targets: Node[] }[] = [];
+  const visit = (node: Node) => {
+    positions.set(node, open.length);
+    path.push({ position: open.length, lowest: open.length, targets: targetsOf(node) });
+    open.push(node);
+  };
+  for (const root of nodes) {
+    if (!positions.has(root)) visit(root);
+    for (let step = path.at(-1); step; step = path.at(-1)) {
+      const target = step.targets.pop();
+      if (target !== undefined) {
+        const position = positions.get(target);
+        if (position === undefined) visit(target);
+        else step.lowest = Math.min(step.lowest, position);
+        continue;
+      }
+      path.pop();
+      const previous = path.at(-1);
+      if (previous) previous.lowest = Math.min(previous.lowest, step.lowest);
+      if (step.lowest < step.position) continue;
+      const component = open.splice(step.position);
+      for (const node of component) positions.set(node, Infinity);
+      components.push(component);
+    }
+  }
+  return components;
+}

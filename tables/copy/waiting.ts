@@ -1,0 +1,130 @@
+import { MAX_BODY_BYTES } from '../../messages/body.ts';
+import type { Kinds } from '../../messages/kind.ts';
+import type { KeptMessage } from '../../messages/message.ts';
+import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
+import { lookAgain } from '../../db/destination/scheduler/pending.ts';
+import {
+  BEGINS_CYCLE,
+  joinBodies,
+  MESSAGE_COLUMNS,
+  type MessageColumns,
+  messageReader,
+  readMessages,
+  withLargeBody,
+} from '../../db/destination/messages/messages.ts';
+import { TOTALS_NOW } from '../../db/destination/totals.ts';
+import type { Group } from './order.ts';
+import { writeCopies } from './write.ts';
+
+/** Limits of what is read together. Large rows have as many bytes again, so that they do not crowd out the others. */
+const MOST_MESSAGES = 50_000;
+const MOST_BYTES = 32 * 1024 * 1024;
+
+/** If more messages wait than can be read, each order brings other rows together. The IDs of numbered rows ascend with their keys. */
+export const SELECTIONS = ['message_id desc', 'message_id', 'random()'] as const;
+
+/** Copies have no handler that could fail, so a transient error means that the row waits for others. */
+const WAITS = `m.error_kind = 'transient' and (m.due_at is not null or (m.died_at is not null and m.state = 'dead'))`;
+
+/** A cheap check: do these kinds have any message that is waiting or dead? */
+export const hasUnfinished = (pool: Pool, kinds: readonly string[]): Promise<boolean> =>
+  hasRow(
+    pool,
+    `select from ${TOTALS_NOW} t where kind = any ($1) and state in ('waiting', 'dead') having sum(messages) > 0`,
+    [kinds],
+  );
+
+/** Reads the messages of copies that wait for other rows or have died of that, except in paused lanes. */
+export async function readWaiting(
+  pool: Pool,
+  kinds: readonly string[],
+  selection: (typeof SELECTIONS)[number],
+): Promise<{ messages: KeptMessage[]; isAll: boolean }> {
+  const found = await rowsOf<[string, boolean]>(pool, {
+    text: `
+      select message_id, sum(size) over (partition by size > ${MAX_BODY_BYTES} order by ${selection} rows unbounded preceding) - size < ${MOST_BYTES}
+        from (select message_id, (select octet_length(body) from ingestion.message_bodies b where b.message_id = m.message_id) as size
+                from (select message_id from ingestion.messages m
+                       where ${WAITS} and kind = any ($1)
+                         and kind not in (select unnest(kinds) from ingestion.lanes where paused_at is not null)
+                      offset 0) m
+               order by ${selection} limit ${MOST_MESSAGES}) w`,
+    values: [kinds],
+    rowMode: 'array',
+  });
+  const ids = found.flatMap(([id, fits]) => (fits ? id : []));
+  const messages: KeptMessage[] = [];
+  for (const message of (await readMessages(pool, ids)).values())
+    if (message.error?.kind === 'transient') messages.push(await withLargeBody(pool, message));
+  return { messages, isAll: ids.length === found.length && found.length < MOST_MESSAGES };
+}
+
+/**
+ * Writes the changes of waiting messages in one statement, and lets these messages begin a new cycle, whose first attempt will find its row
+ * in place. It leaves out those that have moved on. `beforeCommit` gets the messages as they were. Resolves with them, too.
+ */
+export const writeAhead = (
+  pool: Pool,
+  { attempts, parked }: Group,
+  kinds: Kinds,
+  beforeCommit: (messages: readonly KeptMessage[]) => Promise<void>,
+): Promise<KeptMessage[]> =>
+  inTransaction(pool, async (client) => {
+    // A message may have failed again since it was read. Its content is the same as long as its cycle is.
+    const rows = await rowsOf<MessageColumns>(client, {
+      text: `
+        select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)}
+          join unnest($1::uuid[], $2::int[]) i (id, cycle) on m.message_id = i.id and m.cycle = i.cycle
+         where m.state in ('waiting', 'dead') order by m.message_id for update of m`,
+      values: [attempts.map(({ message }) => message.messageId), attempts.map(({ message }) => message.cycle)],
+      rowMode: 'array',
+    });
+    const messageOf = messageReader();
+    const messages = rows.map((row) => messageOf(...row));
+    const ids = new Set(messages.map(({ messageId }) => messageId));
+    const current = attempts.filter(({ message }) => ids.has(message.messageId));
+    await writeCopies(client, current, { kinds, together: { parked } });
+    await beginCycles(client, messages);
+    await beforeCommit(messages);
+    return messages;
+  });
+
+async function beginCycles(client: PoolClient, messages: readonly KeptMessage[]): Promise<void> {
+  const ids = messages.map(({ messageId }) => messageId);
+  await client.query(
+    `update ingestion.messages m set ${BEGINS_CYCLE}, revision = m.revision + 1, changed_at = now() where message_id = any ($1::uuid[])`,
+    [ids],
+  );
+  if (messages.some(({ placement }) => placement)) await lookAgain(client, ids);
+}
+
+/** A row that was refused just before a change may only be recorded as dead after it. So those of the next seconds follow once these have passed. */
+const REFUSED_BEFORE_CHANGE = `
+  select message_id
+    from (select kind, max(applied_at) as at from ingestion.descriptions where kind = any ($1) and applied_at is not null group by kind) d,
+         lateral (select message_id from ingestion.messages
+                   where kind = d.kind and state = 'dead' and reason = 'refused_by_endput'
+                     and died_at < case when now() > at + interval '30 s' then at + interval '30 s' else at end offset 0) m
+   limit 200`;
+
+/** Begins a new cycle for some of the dead letters that their table refused before it last followed its source. Otherwise like `writeAhead`. */
+export async function retryRefused(
+  pool: Pool,
+  kinds: readonly string[],
+  beforeCommit: (messages: readonly KeptMessage[]) => Promise<void>,
+): Promise<KeptMessage[]> {
+  if (!(await hasRow(pool, REFUSED_BEFORE_CHANGE, [kinds]))) return [];
+  return inTransaction(pool, async (client) => {
+    const rows = await rowsOf<MessageColumns>(client, {
+      text: `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)}
+              where m.message_id = any (array(${REFUSED_BEFORE_CHANGE})) and m.state = 'dead' for update of m skip locked`,
+      values: [kinds],
+      rowMode: 'array',
+    });
+    const messageOf = messageReader();
+    const messages = rows.map((row) => messageOf(...row));
+    await beginCycles(client, messages);
+    await beforeCommit(messages);
+    return messages;
+  });
+}

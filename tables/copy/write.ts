@@ -1,0 +1,322 @@
+import { hash } from 'node:crypto';
+import type pg from 'pg';
+import type { Row, TableKind } from '../../messages/kind.ts';
+import type { Attempt } from '../../messages/message.ts';
+import { CodedError } from '../../runtime/logger.ts';
+import { refusalOf, RowLeftOutError } from '../../db/errors.ts';
+import { hasRow, rowsOf } from '../../db/pool.ts';
+import { findFences, withoutOutdated } from '../../db/destination/messages/replaced-keys.ts';
+import type { Plan, PlanOptions, Sink } from '../../db/destination/sinks/sink.ts';
+import { findTableSteps, tableOf } from '../../db/destination/sinks/table.ts';
+import { type Column, describeTables, findUnchanged, FIX_SETTINGS, type Table } from './catalog.ts';
+import { refuseCascades, withNaturalKeys } from './needs.ts';
+import { copyNewRows } from './new-rows.ts';
+import type { Group } from './order.ts';
+import {
+  agreeIn,
+  changesCopy,
+  changesOf,
+  describeTablesOf,
+  emptyPart,
+  hasUniqueKey,
+  isDeletedRow,
+  isSameRow,
+  type Part,
+  partsIn,
+  partsOf,
+  POSITION,
+  quoted,
+  ROUNDED,
+  withChanges,
+} from './parts.ts';
+
+/** Keeps a table equal to a table of a source. The values are the source's own texts, so they need no check. */
+export const copySink: Sink<TableKind> = {
+  accept: (kind, row) => ({ state: 'stored', kind, row: row as Row }),
+  async migrations(client, kind, runFile) {
+    const steps = await findTableSteps(client, kind, runFile);
+    if (steps) return steps;
+    throw new CodedError(
+      'TABLE_MISSING',
+      `the destination database has no table ${tableOf(kind)}. Create it with the same columns as in the source, or set "schema" of copyOf to an SQL file that does`,
+    );
+  },
+  statements: (_, { deletes }) => (deletes ? ['replace', 'delete'] : ['replace']),
+  statementOf: (attempt) =>
+    changesCopy(attempt) ? (attempt.outcome.state === 'deleted' ? 'delete' : 'replace') : undefined,
+  probe: (client, kind, how) => probeCopy(client, kind, how === 'delete'),
+  plan: planCopies,
+};
+
+/** The last description of each copy's table. Confirming it costs a fraction of reading it, and needs no round trip of its own. */
+const described = new WeakMap<TableKind, Table>();
+
+function planCopies(attempts: readonly Attempt[], options: PlanOptions): Plan {
+  const plan = planCurrent(attempts, options);
+  const fences = findFences(attempts);
+  if (!fences) return plan;
+  return {
+    checks: [fences, ...plan.checks],
+    write: async (client, [fenced, ...found]) =>
+      fenced === 0
+        ? plan.write(client, found)
+        : planCurrent(await withoutOutdated(client, attempts, { settled: true }), options).write(client, []),
+  };
+}
+
+function planCurrent(attempts: readonly Attempt[], options: PlanOptions): Plan {
+  const changes = changesOf(attempts);
+  const known = changes.flatMap(({ kind }) => described.get(kind) ?? []);
+  const areKnown = known.length === changes.length;
+  return {
+    checks: areKnown
+      ? [FIX_SETTINGS, ...changes.map(({ kind }, n) => findUnchanged(tableOf(kind), known[n] as Table))]
+      : [],
+    async write(client, found) {
+      const areUnchanged = found.slice(1).filter((rows) => rows === 1).length === changes.length;
+      const tables = areUnchanged ? known : await describeTablesOf(client, changes);
+      for (const [n, { kind }] of changes.entries()) described.set(kind, tables[n] as Table);
+      await writeInOrder(client, partsIn(tables, changes), options);
+    },
+  };
+}
+
+/**
+ * Writes the changes of copies among the attempts. `client` must be in a transaction, which has to be rolled back if this rejects. A row that
+ * is already equal is left alone, so writing a change twice fires no row trigger twice.
+ */
+export async function writeCopies(
+  client: pg.ClientBase,
+  attempts: readonly Attempt[],
+  options: PlanOptions,
+): Promise<void> {
+  await writeInOrder(client, await partsOf(client, attempts), options);
+}
+
+async function writeInOrder(client: pg.ClientBase, parts: readonly Part[], options: PlanOptions): Promise<void> {
+  const { kinds, together, mayCopy } = options;
+  if (parts.length === 0) return;
+  for (const { kind, table } of parts) await refuseClosed(client, kind, table);
+  // Parents are stored before their children, and deleted after them.
+  const statements = together
+    ? [await withNaturalKeys(client, parts, kinds)]
+    : [
+        ...parts.flatMap((part) => (part.put.length > 0 ? [[{ ...part, gone: [] }]] : [])),
+        ...parts.flatMap((part) => (part.gone.length > 0 ? [[{ ...part, put: [] }]] : [])).reverse(),
+      ];
+  if (together && together.parked.length > 0) {
+    await refuseCascades(client, parts, kinds, 'before parking');
+    for (const part of parts) await park(client, part, together.parked);
+  }
+  for (const some of statements) {
+    await refuseCascades(client, some, kinds);
+    const isCopied = mayCopy && !together && (await copyNewRows(client, some[0] as Part));
+    if (!isCopied) await writeParts(client, some);
+  }
+}
+
+/** Rejects with the database's error if it would not run the statement that writes a copy. Writes nothing, and fires no trigger. `client` must be in a transaction. */
+export async function probeCopy(client: pg.ClientBase, kind: TableKind, isFollowed = false): Promise<void> {
+  await client.query(FIX_SETTINGS.text);
+  const [table] = (await describeTables(client, [tableOf(kind)])) as [Table];
+  await refuseClosed(client, kind, table);
+  // The primary key of the destination stands in for that of the source.
+  const primary = table.columns.filter(({ isPrimary }) => isPrimary).map(({ name }) => name);
+  const part = emptyPart(kind, table, primary);
+  if (part.columns.length === 0) return;
+  const { text, values } = withChanges([primary.length > 0 ? part : { ...part, key: part.columns.slice(0, 1) }]);
+  const steps = stepsOf(part, 0, primary.length > 0 ? isSameRow(part) : 'false');
+  await client.query(`explain ${text}, ${[...steps.put, ...(isFollowed ? steps.gone : [])].join(', ')} select`, values);
+}
+
+/** Whether the types of a copy reject the key of a deletion, so that it cannot have such a row. */
+export async function rejectsKey(client: pg.ClientBase, attempt: Attempt): Promise<boolean> {
+  try {
+    const parts = await partsOf(client, [attempt]);
+    const { text, values } = withChanges(
+      parts.map((part) => ({ ...part, columns: part.key, put: part.gone, gone: [] })),
+    );
+    await client.query(`${text} select from put0`, values);
+    return false;
+  } catch (error) {
+    if (refusalOf(error) === undefined) throw error;
+    return !(error instanceof RowLeftOutError);
+  }
+}
+
+/** Row-level security would make deletions miss their rows without an error. This makes PostgreSQL report the missing permission instead. */
+async function refuseClosed(client: pg.ClientBase, kind: TableKind, { isClosed }: Table): Promise<void> {
+  if (isClosed) await client.query(`set local row_security to off; select from ${tableOf(kind)} limit 0`);
+}
+
+/** The result of a statement for each part. */
+interface Result {
+  /** The rows that were written or were already equal. */
+  stored?: number;
+  rounded?: string | null;
+}
+
+async function writeParts(client: pg.ClientBase, parts: readonly Part[]): Promise<void> {
+  const steps = parts.flatMap((part, n) => {
+    const { put, gone } = stepsOf(part, n);
+    return [...(part.gone.length > 0 ? gone : []), ...(part.put.length > 0 ? put : [])];
+  });
+  const changes = withChanges(parts);
+  const text = `${changes.text}, ${steps.join(', ')} select ${parts.map(resultOf).join(', ')}`;
+  // A name keeps the plan for as long as the connection lasts, and there are too many combinations of tables for that.
+  const name = parts.length === 1 ? { name: hash('md5', text) } : {};
+  const [results = []] = await rowsOf<Result[]>(client, { ...name, text, values: changes.values, rowMode: 'array' });
+  for (const [n, part] of parts.entries()) {
+    const { stored = 0, rounded } = results[n] ?? {};
+    const { kind, put } = part;
+    if (rounded)
+      throw new RowLeftOutError(
+        `column ${rounded} of table ${kind.table} would round the amount: set lc_monetary of the destination to that of the source`,
+      );
+    if (stored !== put.length)
+      throw new RowLeftOutError(
+        `table ${kind.table} stored only ${stored} of ${put.length} rows: check its triggers and rules`,
+      );
+    if (put.length > 0) for (const column of identitiesOf(part)) await renumber(client, part, column);
+  }
+}
+
+const outsideKey = ({ columns, key }: Part): Column[] => columns.filter((column) => !key.includes(column));
+const identitiesOf = (part: Part): Column[] => outsideKey(part).filter(({ sequence }) => sequence !== null);
+/** A key may be equal, but spelled differently. */
+const updatedOf = (part: Part): string[] =>
+  [...part.key.filter(({ hasSpellings }) => hasSpellings), ...outsideKey(part)].flatMap((column) =>
+    column.isGenerated || column.sequence !== null ? [] : quoted(column),
+  );
+
+/** Compares the bytes of the values, because some types have no equality, and others take different values as equal. */
+function differs(part: Part): string {
+  const names = updatedOf(part);
+  const rowOf = (alias: string) => `row(${names.map((name) => `${alias}.${name}`).join(', ')})`;
+  return names.length === 0 ? 'false' : `record_image_ne(${rowOf('t')}, ${rowOf('s')})`;
+}
+
+/** Unlike an upsert, these need no unique index. Unlike MERGE, they can share a statement with other tables. */
+function stepsOf(part: Part, n: number, isSame = isSameRow(part)): Record<'put' | 'gone', string[]> {
+  const table = tableOf(part.kind);
+  const inserted = part.columns.flatMap((column) => (column.isGenerated ? [] : quoted(column))).join(', ');
+  const set = updatedOf(part).map((name) => `${name} = s.${name}`);
+  // The rows of new messages rarely exist, and those of others nearly always do. The second step only looks for rows if the first has left some.
+  const areNew = part.put.length > 0 && part.put.every(({ message }) => message.state === 'new' && !message.replaces);
+  const ifLeftBy = (step: string) => `and (select count(*) from ${step}${n}) < (select count(*) from put${n})`;
+  const update = `update ${table} t set ${set.join(', ')} from put${n} s
+                   where ${isSame} and ${differs(part)} ${areNew ? ifLeftBy('inserted') : ''} returning 1`;
+  const { key, naturalKey = [] } = part;
+  const isNew = (row: string) => `not exists (select from ${table} x where ${agreeIn(key, 'x', row)})`;
+  const isGone = `exists (select from gone${n} g where ${agreeIn(key, 'g', 't')})`;
+  const hasMoved = (row: string) => `${agreeIn(naturalKey, 't', row)} and ${isNew(row)} and ${isGone}`;
+  const unlessMoved = (from: string, row: string) =>
+    naturalKey.length === 0 ? '' : `and not exists (select from ${from} where ${hasMoved(row)})`;
+  const setKey = key.map((column) => `${quoted(column)} = s.${quoted(column)}`);
+  const move = `update ${table} t set ${[...new Set([...setKey, ...set])].join(', ')} from put${n} s where ${hasMoved('s')} returning 1`;
+  const writes = [
+    `inserted${n} as (insert into ${table} (${inserted}) overriding system value select ${inserted} from put${n} s
+                       where not exists (select from ${table} t where ${isSame}) ${unlessMoved(`${table} t`, 's')}
+                             ${areNew || !hasUniqueKey(part) ? '' : ifLeftBy('updated')} returning 1)`,
+    `updated${n} as (${set.length > 0 ? update : 'select where false'})`,
+  ];
+  return {
+    gone: [
+      `deleted${n} as (delete from ${table} t using gone${n} s where ${key.length > 0 ? isDeletedRow(part) : isSame} ${unlessMoved(`put${n} p`, 'p')} returning 1)`,
+    ],
+    put: [
+      `moved${n} as (${naturalKey.length > 0 ? move : 'select where false'})`,
+      ...(areNew ? writes : writes.reverse()),
+    ],
+  };
+}
+
+/**
+ * A `Result`. Each step runs when its rows are first counted, so a deletion frees its unique values for the updates, and an update frees them
+ * for the inserts. Its other subqueries see the table as it was before the statement.
+ */
+function resultOf(part: Part, n: number): string {
+  const count = (relation: string) => `(select count(*) from ${relation})`;
+  const matches = `put${n} s join ${tableOf(part.kind)} t on ${isSameRow(part)}`;
+  const written = ['moved', 'updated', 'inserted'].map((step) => count(`${step}${n}`)).join(' + ');
+  const ofPut = [
+    `'stored', ${written} + case when ${written} < ${count(`put${n}`)} then ${count(`${matches} and not ${differs(part)}`)} else 0 end`,
+    `'rounded', (select min(${ROUNDED}) from put${n})`,
+  ];
+  const fields = [
+    ...(part.gone.length > 0 ? [`'deleted', ${count(`deleted${n}`)}`] : []),
+    ...(part.put.length > 0 ? ofPut : []),
+  ];
+  return `json_build_object(${fields.join(', ')})`;
+}
+
+/** Corrects the rows that have another value in an identity column. */
+async function renumber(client: pg.ClientBase, part: Part, column: Column): Promise<void> {
+  const { text, values } = withChanges([part]);
+  const different = await rowsOf<{ n: number }>(
+    client,
+    `${text} select s.${POSITION}::int as n from put0 s join ${tableOf(part.kind)} t on ${isSameRow(part)} where not ${agreeIn([column], 't', 's')}`,
+    values,
+  );
+  for (const { n } of different)
+    await setIdentity(client, { ...part, put: part.put.slice(n - 1, n), gone: [] }, column);
+}
+
+/** A column that is `generated always` can only be set to the next value of its sequence, so the sequence is moved there and back. */
+async function setIdentity(client: pg.ClientBase, part: Part, column: Column): Promise<void> {
+  const { sequence } = column;
+  const mayMove = `select pg_advisory_xact_lock(hashtextextended($1, 0))
+                    where has_sequence_privilege($1, 'select') and has_sequence_privilege($1, 'update')`;
+  const problem = `identity column ${column.name} of table ${part.kind.table} has another value in the source`;
+  if (!(await hasRow(client, mayMove, [sequence])))
+    throw new RowLeftOutError(`${problem}: grant select and update on sequence ${String(sequence)} to the consumer`);
+  const { text, values } = withChanges([part]);
+  const name = quoted(column);
+  const [before] = await rowsOf<{ last_value: string; is_called: boolean }>(
+    client,
+    `${text} select q.last_value, q.is_called, setval($3, s.${name}, false) from ${String(sequence)} q, put0 s`,
+    [...values, sequence],
+  );
+  const [after] = await rowsOf<{ is_equal: boolean }>(
+    client,
+    `${text} update ${tableOf(part.kind)} t set ${name} = default from put0 s where ${isSameRow(part)}
+     returning t.${name} = s.${name} as is_equal`,
+    values,
+  );
+  await client.query('select setval($1, $2, $3)', [sequence, before?.last_value, before?.is_called]);
+  if (!after?.is_equal) throw new RowLeftOutError(`${problem}: make it "generated by default" in the destination`);
+}
+
+/** PostgreSQL checks a unique index after each row, so rows that exchange their values first get temporary ones. */
+async function park(client: pg.ClientBase, part: Part, parked: Readonly<Group['parked']>): Promise<void> {
+  const own = new Set(part.put);
+  for (const column of part.columns) {
+    const here = parked.filter((one) => one.column === column.name && own.has(one.attempt));
+    const attempts = new Set(here.map(({ attempt }) => attempt));
+    const positions = part.put.flatMap((attempt, n) => (attempts.has(attempt) ? n + 1 : []));
+    const value = here.every(({ mayBeNull }) => mayBeNull) ? 'null' : temporaryValue(part, column);
+    if (positions.length === 0 || value === undefined) continue;
+    const { text, values } = withChanges([part]);
+    await client.query(
+      `${text} update ${tableOf(part.kind)} t set ${quoted(column)} = (${value})::${column.type}
+         from (select *, row_number() over ()::int as "ingestion.rank" from put0 where ${POSITION} = any ($3::bigint[])) s
+        where ${isSameRow(part)}`,
+      [...values, positions],
+    );
+  }
+}
+
+/** SQL for a value that no row has or wants. Undefined if we know none for the type. */
+function temporaryValue({ kind }: Part, column: Column): string | undefined {
+  const { baseType } = column;
+  const name = quoted(column);
+  const highest = `greatest((select max(${name}) from ${tableOf(kind)}), (select max(${name}) from put0))`;
+  if (/^(smallint|integer|bigint|numeric|real|double precision|date)$/.test(baseType))
+    return `${highest} + s."ingestion.rank"`;
+  if (/^timestamp with(out)? time zone$/.test(baseType)) return `${highest} + s."ingestion.rank" * interval '1 s'`;
+  if (baseType === 'uuid') return 'gen_random_uuid()';
+  // The old text stays at the end, because a check constraint may require its format.
+  if (/^(text|character|character varying|(.*\.)?citext)$/.test(baseType))
+    return `left(md5(random()::text), 8) || t.${name}`;
+  return undefined;
+}

@@ -1,0 +1,138 @@
+import { Gauge, type Registry } from 'prom-client';
+import { type Backlog, NO_BACKLOG, readBacklog } from '../capture/changes.ts';
+import { OUTBOX, readOutboxBacklog } from '../capture/outbox.ts';
+import { findWork } from '../capture/watching.ts';
+import type { Pool } from '../../db/pool.ts';
+import { inTime, pause, shareReading } from '../../runtime/abort.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import { createMeters } from '../../runtime/meters.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
+import type { OpenedTables } from './tables.ts';
+import { attachedOf, concernsTable, lasting } from './problems.ts';
+
+/** Milliseconds between two readings of the backlog, which is also the precision of the lag. */
+const INTERVAL = 5_000;
+/** Counting a large backlog takes a while, so a reading is used for so many times as long as it has taken. */
+const RESTS = 20;
+/** Milliseconds for which a scrape waits for a new reading before it uses the previous one. */
+const SCRAPE_TIMEOUT = 1_000;
+
+/** Adds the metrics of each table and the outbox, and keeps them current. Resolves when `stop` is aborted, and never rejects. */
+export async function watchBacklog({
+  pool,
+  registry,
+  lags,
+  openTables,
+  isContinuous,
+  logger,
+  stop,
+}: {
+  pool: Pool;
+  registry: Registry;
+  /** Receives the lag of each table in seconds, unless the source only publishes on request. */
+  lags?: Map<string, number>;
+  openTables: () => Promise<OpenedTables>;
+  isContinuous: boolean;
+  logger: Logger;
+  stop: AbortSignal;
+}): Promise<void> {
+  let tables = new Map<string, { isStopped: boolean; size: number | undefined; ages: Ages }>();
+
+  const readAll = async (): Promise<void> => {
+    const opened = await openTables();
+    const stopped = new Set(lasting(opened.stopped).map(({ table }) => table));
+    const attached = attachedOf(opened);
+    const work = await findWork(
+      pool,
+      attached.map(({ shape }) => shape),
+      false,
+    ).catch(unlessOfTable);
+    const isIdle = (name: string) => work && !work.changes.has(name) && !work.snapshots.has(name);
+    const readers = new Map(
+      attached.map((table) => [
+        table.shape.name,
+        async () => (isIdle(table.shape.name) ? NO_BACKLOG : readBacklog(pool, table)),
+      ]),
+    );
+    if (opened.isOutboxOpen || opened.stopped.some(({ table }) => table === OUTBOX))
+      readers.set(OUTBOX, () => readOutboxBacklog(pool));
+    const next: typeof tables = new Map();
+    for (const name of new Set([...readers.keys(), ...stopped])) {
+      const { size, ages = createAges() } = tables.get(name) ?? {};
+      const backlog = await readers.get(name)?.().catch(unlessOfTable);
+      if (backlog) ages.note(backlog, performance.now());
+      next.set(name, { isStopped: stopped.has(name), size: backlog?.size ?? size, ages });
+    }
+    tables = next;
+    lags?.clear();
+    if (isContinuous)
+      for (const [name, { ages }] of next) lags?.set(name, Math.floor(ages.oldest(performance.now()) / 1_000));
+  };
+  const read = shareReading(
+    () => readAll().catch((err: unknown) => logger.debug({ err }, 'the backlog could not be read')),
+    (took) => Math.min(60_000, took * RESTS),
+  );
+
+  type Table = NonNullable<ReturnType<typeof tables.get>>;
+  const gauge = (name: string, help: string, valueOf: (table: Table) => number | undefined) =>
+    new Gauge({
+      ...{ name, help, labelNames: ['table'], registers: [registry] },
+      async collect() {
+        await inTime(read(), responseTimeout(SCRAPE_TIMEOUT));
+        this.reset();
+        for (const [table, state] of tables) {
+          const value = valueOf(state);
+          if (value !== undefined) this.set({ table }, value);
+        }
+      },
+    });
+  gauge('source_table_stopped', '1 if the table cannot be published.', ({ isStopped }) => Number(isStopped));
+  gauge(
+    'source_backlog_changes',
+    'Changes that wait to be published, and rows that a snapshot has yet to publish.',
+    ({ size }) => size,
+  );
+  gauge(
+    'source_lag_seconds',
+    'How long this process has seen the oldest unpublished change waiting.',
+    ({ size, ages }) => (size === undefined ? undefined : ages.oldest(performance.now()) / 1_000),
+  );
+  createMeters(registry)
+    .gauge('source_publishes_continuously', '0 if the source only publishes on request, so that a backlog is normal.')
+    .set(Number(isContinuous));
+
+  while (!stop.aborted) {
+    await read();
+    await pause(INTERVAL, stop);
+  }
+}
+
+function unlessOfTable(error: unknown): undefined {
+  if (!concernsTable(error)) throw error;
+  return undefined;
+}
+
+/** Beyond this number of sightings, every second one is forgotten. */
+const MOST_SIGHTINGS = 1_000;
+
+/**
+ * Estimates how long entries have been waiting. They have no time, for which writers would have to pay, but their numbers ascend. So an entry
+ * is at least as old as the first sighting of a number that is not lower than its own.
+ */
+export function createAges() {
+  let sightings: { newest: number; at: number }[] = [];
+  return {
+    note({ oldest, newest }: Pick<Backlog, 'oldest' | 'newest'>, at: number): void {
+      if (oldest === null || newest === null) {
+        sightings = [];
+        return;
+      }
+      sightings = sightings.filter((one) => one.newest >= oldest);
+      if (newest > (sightings.at(-1)?.newest ?? -Infinity)) sightings.push({ newest, at });
+      if (sightings.length > MOST_SIGHTINGS) sightings = sightings.filter((_, n) => n % 2 === 0);
+    },
+    /** The age of the oldest entry, or 0 if there is none. */
+    oldest: (now: number): number => now - (sightings[0]?.at ?? now),
+  };
+}
+type Ages = ReturnType<typeof createAges>;

@@ -1,0 +1,205 @@
+// Decides whether a table may be published, given where its data may come from.
+import distance from 'leven';
+import type { ColumnOrigin, Inventory, KnownColumn, KnownTable, TableOrigin } from '../../capture/inventory.ts';
+import { baseNameOf } from '../../../messages/secret-names.ts';
+import type { ConfiguredTables } from '../../../messages/source-table.ts';
+import { identityOf, plainNameOf } from '../../../messages/table-names.ts';
+import { TableTrouble } from '../problems.ts';
+import { hasOwnName } from './lineage.ts';
+import { restricts, type Rules, type View, viewsOf } from './rules.ts';
+
+/** What one kind may get of a table that is published. */
+export interface Clearance {
+  /** The columns that wait for a decision, and why. */
+  waiting: { name: string; reason: string }[];
+  /** The columns that must not have the values of hidden ones. */
+  watched: { column: KnownColumn; hidden: KnownColumn[] }[];
+  /** The columns whose first values have to be sampled before they are published. */
+  awaited: KnownColumn[];
+}
+
+const toAllow = (what: string) => `add '${what}' to the option allow of the source. Then restart the source`;
+
+const OF_TABLES: Record<TableOrigin['how'], (from: string, to: string) => string> = {
+  renamed: (from, to) => `${from} has been renamed to ${to}`,
+  detached: (from, to) => `${to} was a partition of ${from}`,
+  attached: (from, to) => `Rows of ${from} have become a partition of ${to}`,
+  similar: (from, to) => `${to} looks like a copy of ${from}`,
+  copied: (from, to) => `${to} has values of ${from}`,
+};
+
+export const waitsAsSecret = ({ name, isSecret = false }: KnownTable, rules: Rules): boolean =>
+  isSecret && rules.holdsSecrets && !rules.of(name).isExact && !rules.allows(name);
+
+/** Returns why a table as a whole waits for a decision, if it does. */
+export function doubtOfTable(table: KnownTable, rules: Rules): string | undefined {
+  const { name, origins = [] } = table;
+  const { isExact } = rules.of(name);
+  // One decision covers all tables that a pattern leaves out, such as those that become partitions each month.
+  const textOf = (origin: TableOrigin) => {
+    const { isLeftOut, pattern = origin.name } = rules.of(origin.name);
+    return `${name} from ${isLeftOut ? pattern : origin.name}`;
+  };
+  const open = origins.filter((one) => !rules.allows(textOf(one)));
+  const [origin] = open;
+  if (origin) {
+    const what = [...new Set(open.map(textOf))].join("', '");
+    const entry =
+      origin.how === 'renamed' && rules.of(origin.name).isExact ? 'Rename its entry in the config, or give' : 'Give';
+    const remedy =
+      isExact || origin.how === 'attached'
+        ? `Hide the same in the entry of ${name}`
+        : `${entry} it an entry of its own`;
+    return `${OF_TABLES[origin.how](origin.name, name)}, so what the config has hidden of ${origin.name} could be published. ${remedy}. Or, to publish it, ${toAllow(what)}`;
+  }
+  if (!waitsAsSecret(table, rules)) return undefined;
+  return `${name} is new, and its name suggests secrets. Leave it out with '${name}': [] in the config. Or, to publish it, ${toAllow(name)}`;
+}
+
+const OF_COLUMNS: Record<Exclude<ColumnOrigin['how'], 'key' | 'filter'>, string> = {
+  renamed: 'has been renamed to',
+  computed: 'is used to compute',
+  similar: 'may be copied to the new column',
+  replaced: 'may have been moved to',
+  copied: 'has been copied to',
+};
+
+/** Returns the clearance of each kind by its name, or the trouble with a column that stops the table. */
+export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<string, Clearance> | TableTrouble {
+  const clearances = new Map<string, Clearance>();
+  const doubts = new Set<string>();
+  for (const view of viewsOf(rules, table)) {
+    const clearance: Clearance = { waiting: [], watched: [], awaited: [] };
+    const comparable = table.columns.filter(
+      (one) =>
+        (view.hides(one.name) || waits({ table, column: one, view, rules })) &&
+        !one.isKey &&
+        !'BE'.includes(one.category ?? 'S'),
+    );
+    for (const column of table.columns) {
+      const doubtOf = (origin: ColumnOrigin) => doubtOfColumn({ table, column, view, rules }, origin);
+      for (const doubt of column.origins?.flatMap((origin) => doubtOf(origin) ?? []) ?? []) doubts.add(doubt);
+      const reason = whyWaiting({ table, column, view, rules });
+      if (reason === undefined && !view.hides(column.name)) {
+        if (column.sample) clearance.awaited.push(column);
+        for (const from of column.copiedFrom ?? []) {
+          const what = `${table.name}.${column.name} from ${from}`;
+          if (!view.target.columns && !rules.allows(what))
+            doubts.add(
+              `Column ${column.name} of ${table.name} has values that ${from} does not publish. Hide ${column.name}, too. Or, to publish it, ${toAllow(what)}`,
+            );
+        }
+      }
+      // Every message has the key. And without an inventory, the next start would take the column for one that has been published.
+      if (reason !== undefined && (column.isKey || !canKeep)) doubts.add(reason);
+      else if (reason !== undefined) clearance.waiting.push({ name: column.name, reason });
+      else if (column.isWatched) {
+        const hidden = comparable.filter((one) => one !== column && doubtOf({ name: one.name, how: 'copied' }));
+        if (hidden.length > 0) clearance.watched.push({ column, hidden });
+      }
+    }
+    clearances.set(view.target.kind.name, clearance);
+  }
+  if (doubts.size === 0) return clearances;
+  for (const { pattern, columns, except = [] } of rules.of(table.name).targets)
+    for (const name of pattern === undefined && !columns ? except : [])
+      if (!table.columns.some((one) => one.name === name))
+        doubts.add(`In either case, remove ${name} from except, because the table has no such column`);
+  return new TableTrouble('column', [...doubts].join('. '));
+}
+
+interface Place {
+  table: KnownTable;
+  column: KnownColumn;
+  view: View;
+  rules: Rules;
+}
+
+function doubtOfColumn({ table, column, view, rules }: Place, { name: from, how }: ColumnOrigin): string | undefined {
+  const { name } = column;
+  const { columns: listed, map } = view.target;
+  const unlessAllowed = (suffix: string, text: string) => {
+    const what = `${table.name}.${name} ${suffix}`;
+    return rules.allows(what) ? undefined : `Column ${from} of ${table.name}${text} ${toAllow(what)}`;
+  };
+  if (how === 'filter')
+    return view.filtersBy(name)
+      ? unlessAllowed(
+          'in where',
+          ' has been replaced, so where may no longer hide the same rows. Correct where. Or, if it still does,',
+        )
+      : undefined;
+  if (how === 'key')
+    // Opening the table refuses `except` for a column of the key.
+    return column.isKey && view.hides(name) && !view.target.except?.includes(name)
+      ? unlessAllowed(
+          'as key',
+          ', which the config hides, has become part of the key, which every message contains. Leave the table out. Or, to publish it,',
+        )
+      : undefined;
+
+  if (view.omits(name) && !column.isKey) return undefined;
+  // An option that names the column is a decision, unless it was written for an earlier column of that name.
+  if (
+    (listed || view.masks(name)) &&
+    (hasOwnName(column) || (baseNameOf(from) === baseNameOf(name) && !view.conceals(from)))
+  )
+    return undefined;
+  if (listed && how === 'replaced' && !view.conceals(from)) return undefined;
+  const other = table.columns.find((one) => one.name === from);
+  const hides = [
+    view.hides(from) && 'the config hides',
+    how === 'copied' && (!other || waits({ table, column: other, view, rules })) && 'has been withheld',
+    how === 'renamed' && map && (other !== undefined || view.mayMap(from)) && 'map may hide',
+  ].find(Boolean);
+  if (!hides) return undefined;
+  return unlessAllowed(
+    `from ${from}`,
+    `, which ${hides}, ${OF_COLUMNS[how]} ${name}. Hide ${name}, too. Or, to publish it,`,
+  );
+}
+
+export const waits = (place: Place): boolean => whyWaiting(place) !== undefined;
+
+function whyWaiting({
+  table,
+  column: { name, isSecret, secretOf = name, hiddenIn, isKey },
+  view,
+  rules,
+}: Place): string | undefined {
+  const what = `${table.name}.${name}`;
+  if (hiddenIn === undefined && !(isSecret && rules.holdsSecrets)) return undefined;
+  if (view.target.columns || view.hides(name) || rules.allows(what)) return undefined;
+  // An operator who has allowed its values has decided about its name, too.
+  if (
+    table.columns.some(
+      (one) => one.name === name && one.origins?.some((from) => rules.allows(`${what} from ${from.name}`)),
+    )
+  )
+    return undefined;
+  const whose = secretOf === name ? 'its' : `it may have the values of ${secretOf}, whose`;
+  const why =
+    hiddenIn === undefined ? `${whose} name suggests a secret` : `the config hides such a column of ${hiddenIn}`;
+  const remedy = isKey ? `It is part of the key, so leave the table out with '${table.name}': []` : 'Name it in except';
+  return `Column ${name} of ${table.name} is new, and ${why}. ${remedy}. Or, to publish it, ${toAllow(what)}`;
+}
+
+/** The entries that hide something, although no table has ever had their names. They may be misspelled. */
+export function findUnknownEntries(
+  { tables, leftOut = [] }: ConfiguredTables,
+  { named = [] }: Inventory,
+  rules: Rules,
+): string[] {
+  const known = new Set(named.map(identityOf));
+  const hiding = [...tables.filter(restricts).map(({ table }) => table), ...leftOut];
+  return hiding.filter((name) => !known.has(rules.resolve(name)) && !known.has(identityOf(name)));
+}
+
+/** Whether an unknown entry may have been written for this table. */
+export function mayBeMeant(entry: string, table: KnownTable, rules: Rules): boolean {
+  const [one, other] = [baseNameOf(plainNameOf(entry)), baseNameOf(plainNameOf(table.name))];
+  // A table that the user has attached by hand, or that came later, is only the one to leave out if the names are alike.
+  return (
+    !rules.of(entry).isLeftOut || (!table.isLater && !table.stem) || distance(one, other) <= 2 || other.includes(one)
+  );
+}

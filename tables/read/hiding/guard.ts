@@ -1,0 +1,173 @@
+// The config hides data by name, and migrations change names. This keeps hidden data from being published under another one.
+import { isDeepStrictEqual } from 'node:util';
+import type { Database } from '../../capture/attachments.ts';
+import { SAMPLE, SHORTEST } from '../../capture/copied-values.ts';
+import {
+  type Inventory,
+  isAsCataloged,
+  keepInventory,
+  type KnownTable,
+  readCatalog,
+  readInventories,
+  readPublishedNames,
+  readReleasedInventory,
+} from '../../capture/inventory.ts';
+import { comparedKey, type Page, TableChangedError } from '../../capture/pages.ts';
+import type { TableShape } from '../../capture/table.ts';
+import type { ConfiguredTables } from '../../../messages/source-table.ts';
+import { type Addition, REPORTED_FOR } from '../table-state.ts';
+import { concernsTable, TableTrouble } from '../problems.ts';
+import { clear, type Clearance, doubtOfTable, findUnknownEntries, mayBeMeant } from './doubts.ts';
+import { trace } from './lineage.ts';
+import { createRules } from './rules.ts';
+import { compareSamples, type FirstValues, markEmptyColumns } from './samples.ts';
+
+/** The permission to publish a table as the guard has seen it. */
+export interface Permit {
+  /** An SQL condition. Once it is false, the permit is void. */
+  isCurrent: string;
+  /** By the name of the kind. */
+  clearances: ReadonlyMap<string, Clearance>;
+}
+
+export interface Guard {
+  /** Throws if a table must not even be attached. */
+  admit: (table: string) => void;
+  /** Throws if a table must not be published. */
+  permitOf: (table: string) => Permit;
+  /** Notes that a row has shown a hidden value in another column, which stops the table when it is opened again. */
+  noteCopy: (table: string, columns: { to: number; from: number }) => void;
+  /** Throws if a page has the first values of a new column. They are sampled when the table is opened again. */
+  checkPage: (shape: TableShape, page: Page) => void;
+  added: Addition[];
+}
+
+interface Guarding extends ConfiguredTables {
+  system: string;
+  claims?: boolean;
+}
+
+/** What a running source knows beyond its database. */
+interface Memory {
+  /** Only while the database cannot keep it. */
+  inventory?: Inventory | undefined;
+  copies: { id: number; to: number; from: string }[];
+  firstValues: FirstValues[];
+}
+const memories = new WeakMap<Database, Memory>();
+
+export const hasChanged = (table: string): TableTrouble =>
+  new TableTrouble('locked', `A migration is changing ${table}. Wait until it has ended`);
+
+/** If the inventory cannot be read, no table is known to be safe, and each of them gets the error. */
+export const guardHidden = (client: Database, config: Guarding): Promise<Guard> =>
+  survey(client, config).catch((error: unknown) => {
+    if (!concernsTable(error)) throw error;
+    const refuse = () => {
+      throw error;
+    };
+    return { admit: refuse, permitOf: refuse, noteCopy: refuse, checkPage: refuse, added: [] };
+  });
+
+/** Brings the inventory up to date, and judges each table by it. Only a source that `claims` its tables stores the inventory. */
+async function survey(client: Database, config: Guarding): Promise<Guard> {
+  const { system, claims } = config;
+  const memory = memories.get(client) ?? { copies: [], firstValues: [] };
+  if (claims) memories.set(client, memory);
+  const { canKeep, own, attached } = await readInventories(client, system);
+  const catalog = await readCatalog(client, own ?? memory.inventory);
+  const previous = own ?? memory.inventory ?? (await readReleasedInventory(client, system, catalog));
+  const rules = createRules(config, catalog);
+  const before = previous ??
+    attached ?? { ...catalog, tables: catalog.tables.map(({ id, name }) => ({ id, name, columns: [] })) };
+  await markEmptyColumns(client, catalog, before, rules);
+  const traced = trace(catalog, { rules, before, attached, now: previous && new Date().toISOString() });
+  const copies = [...memory.copies];
+  for (const { id, to, from } of copies) {
+    const column = traced.tables.find((one) => one.id === id)?.columns.find(({ number }) => number === to);
+    if (column) (column.origins ??= []).push({ name: from, how: 'copied' });
+  }
+  const firstValues = [...memory.firstValues];
+  const failures = await compareSamples(client, traced, rules, firstValues);
+  // This drops what is undefined, as storing does.
+  const inventory = JSON.parse(JSON.stringify(traced)) as Inventory;
+  if (claims) {
+    if (canKeep && !isDeepStrictEqual(own, inventory) && !(await keepInventory(client, system, own, inventory)))
+      return survey(client, config);
+    memory.inventory = canKeep ? undefined : inventory;
+    memory.copies = memory.copies.filter((one) => !copies.includes(one));
+    memory.firstValues = memory.firstValues.filter((one) => !firstValues.includes(one));
+  }
+
+  const unknown = findUnknownEntries(config, inventory, rules);
+  const published = unknown.length > 0 ? await readPublishedNames(client, system) : undefined;
+  const tables = new Map(
+    inventory.tables.map((table) => [table.name, { table, cleared: clear(table, rules, canKeep) }]),
+  );
+
+  function admit(name: string) {
+    const found = tables.get(name);
+    if (!found) throw hasChanged(name);
+    const { table } = found;
+    if (failures.has(name)) throw failures.get(name);
+    const doubt = doubtOfTable(table, rules);
+    if (doubt !== undefined) throw new TableTrouble('unusable', doubt);
+    if (rules.of(name).isExact || (table.stem && published?.has(name))) return found;
+    // Without a stored inventory, the table of an entry may have been renamed while no source was running.
+    const entry = unknown.find((one) => !canKeep || mayBeMeant(one, table, rules));
+    if (entry === undefined) return found;
+    throw new TableTrouble(
+      'unusable',
+      `The config hides data of ${entry}, but there is no such table, so ${name} may have that data. Correct or remove the entry of ${entry}`,
+    );
+  }
+
+  return {
+    admit,
+    permitOf(name) {
+      const { table, cleared } = admit(name);
+      if (cleared instanceof TableTrouble) throw cleared;
+      return { isCurrent: isAsCataloged(table, inventory), clearances: cleared };
+    },
+    noteCopy(name, { to, from }) {
+      const { id = 0, columns = [] } = tables.get(name)?.table ?? {};
+      for (const one of columns) if (one.number === from) memory.copies.push({ id, to, from: one.name });
+    },
+    checkPage(shape, { byTarget }) {
+      const { table, cleared } = admit(shape.name);
+      const awaited = new Set(cleared instanceof Map ? [...cleared.values()].flatMap((one) => one.awaited) : []);
+      if (awaited.size === 0) return;
+      const rows = byTarget.flat().map(({ key, text }) => ({ key, filled: filledIn(text) }));
+      const found = [...awaited].flatMap(({ name, number }) => {
+        const first = rows.filter(({ filled }) => filled.includes(name)).slice(0, SAMPLE.sought);
+        const where = first.flatMap(({ key }) => comparedKey(shape, '=', key)).join(' or ');
+        return where ? { id: table.id, number, where } : [];
+      });
+      memory.firstValues.push(...found);
+      if (found.length > 0)
+        throw new TableChangedError(`New columns of ${shape.name} are being checked for hidden values. Wait a moment`);
+    },
+    added: [...tables.values()].flatMap(({ table, cleared }) =>
+      additionsOf(table, cleared instanceof Map ? [...cleared.values()] : []),
+    ),
+  };
+}
+
+/** The columns of a row whose values are long enough to be compared. */
+const filledIn = (text: unknown): string[] =>
+  Object.entries(typeof text === 'string' ? (JSON.parse(text) as object) : {}).flatMap(([name, value]) =>
+    (typeof value === 'string' ? value : JSON.stringify(value)).length >= SHORTEST.contained ? name : [],
+  );
+
+function additionsOf({ name: table, addedAt, columns }: KnownTable, clearances: readonly Clearance[]): Addition[] {
+  const isRecent = (time: string | undefined): time is string =>
+    time !== undefined && Date.now() - Date.parse(time) < REPORTED_FOR;
+  const waiting = clearances.flatMap((one) => one.waiting);
+  return [
+    ...(isRecent(addedAt) ? [{ table, column: null, since: addedAt, waits: null }] : []),
+    ...columns.flatMap(({ name: column, addedAt: since }) => {
+      const waits = waiting.find(({ name }) => name === column)?.reason ?? null;
+      return waits !== null || isRecent(since) ? { table, column, since: since ?? null, waits } : [];
+    }),
+  ];
+}

@@ -1,0 +1,316 @@
+// Compares the catalog with the previous inventory, and notes where the data of each table and column may come from.
+import type {
+  Catalog,
+  CatalogTable,
+  ColumnOrigin,
+  Inventory,
+  KnownColumn,
+  KnownTable,
+  TableOrigin,
+} from '../../capture/inventory.ts';
+import { baseNameOf, looksSecret } from '../../../messages/secret-names.ts';
+import { plainNameOf } from '../../../messages/table-names.ts';
+import { hidesData, isCovered, type Rules, viewsOf } from './rules.ts';
+
+export interface Tracing {
+  rules: Rules;
+  before: Inventory;
+  /** It may know the earlier columns of a table that was attached while no source was running. */
+  attached: Inventory | undefined;
+  /** The time of what is new. Undefined at the first start, which reports nothing. */
+  now: string | undefined;
+}
+
+/** A table, and its entry in the previous inventory. */
+interface Traced {
+  found: CatalogTable;
+  old: KnownTable | undefined;
+  /** False if `old` only has the same name or triggers, because the table was restored or created again. */
+  isSame: boolean;
+  table: KnownTable;
+}
+
+export function trace(catalog: Catalog, tracing: Tracing): Inventory {
+  const { rules, before, attached, now } = tracing;
+  const isRestored = before.epoch !== null && before.epoch !== catalog.epoch;
+  const byId = new Map(before.tables.map((one) => [one.id, one]));
+  const usedNames = new Set([...(before.named ?? []), ...before.tables.map(({ name }) => name)]);
+
+  const all = catalog.tables.map((found): Traced => {
+    const { id, name, stem = null, ancestors } = found;
+    const same = isRestored ? undefined : byId.get(id);
+    const old =
+      same ??
+      before.tables.find((one) => isRestored && stem !== null && one.stem === stem) ??
+      before.tables.find((one) => one.name === name);
+    const earlier =
+      !old && attached?.epoch === catalog.epoch ? attached.tables.find((one) => one.id === id) : undefined;
+    // The inventory has no columns for a partition. Once it is detached, it is compared with its former parent, whose numbers may differ.
+    const parent = found.isPartition
+      ? undefined
+      : old?.ancestors?.map((one) => byId.get(one)).find((one) => one?.columns.length);
+    const wasPartition = parent !== undefined && old?.columns.length === 0;
+    const table: KnownTable = {
+      ...old,
+      id,
+      name,
+      stem,
+      ancestors,
+      ...traceColumns(
+        found,
+        wasPartition ? parent : (old ?? earlier),
+        !wasPartition && Boolean(same ?? earlier),
+        tracing,
+      ),
+    };
+    if (old?.name !== name || (old.ancestors?.length && ancestors.length === 0)) {
+      table.addedAt = found.isPartition ? undefined : now;
+      table.isSuccessor = old?.name !== name && usedNames.has(name);
+      for (const column of table.columns) column.addedAt = undefined;
+    }
+    if (!old) {
+      table.isLater = true;
+      table.isSecret = rules.holdsSecrets && !found.isPartition && looksSecret(plainNameOf(name));
+      for (const column of table.columns) column.isSecret = isSecret(column, rules);
+    }
+    if (table.isLater && (!old || (!same && !stem)))
+      for (const column of table.columns) if (holdsAnything(column)) column.sample = 'due';
+    for (const { number, inputs } of found.columns)
+      for (const column of inputs.length > 0 ? table.columns.filter((one) => one.number === number) : [])
+        for (const input of table.columns) if (inputs.includes(input.name)) inheritSecret(column, input, name, rules);
+    return { found, old, isSame: same !== undefined, table };
+  });
+
+  const current = new Map(all.map(({ table }) => [table.id, table]));
+  const successors = new Map([...all, ...all.filter(({ isSame }) => isSame)].map(({ old, table }) => [old, table]));
+  const successorOf = (old: KnownTable) => successors.get(old);
+  const inherit = (
+    heir: KnownTable,
+    from: KnownTable,
+    how: TableOrigin['how'],
+    { columns } = successorOf(from) ?? from,
+  ) => {
+    const names = [...(from.hides || hidesData(rules, from) ? [from] : []), ...(from.origins ?? [])];
+    heir.origins = distinct([...(heir.origins ?? []), ...names.map(({ name }) => ({ name, how }))]);
+    for (const column of heir.columns) {
+      const model = columns.find(({ name }) => name === column.name);
+      column.origins = distinct([...(column.origins ?? []), ...(model?.origins ?? [])]);
+      column.isWatched ||= model?.isWatched;
+      // A new partition repeats the names of its parent, which are not new.
+      if (how === 'attached') continue;
+      column.isSecret ||= model?.isSecret;
+      column.secretOf ??= model?.secretOf;
+      column.hiddenIn ??= model?.hiddenIn;
+    }
+  };
+
+  // A hidden table may have been dropped since, or be new itself.
+  const models = [
+    ...before.tables,
+    ...all.flatMap(({ isSame, old, table }) => (isSame && old?.columns.length ? [] : table)),
+  ].filter((one) => one.columns.length > 0 && (one.origins?.length || hidesData(rules, one)));
+  const moves = all.map(({ found, old, isSame, table }) => {
+    if (old && old.name !== table.name && !found.isPartition) inherit(table, old, 'renamed', table);
+    const parents = old?.ancestors?.flatMap((id) => byId.get(id) ?? []) ?? [];
+    for (const parent of parents)
+      if (!found.ancestors.includes(successorOf(parent)?.id ?? 0)) inherit(table, parent, 'detached');
+    if (!isSame && !found.isPartition && isStranger(table, old, isRestored))
+      for (const model of models)
+        if (model.name !== table.name && resembles(table, model, rules)) inherit(table, model, 'similar');
+    const kept = parents.map((parent) => successorOf(parent)?.id);
+    return { old, table, joined: old?.ancestors ? found.ancestors.filter((id) => !kept.includes(id)) : [] };
+  });
+  for (const { old, table, joined } of moves)
+    for (const parent of joined.flatMap((id) => current.get(id) ?? []))
+      inherit(parent, { ...(old ?? table), origins: table.origins }, 'attached', table);
+
+  noteHiddenNames(all, models, rules);
+  const tables = all.map(({ table }) => pruned(table, rules));
+  const named = [...usedNames, ...tables.map(({ name }) => name)].filter((name) => rules.of(name).isExact);
+  return { epoch: catalog.epoch, tables, named: [...new Set(named)].sort() };
+}
+
+/** Whether a table with an unknown OID is more than the previous one of its name, restored or created again. */
+function isStranger({ stem, columns }: KnownTable, old: KnownTable | undefined, isRestored: boolean): boolean {
+  if (!old) return true;
+  if (old.stem && (isRestored || stem)) return old.stem !== stem;
+  return old.columns.length > 0 && columns.some(({ name }) => !old.columns.some((one) => one.name === name));
+}
+
+/** Keeps the first origin with each name. */
+const distinct = <Origin extends { name: string }>(all: readonly Origin[]): Origin[] =>
+  all.filter(({ name }, n) => all.findIndex((one) => one.name === name) === n);
+
+/** Texts, bytes, JSON, arrays and composite types can hold any value. */
+export const holdsAnything = ({ category = 'S' }: KnownColumn): boolean => 'SUAC'.includes(category);
+
+const canHold = (column: KnownColumn, other: KnownColumn): boolean =>
+  holdsAnything(column) || column.category === other.category;
+
+const isSecret = (column: KnownColumn, rules: Rules): boolean =>
+  // A number named `tokens` is a count.
+  rules.holdsSecrets &&
+  looksSecret(column.name) &&
+  (holdsAnything(column) || (column.category === 'N' && !column.name.endsWith('s')));
+
+function inheritSecret(heir: KnownColumn, from: KnownColumn, table: string, rules: Rules): void {
+  if (!from.isSecret || rules.allows(`${table}.${from.name}`)) return;
+  heir.isSecret = true;
+  heir.secretOf ??= from.secretOf ?? from.name;
+}
+
+export const hasOwnName = ({ name, ownNames = [name] }: KnownColumn): boolean => ownNames.includes(name);
+
+function traceColumns(
+  found: CatalogTable,
+  old: KnownTable | undefined,
+  hasSameNumbers: boolean,
+  { rules, now }: Tracing,
+): Pick<KnownTable, 'columns' | 'formerNames'> {
+  const before = old?.columns ?? [];
+  const usedNames = new Set([...(old?.formerNames ?? []), ...before.map(({ name }) => name)]);
+  const pairs = found.columns.map(({ inputs, isEmpty, ...column }) => ({
+    ...{ column, inputs, isEmpty },
+    was: before.find((one) => (hasSameNumbers ? one.number === column.number : one.name === column.name)),
+  }));
+  const dropped = before.filter((one) => !pairs.some(({ was }) => was === one));
+  const hadKey = before.some(({ isKey }) => isKey);
+
+  const columns = pairs.map(({ column: current, inputs, isEmpty, was }, place) => {
+    const column: KnownColumn = { ...was, ...current };
+    const { name } = column;
+    const origins = (was?.origins ?? []).filter((one) => one.name === name || !['key', 'filter'].includes(one.how));
+    const note = (how: ColumnOrigin['how'], others: readonly KnownColumn[]) => {
+      for (const other of others) {
+        origins.push(...[other, ...(other.origins ?? [])].map((one) => ({ name: one.name, how })));
+        inheritSecret(column, other, found.name, rules);
+      }
+    };
+    if (!was && before.length > 0) {
+      const namesake = before.find((one) => baseNameOf(one.name) === baseNameOf(name) && canHold(one, column));
+      column.addedAt = now;
+      column.isAdded = true;
+      if (holdsAnything(column)) column.sample = 'due';
+      column.isSecret = namesake ? namesake.isSecret : isSecret(column, rules);
+      column.hiddenIn = namesake?.hiddenIn;
+    }
+    if (!was && old?.columns.length !== 0) {
+      column.isWatched = true;
+      note(
+        'similar',
+        before.filter((one) => baseNameOf(one.name) === baseNameOf(name) && canHold(column, one)),
+      );
+    }
+    if (was && was.name !== name) {
+      column.isSecret = !looksSecret(was.name) && isSecret(column, rules);
+      note('renamed', [was]);
+    }
+    if (was?.category !== undefined && was.category !== column.category) column.isWatched = column.isAdded = true;
+    if (column.isWatched && column.isAdded && !isEmpty)
+      note(
+        'replaced',
+        dropped.filter((one) => canHold(column, one)),
+      );
+    note(
+      'computed',
+      pairs.flatMap((one) => (inputs.includes(one.column.name) ? [one.column, ...(one.was ? [one.was] : [])] : [])),
+    );
+    // A dump keeps the order of the columns, and new ones come last. So one that is ahead of its place may have been renamed.
+    const isAhead = pairs.slice(place + 1).some((one) => one.was && one.was.number < (was?.number ?? Infinity));
+    if (
+      !hasSameNumbers &&
+      (isAhead || (was && before.indexOf(was) < place && pairs.slice(0, place).every((one) => one.was)))
+    )
+      note(
+        'replaced',
+        before.slice(place, place + 1 + dropped.length).filter((one) => canHold(column, one)),
+      );
+
+    const ownNames = was ? (was.ownNames ?? [was.name]) : [];
+    if (was?.name !== name && before.length > 0) column.ownNames = usedNames.has(name) ? ownNames : [...ownNames, name];
+    column.origins = distinct(origins.filter((one) => one.name !== name || ['key', 'filter'].includes(one.how)));
+    if (was?.name !== name && !hasOwnName(column)) column.origins.push({ name, how: 'filter' });
+    if (hadKey && column.isKey && !before.some((one) => one.isKey && (one === was || one.name === name)))
+      column.origins.push({ name, how: 'key' });
+    // A table has no key between the two statements that replace it.
+    if (was?.isKey && !found.columns.some(({ isKey }) => isKey)) column.isKey = true;
+    return column;
+  });
+  return {
+    columns,
+    formerNames: columns.length === 0 ? [] : [...usedNames].filter((name) => !columns.some((one) => one.name === name)),
+  };
+}
+
+/** Fewer columns than this, apart from keys and times, are often part of another table by chance. */
+const DISTINCTIVE = 3;
+
+/** Whether a new table looks like a copy of one that hides something, or of some of its columns. */
+function resembles(table: KnownTable, model: KnownTable, rules: Rules): boolean {
+  const twinOf = (column: KnownColumn) =>
+    model.columns.find((one) => one.name === column.name && (!one.category || canHold(column, one)));
+  const common = table.columns.flatMap((column) => twinOf(column) ?? []);
+  const views = viewsOf(rules, model);
+  const hidesRows =
+    views.length === 0 || Boolean(model.origins?.length) || views.some(({ target }) => target.where !== undefined);
+  const isHidden = ({ name, origins }: KnownColumn) =>
+    hidesRows || origins?.length || views.some((view) => view.hides(name) || view.mayMap(name));
+  const isWhole = common.length === model.columns.length;
+  if (!common.some((one) => isHidden(one) && (!one.isKey || (isWhole && hidesRows)))) return false;
+  const [own, other] = [baseNameOf(plainNameOf(table.name)), baseNameOf(plainNameOf(model.name))];
+  return (
+    own === other ||
+    (common.length > 1 && table.columns.every((one) => one.isKey || twinOf(one))) ||
+    (isWhole &&
+      (common.filter((one) => !one.isKey && one.category !== 'D').length >= DISTINCTIVE || own.includes(other)))
+  );
+}
+
+/** A migration may move a hidden column to another table, where it usually keeps its name. */
+function noteHiddenNames(all: readonly Traced[], models: readonly KnownTable[], rules: Rules): void {
+  const hidden = models.flatMap((model) => {
+    const views = viewsOf(rules, model);
+    return model.columns.flatMap((column) =>
+      !column.isKey && views.some((view) => view.conceals(column.name)) ? { model, column } : [],
+    );
+  });
+  for (const { old, isSame, table } of all) {
+    if (old ? old.columns.length === 0 : rules.of(table.name).isExact) continue;
+    const isOther = ({ name }: KnownTable) => name !== table.name && !table.origins?.some((one) => one.name === name);
+    for (const own of table.columns) {
+      if (old?.columns.some(({ name, number }) => name === own.name || (isSame && number === own.number))) continue;
+      const found = hidden.find(
+        ({ model, column }) =>
+          isOther(model) && baseNameOf(column.name) === baseNameOf(own.name) && canHold(own, column),
+      );
+      if (found && !viewsOf(rules, table).every((view) => view.hides(own.name))) own.hiddenIn ??= found.model.name;
+    }
+  }
+}
+
+/** Forgets the origins that hide nothing, so that an option that is added later does not cast doubt on earlier migrations. */
+function pruned(table: KnownTable, rules: Rules): KnownTable {
+  const origins = table.origins?.filter((origin) => !isCovered(rules, table, origin)) ?? [];
+  const views = viewsOf(rules, table);
+  const hides = hidesData(rules, table);
+  // It is not known yet which options will apply to such a table.
+  const isOpen = origins.length > 0 || views.length === 0;
+  const matters = ({ name, how }: ColumnOrigin) =>
+    isOpen ||
+    how === 'copied' ||
+    views.some((view) =>
+      how === 'filter' ? view.filtersBy(name) : view.hides(name) || (how === 'renamed' && view.target.map),
+    );
+  const withholds = hides || origins.length > 0 || table.columns.some((one) => one.isSecret || one.hiddenIn);
+  const columns = table.columns.map((column) => {
+    const kept = column.origins?.filter(matters);
+    return {
+      ...column,
+      origins: kept?.length ? kept : undefined,
+      isSecret: column.isSecret || undefined,
+      isWatched: (column.isWatched && withholds) || undefined,
+      addedAt: views.length > 0 ? column.addedAt : undefined,
+    };
+  });
+  return { ...table, origins, columns, hides, addedAt: views.length > 0 ? table.addedAt : undefined };
+}

@@ -1,0 +1,144 @@
+// Says what the config hides of a table with a given name.
+import { columnsIn } from '../../capture/filter.ts';
+import type { Catalog, KnownTable, TableOrigin } from '../../capture/inventory.ts';
+import { fieldsOf } from '../../../messages/body.ts';
+import type { AttachedTable, ConfiguredTables } from '../../../messages/source-table.ts';
+import { identityOf, plainNameOf } from '../../../messages/table-names.ts';
+import { patternOf, targetOf } from '../../../messages/table-patterns.ts';
+
+export interface Rule {
+  /** Empty if the table is left out, or if the config does not cover it. */
+  targets: readonly AttachedTable[];
+  isLeftOut: boolean;
+  isExact: boolean;
+  pattern: string | undefined;
+}
+
+export function createRules(config: ConfiguredTables, { tables }: Catalog) {
+  /** The search path may find a name without a schema outside of `public`. */
+  const resolve = (name: string): string => {
+    const plain = name.replaceAll(/"[^"]*"/g, '').includes('.') ? undefined : plainNameOf(name);
+    const found =
+      plain === undefined ? undefined : tables.find((one) => one.isVisible && plainNameOf(one.name) === plain);
+    return identityOf(found?.name ?? name);
+  };
+  const named = config.tables.map((target) => ({ target, identity: resolve(target.table) }));
+  const leftOut = new Set(config.leftOut?.map(identityOf));
+  const rules = new Map<string, Rule>();
+
+  function find(name: string): Rule {
+    const identity = identityOf(name);
+    const own = named.flatMap((one) => (one.identity === identity ? one.target : []));
+    const isExact = own.length > 0 || leftOut.has(identity);
+    const { pattern, entries = [] } = (isExact ? undefined : patternOf(config, name)) ?? {};
+    const targets = [...own, ...entries.map((entry) => targetOf(name, entry))];
+    return { targets, isExact, pattern, isLeftOut: targets.length === 0 && (isExact || pattern !== undefined) };
+  }
+
+  const unquoted = (text: string) => text.replaceAll('"', '');
+  const allowed = new Set(config.allow?.map(unquoted));
+  return {
+    resolve,
+    holdsSecrets: config.newSecrets === 'wait',
+    allows: (what: string): boolean => allowed.has(unquoted(what)),
+    of(name: string): Rule {
+      const rule = rules.get(name) ?? find(name);
+      rules.set(name, rule);
+      return rule;
+    },
+  };
+}
+export type Rules = ReturnType<typeof createRules>;
+
+export const restricts = ({ where, map, columns, except = [] }: AttachedTable): boolean =>
+  (where ?? map ?? columns ?? except[0]) !== undefined;
+
+/** What one kind gets of the present and former columns of a table. */
+export function viewOf(
+  target: AttachedTable,
+  { columns, formerNames = [] }: Pick<KnownTable, 'columns' | 'formerNames'>,
+) {
+  const { except = [], where = '', map } = target;
+  const names = [
+    ...columns.flatMap(({ name, origins = [] }) => [name, ...origins.map((one) => one.name)]),
+    ...formerNames,
+  ];
+  const omits = (name: string) => except.includes(name) || target.columns?.includes(name) === false;
+  const masked = map
+    ? maskedBy(
+        map,
+        names.filter((name) => !omits(name)),
+      )
+    : [];
+  return {
+    target,
+    omits,
+    masks: (name: string) => masked.includes(name),
+    /** Unlike a list of `columns`, `except` and `map` single a column out. */
+    conceals: (name: string) => except.includes(name) || masked.includes(name),
+    hides: (name: string) => omits(name) || masked.includes(name),
+    mayMap: (name: string) =>
+      map !== undefined && (masked.length === 0 || new RegExp(`\\b${escaped(name)}\\b`).test(String(map))),
+    filtersBy: (name: string) => columnsIn(where, [name]).length > 0,
+  };
+}
+export type View = ReturnType<typeof viewOf>;
+
+export const viewsOf = (rules: Rules, table: KnownTable): View[] =>
+  rules.of(table.name).targets.map((target) => viewOf(target, table));
+
+const escaped = (text: string): string => text.replaceAll(/\W/g, '\\$&');
+
+/** Values that most masks accept and change. */
+const PROBES = ['1234567890123456', 'Ana.Example@example.org'];
+
+/** The columns that a function assigns in its text, or changes in a made-up row. It may change others in real rows. */
+function maskedBy(map: (row: Record<string, string>) => unknown, names: readonly string[]): string[] {
+  const changed = PROBES.flatMap((value) => {
+    try {
+      const result = map(Object.fromEntries(names.map((name) => [name, value])));
+      if (result instanceof Promise) result.catch(() => undefined);
+      const row = fieldsOf(result);
+      return names.filter((name) => name in row && row[name] !== value);
+    } catch {
+      return [];
+    }
+  });
+  // `name: row.name,` passes a value on.
+  const assignment = (name: string) =>
+    new RegExp(`[{,]\\s*['"]?${name}['"]?\\s*:(?!\\s*\\w+\\.${name}\\s*[,}])|\\.${name}\\s*(&&)?=[^=]`);
+  return names.filter((name) => changed.includes(name) || assignment(escaped(name)).test(String(map)));
+}
+
+/** Whether the config hides anything of a table. On a pattern, `except` may name none of its columns. */
+export function hidesData(rules: Rules, { name, columns, formerNames = [] }: KnownTable): boolean {
+  const { isLeftOut, targets } = rules.of(name);
+  const has = (one: string) => formerNames.includes(one) || columns.some((column) => column.name === one);
+  return isLeftOut || targets.some((target) => restricts({ ...target, except: target.except?.filter(has) }));
+}
+
+/** Whether the config has decided what to publish of the rows that a table has from another one. */
+export function isCovered(rules: Rules, table: KnownTable, origin: TableOrigin): boolean {
+  if (origin.name === table.name) return true;
+  const [own, other] = [rules.of(table.name), rules.of(origin.name)];
+  if (own.targets.length === 0) return false;
+  if (
+    own.isExact
+      ? !table.isSuccessor && origin.how !== 'attached'
+      : own.pattern === other.pattern && origin.how !== 'copied'
+  )
+    return true;
+  // Removing the entry of a table that seems to be gone is not a decision.
+  const strict = other.targets.filter(restricts);
+  return (
+    origin.how !== 'copied' &&
+    strict.length > 0 &&
+    own.targets.every((one) => strict.every((model) => hidesAsMuch(one, model)))
+  );
+}
+
+const hidesAsMuch = (one: AttachedTable, { except = [], columns, where, map }: AttachedTable): boolean =>
+  except.every((name) => one.except?.includes(name) === true || one.columns?.includes(name) === false) &&
+  (!columns || one.columns?.every((name) => columns.includes(name)) === true) &&
+  (where === undefined || where === one.where) &&
+  (!map || String(map) === String(one.map));

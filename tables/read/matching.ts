@@ -1,0 +1,239 @@
+// Finds the tables that the patterns of a source match, and keeps up with those that are created, dropped and renamed. The messages of a
+// matched table belong to its name, as its copy does: a renamed table is a new one, and a table that takes an old name continues its messages.
+import { isDeepStrictEqual } from 'node:util';
+import { asArgument, type Attachment, type Database, readAttachments } from '../capture/attachments.ts';
+import { attachBriefly, detachBriefly, hasPublishedNothing } from '../capture/by-source.ts';
+import { releaseTable } from '../capture/claims.ts';
+import { type ListedTable, listTables } from '../capture/listing.ts';
+import { isLocked } from '../capture/pages.ts';
+import type { Pool } from '../../db/pool.ts';
+import type { Kinds } from '../../messages/kind.ts';
+import type { AttachedTable, ConfiguredTables } from '../../messages/source-table.ts';
+import { identityOf } from '../../messages/table-names.ts';
+import { learnKind, patternOf, tablesOf } from '../../messages/table-patterns.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { type Logger, reasonOf } from '../../runtime/logger.ts';
+import { type Guard, guardHidden } from './hiding/guard.ts';
+import { concernsTable, explain, type StoppedTable, TableTrouble } from './problems.ts';
+
+export interface Matching extends ConfiguredTables {
+  system: string;
+  /** Learns the kinds of matched tables. A table whose kind collides with another one is stopped. */
+  kinds?: Kinds | undefined;
+  /** Whether the caller is the source itself, which reserves what it opens. Otherwise, nothing is changed. */
+  claims?: boolean;
+  /** Lets the source attach and detach tables. */
+  attaching?: { pool: Pool; logger: Logger } | undefined;
+}
+
+/** A matched table that no longer exists. Its copies stay as they are, so the books count whatever the destination has of their kinds. */
+export interface DroppedTable {
+  table: string;
+  kinds: string[];
+}
+
+interface Matched {
+  targets: readonly AttachedTable[];
+  stopped: StoppedTable[];
+  dropped: DroppedTable[];
+  guard: Guard;
+}
+
+interface Survey extends Matching {
+  client: Database;
+  listed: readonly ListedTable[];
+  attachments: readonly Attachment[];
+}
+
+/** Resolves with the targets that are worth opening, and with the reasons why the other matched tables are not. */
+export async function matchTables(client: Database, matching: Matching): Promise<Matched> {
+  const listed = matching.patterns?.length ? await listTables(client) : undefined;
+  // Detaching removes what an earlier release has recorded about a table, so the guard comes first.
+  let guard = await guardHidden(client, matching);
+  if (!listed) return { targets: matching.tables, stopped: [], dropped: [], guard };
+  const read = async (): Promise<Survey> => ({
+    ...{ ...matching, client, listed: await listTables(client) },
+    attachments: await readAttachments(client),
+  });
+  let survey: Survey;
+  try {
+    survey = { ...matching, client, listed, attachments: await readAttachments(client) };
+    if (await detachOutdated(survey)) survey = await read();
+  } catch (error) {
+    if (!concernsTable(error)) throw error;
+    // Without our own tables, it is not known whether a matched table may be published.
+    const stopped: StoppedTable[] = [];
+    for (const { name } of listed) if (isMatched(matching, name)) stopped.push(await explain(client, name, error));
+    return { targets: matching.tables, stopped, dropped: [], guard };
+  }
+
+  const targets = tablesOf(
+    matching,
+    survey.listed.map(({ name }) => name),
+  );
+  const stopped: StoppedTable[] = [];
+  for (const table of survey.listed)
+    try {
+      if (isMatched(matching, table.name)) guard.admit(table.name);
+      if (patternOf(matching, table.name)) await prepareMatched(survey, table, targets);
+      else if (isOverride(survey, table)) await prepare(survey, table);
+    } catch (error) {
+      stopped.push(withAdvice(await explain(client, table.name, error)));
+    }
+  // Attaching a table may have changed its key, and has created the table for the inventory if that was missing.
+  if (matching.attaching && !isDeepStrictEqual(survey.attachments, await readAttachments(client)))
+    guard = await guardHidden(client, matching);
+  const refused = new Set(stopped.map(({ table }) => identityOf(table)));
+  const gone = await findGone(survey);
+  return {
+    targets: targets.filter(({ table }) => !refused.has(identityOf(table))),
+    stopped: [...stopped, ...gone.flatMap((one) => ('problem' in one ? one : []))],
+    dropped: gone.flatMap((one) => ('problem' in one ? [] : one)),
+    guard,
+  };
+}
+
+/** Adds the other way out for a table that the user has not asked for by name. */
+export const withAdvice = (stopped: StoppedTable): StoppedTable =>
+  ['unusable', 'permission', 'policy', 'not_attached'].includes(stopped.problem) && !stopped.reason.includes("': []")
+    ? {
+        ...stopped,
+        reason: `${stopped.reason}. To do without the table, leave it out with '${stopped.table}': [] in the config`,
+      }
+    : stopped;
+
+const isMatched = (configured: ConfiguredTables, name: string): boolean =>
+  Boolean(patternOf(configured, name)?.entries.length);
+
+export const isNamed = ({ tables }: ConfiguredTables, name: string): boolean =>
+  tables.some(({ table }) => identityOf(table) === identityOf(name));
+
+const holderOf = ({ listed }: Survey, attachment: Attachment | undefined): ListedTable | undefined =>
+  listed.find(({ stem }) => stem !== undefined && stem === attachment?.stem);
+
+/** A table that has an entry of its own is attached automatically if a pattern would match it, unless its predecessor has been renamed. */
+function isOverride(survey: Survey, { name, stem }: ListedTable): boolean {
+  if (stem !== undefined || !isNamed(survey, name) || !isMatched({ ...survey, tables: [] }, name)) return false;
+  return !holderOf(
+    survey,
+    survey.attachments.find((one) => one.name === name),
+  );
+}
+
+/**
+ * Detaches the matched tables that have been dropped or renamed.
+ * Resolves with true if there were any. One that fails stays as it is until the next time.
+ */
+async function detachOutdated(survey: Survey): Promise<boolean> {
+  const { system, attaching, client } = survey;
+  if (!attaching) return false;
+  let isChanged = false;
+  for (const attachment of survey.attachments) {
+    const { name, stem, key, source } = attachment;
+    if (stem === undefined || !key || (source ?? system) !== system || !isMatched(survey, name)) continue;
+    const holder = holderOf(survey, attachment);
+    if (holder && (holder.name === name || takesMessagesAlong(survey, holder.name))) continue;
+    const isUnused = source === undefined || (await leavesNothing(survey, attachment));
+    try {
+      if (!(await detachBriefly(attaching.pool, attachment, holder?.name))) continue;
+    } catch (error) {
+      if (concernsTable(error)) continue;
+      throw error;
+    }
+    if (isUnused) await releaseTable(client, attachment);
+    isChanged = true;
+    const why = holder ? `been renamed to ${holder.name}` : 'been dropped or become a partition';
+    attaching.logger.warn({ table: name }, `detached ${name}, which has ${why}. Its copy is not dropped`);
+  }
+  return isChanged;
+}
+
+/** Whether the books can forget a table that is gone. The copy of an empty one may still have rows, for example those of a dropped partition. */
+async function leavesNothing(survey: Survey, attachment: Attachment): Promise<boolean> {
+  return !staysAsCopy(survey, attachment.name) && hasPublishedNothing(survey.client, attachment);
+}
+
+const matchedKindsOf = (survey: Survey, table: string) =>
+  tablesOf(survey, [table]).flatMap(({ kind, pattern }) => (pattern === undefined ? [] : kind));
+
+/** The suffix shows that another table has taken its name, and with it its kind. */
+const staysAsCopy = (survey: Survey, table: string): boolean =>
+  matchedKindsOf(survey, table).every(({ copying }) => copying) && !/~[\da-f]{8}$/.test(table);
+
+/** A table that gets a name from the config keeps its attachment, unless it takes the place of a copied table, whose messages it continues. */
+function takesMessagesAlong(survey: Survey, name: string): boolean {
+  const entries = survey.tables.filter(({ table }) => identityOf(table) === identityOf(name));
+  const isTaken = survey.attachments.some((one) => one.name === name && one.stem !== undefined);
+  return entries.some(({ kind }) => !isTaken || !kind.copying?.create);
+}
+
+async function prepareMatched(survey: Survey, table: ListedTable, targets: readonly AttachedTable[]): Promise<void> {
+  const { system: source, kinds } = survey;
+  const own = targets.filter((one) => one.table === table.name);
+  if (own.length === 0) return;
+  for (const { kind } of own) {
+    const learned = kinds && learnKind(kinds, { source, table: table.name, kind: kind.name });
+    if (typeof learned === 'string') throw new TableTrouble('unusable', learned);
+  }
+  await prepare(survey, table);
+}
+
+/** Attaches a table if necessary. Rejects with the reason why it cannot be published. */
+async function prepare(survey: Survey, table: ListedTable): Promise<void> {
+  const { system, attachments, attaching } = survey;
+  const { name, stem, obstacle } = table;
+  const own = attachments.find((one) => stem !== undefined && one.stem === stem);
+  const previous = attachments.find((one) => one.name === name);
+  const attach = `order-ingestion attach DATABASE_URL ${asArgument(name)}`;
+  const owner = (own ?? previous)?.source ?? system;
+  if (own && owner !== system) return;
+  // An attached table may do with fewer permissions, which opening it shows.
+  if (obstacle && (!own || obstacle.problem === 'unusable')) throw new TableTrouble(obstacle.problem, obstacle.reason);
+  if (own && own.name !== name) {
+    if (isNamed(survey, own.name))
+      throw new TableTrouble(
+        'unusable',
+        `${own.name} has been renamed to ${name}. Rename its entry in the config, too`,
+      );
+    throw new TableTrouble('not_attached', `${name} was attached as ${own.name}. Run: ${attach}`);
+  }
+  if (own) return;
+  const holder = holderOf(survey, previous);
+  if (!attaching || holder || owner !== system)
+    throw new TableTrouble(
+      'not_attached',
+      `${name} is not attached${attaching ? '' : ' yet, which a running source does unless MIGRATE is off'}. Run: ${attach}` +
+        (owner === system ? '' : ` --source ${system}`),
+    );
+  try {
+    if (await attachBriefly(attaching.pool, name, previous?.source))
+      attaching.logger.info({ table: name }, `attached ${name}`);
+  } catch (error) {
+    if (isLocked(error) || !(concernsTable(error) || error instanceof ConfigurationError)) throw error;
+    throw new TableTrouble(
+      'not_attached',
+      `The source could not attach ${name}: ${reasonOf(error)}. Let an administrator run what this prints: ${attach} --dry-run`,
+    );
+  }
+}
+
+/** Finds the matched tables that the source has published, and that no longer exist. */
+async function findGone(survey: Survey): Promise<(DroppedTable | StoppedTable)[]> {
+  const { system, listed, attachments } = survey;
+  const names = new Set(listed.map(({ name }) => name));
+  const gone: (DroppedTable | StoppedTable)[] = [];
+  for (const attachment of attachments) {
+    const { name: table, source } = attachment;
+    if (source !== system || names.has(table) || !isMatched(survey, table)) continue;
+    // A table that the config names exactly takes its messages along.
+    const holder = holderOf(survey, attachment);
+    if ((holder && isNamed(survey, holder.name)) || (await leavesNothing(survey, attachment))) continue;
+    if (staysAsCopy(survey, table)) gone.push({ table, kinds: matchedKindsOf(survey, table).map(({ name }) => name) });
+    else
+      gone.push({
+        ...{ table, problem: 'unusable' },
+        reason: `${table} no longer exists, but the books still count its messages. Run: order-ingestion retire ${system} ${asArgument(table)}`,
+      });
+  }
+  return gone;
+}

@@ -1,0 +1,129 @@
+// Turns the rows of attached tables and the entries of the outbox into messages.
+import { type BadBytes, isMarked } from '../capture/bad-bytes.ts';
+import { OUTBOX, type Sent } from '../capture/outbox.ts';
+import type { PublishableRow } from '../capture/pages.ts';
+import {
+  DEEPEST_NESTING,
+  fieldsOf,
+  isDeeperThan,
+  MAX_BODY_BYTES,
+  MAX_ROW_JSON,
+  parsedOf,
+  timeOrderedId,
+} from '../../messages/body.ts';
+import { parseJson } from '../../messages/json.ts';
+import { numberOfRow, type Outgoing, writeEnvelope } from '../../messages/outgoing.ts';
+import type { AttachedTable } from '../../messages/source-table.ts';
+import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
+import { mapRow } from './map.ts';
+
+/** Where rows come from, and what to do in the destination when they are deleted. */
+export interface RowStamp {
+  system: string;
+  kind: string;
+  /** The name of the table. */
+  table: string;
+  /** The names of the columns of the primary key. */
+  key: readonly string[];
+  deletes: 'keep' | 'follow';
+  map?: AttachedTable['map'];
+  /** The ID of the description that the destination table has to fit. */
+  description?: string | undefined;
+}
+
+/** The message of a row in an attached table. */
+export function messageOfRow(read: PublishableRow, stamp: RowStamp, id: string, successorId?: string): Outgoing {
+  const { kind, system: source, table, description } = stamp;
+  const key = namedKey(stamp, read.key);
+  const row = description === undefined ? { table, key } : { table, key, description };
+  const mapped = stamp.map && read.text !== undefined ? mapRow(stamp.map, read.text, stamp.key, read.key) : undefined;
+  const json = mapped ? mapped.json : read.text;
+  const refused =
+    mapped?.fault === undefined ? refusalOfRow(read, json, stamp) : `${nameOfRow(read, stamp)} ${mapped.fault}`;
+  if (refused !== undefined) return { kind, id, source, row, notice: { refused } };
+  if (json !== undefined) return { kind, id, source, row, json };
+  const deleted = read.hasBadKey ? 'keep' : stamp.deletes;
+  const typed = read.keyData === undefined ? {} : { key_data: parseJson(read.keyData) };
+  if (read.successor && successorId !== undefined) {
+    const successor = { message_id: successorId, key: namedKey(stamp, read.successor) };
+    return { kind, id, source, row, notice: { deleted, ...typed, successor } };
+  }
+  return {
+    kind,
+    id,
+    source,
+    row,
+    notice: read.isFiltered ? { deleted, filtered: true, ...typed } : { deleted, ...typed },
+  };
+}
+
+const namedKey = ({ key }: RowStamp, values: readonly string[]) =>
+  Object.fromEntries(key.map((name, n) => [name, values[n]]));
+
+const nameOfRow = ({ key }: PublishableRow, stamp: RowStamp): string =>
+  `the row of ${stamp.table} with ${stamp.key.map((name, n) => `${name} = "${key[n]?.slice(0, 200) ?? ''}"`).join(', ')}`;
+
+/** Returns why a row has to become a dead letter, or undefined if it can be sent. */
+function refusalOfRow(read: PublishableRow, text: string | undefined, stamp: RowStamp): string | undefined {
+  const { key, tooLarge, badBytes } = read;
+  if (tooLarge !== undefined)
+    return (
+      `${nameOfRow(read, stamp)} has ${tooLarge.bytes} bytes, and the limit is 8 MiB. Its largest column is ${tooLarge.column}. ` +
+      'Shorten the value in the source, or leave the column out with except'
+    );
+  const fault = badBytes ? faultOfBytes(badBytes) : text && faultOfJson(text, MAX_ROW_JSON);
+  if (!fault) return undefined;
+  const columns = badBytes ? [...stamp.key.filter((_, n) => isMarked(key[n] ?? '')), ...columnsWith(badBytes)] : [];
+  const where = columns.length > 0 ? ` in column ${[...new Set(columns)].join(', ')}` : '';
+  return `${nameOfRow(read, stamp)} ${fault}${where}. Correct it in the source, which then publishes it again`;
+}
+
+const faultOfBytes = ({ encoding }: BadBytes): string =>
+  encoding === 'SQL_ASCII' ? 'has bytes that are not UTF-8' : `has bytes that are not characters of ${encoding}`;
+
+/** The fields of a row that have bad bytes. In other encodings, bad bytes cannot be recognized here. */
+function columnsWith({ encoding, lossy }: BadBytes): string[] {
+  const fields = encoding === 'SQL_ASCII' ? fieldsOf(parsedOf(Buffer.from(lossy))) : {};
+  return Object.keys(fields).filter((name) => JSON.stringify(fields[name]).includes('\uFFFD'));
+}
+
+/** A list and a message enclose the data. */
+const DEEPEST_DATA = DEEPEST_NESTING - 2;
+const LARGEST_DATA = MAX_BODY_BYTES - 2_000;
+
+/** Finds data for which a consumer would refuse the whole body, together with the other messages of its list. */
+function faultOfJson(json: string, limit = LARGEST_DATA): string | undefined {
+  if (json.length <= 2 * DEEPEST_DATA) return undefined;
+  // The database has counted the bytes in its own encoding.
+  if (json.length * 3 > limit && Buffer.byteLength(json) > limit)
+    return `has ${Buffer.byteLength(json)} bytes in UTF-8, which do not fit into a message`;
+  const mayBeDeep = json.split(/[[{]/, DEEPEST_DATA + 2).length > DEEPEST_DATA + 1;
+  if (mayBeDeep && isDeeperThan(JSON.parse(json), DEEPEST_DATA)) return `is nested deeper than ${DEEPEST_DATA} levels`;
+  return undefined;
+}
+
+/** AMQP limits the type of a message. */
+const LONGEST_KIND = 255;
+/** Characters that fit into a message however they are escaped. */
+const KEPT_OF_LARGE = 40_000;
+
+/** The message of an entry in the outbox. One that cannot be sent as it is becomes a dead letter, which shows what was sent. */
+export function messageOfSent({ messageId: id, kind, data, sendAt, cancels }: Sent, source: string): Outgoing {
+  const isKind =
+    typeof kind === 'string' && kind !== '' && kind !== TICKET_TYPE && Buffer.byteLength(kind) <= LONGEST_KIND;
+  const shown = (text: string | BadBytes) => (typeof text === 'string' ? text : text.escaped);
+  if (cancels) return { kind: shown(kind), id, source, command: 'cancel' };
+  const faultOfData = typeof data === 'string' ? faultOfJson(data) : faultOfBytes(data);
+  if (isKind && faultOfData === undefined) return { kind, id, source, json: shown(data), sendAt };
+  const fault = isKind ? faultOfData : `has "${shown(kind).slice(0, 80)}" as its kind, which is not the name of a kind`;
+  const refused = `the message "${id}" in ${OUTBOX} ${fault}. Send it again with ingestion.send(kind, data), and discard this dead letter`;
+  const sent = { kind: shown(kind), data: shown(data) };
+  const whole = { kind: isKind ? kind : OUTBOX, id, source, notice: { refused_by_source: refused, sent } };
+  if (Buffer.byteLength(writeEnvelope(whole)) <= LARGEST_DATA) return whole;
+  const beginning = { kind: sent.kind.slice(0, LONGEST_KIND), data: sent.data.slice(0, KEPT_OF_LARGE) };
+  return { ...whole, notice: { refused_by_source: refused, beginning } };
+}
+
+/** The same row always gets the same ID. Those of numbered rows ascend, because random ones would cost the destination more. */
+export const rowMessageId = (namespace: string, key: readonly string[]): string =>
+  timeOrderedId(numberOfRow(key), JSON.stringify([namespace, ...key]));

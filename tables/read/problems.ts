@@ -1,0 +1,121 @@
+import type pg from 'pg';
+import { type Definition, missingTriggers, readAccess } from '../capture/definitions.ts';
+import { hasPolicy } from '../capture/listing.ts';
+import { OUTBOX } from '../capture/outbox.ts';
+import { FilterError, isLocked, TableChangedError } from '../capture/pages.ts';
+import { isCanceled } from '../capture/server.ts';
+import type { TableShape } from '../capture/table.ts';
+import { isDatabaseError } from '../../db/errors.ts';
+import type { Pool } from '../../db/pool.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { reasonOf } from '../../runtime/logger.ts';
+
+/** `unusable`: the table does not exist, or cannot be a source. `failed`: any other error of the database. */
+export const PROBLEMS = [
+  'unusable',
+  'not_attached',
+  'column',
+  'filter',
+  'triggers',
+  'permission',
+  'policy',
+  'locked',
+  'failed',
+] as const;
+type Problem = (typeof PROBLEMS)[number];
+
+/** A table that has a list of changes, and the kinds of its messages. Their slots may be unknown while it is stopped. */
+export interface Attached {
+  shape: TableShape;
+  targets: readonly { type: string; slot?: string }[];
+}
+
+/** A table that cannot be published now. Its changes wait in its list. */
+export interface StoppedTable {
+  table: string;
+  problem: Problem;
+  /** Names the table, and says what is wrong and what to do. */
+  reason: string;
+  /** Undefined unless the table exists and is attached. */
+  attached?: Attached;
+  /** It has not been locked for long enough to be reported. */
+  isBrief?: boolean;
+  /** Only publishing it shows whether it works again, so it is listed among the open tables as well. */
+  isRetried?: boolean;
+}
+
+/** Stops the table that is being opened. */
+export class TableTrouble extends ConfigurationError {
+  readonly problem: Problem;
+  constructor(problem: Problem, reason: string) {
+    super(reason);
+    this.problem = problem;
+  }
+}
+
+/** Whether the error of a statement says that something is wrong with its table, and not with the server. */
+export const concernsTable = (error: unknown): boolean =>
+  isDatabaseError(error) ||
+  isLocked(error) ||
+  error instanceof FilterError ||
+  error instanceof TableChangedError ||
+  isCanceled(error);
+
+/** Says what an error means for a table. Rethrows errors that do not concern the table, such as outages. */
+export async function explain(client: Pool | pg.ClientBase, table: string, error: unknown): Promise<StoppedTable> {
+  const stopped = (problem: Problem, reason: string) => ({ table, problem, reason });
+  if (error instanceof FilterError) return stopped('filter', error.message);
+  if (error instanceof TableChangedError) return stopped('failed', error.message);
+  if (error instanceof ConfigurationError)
+    return stopped(error instanceof TableTrouble ? error.problem : 'unusable', error.message);
+  if (!concernsTable(error)) throw error;
+  if (isLocked(error))
+    return stopped(
+      'locked',
+      `Another transaction has locked ${table}. Wait until it ends, or find it in pg_locks and end it`,
+    );
+  const cause = reasonOf(error instanceof Error && error.cause ? error.cause : error);
+  if (!isDatabaseError(error, 'insufficient_privilege'))
+    return stopped('failed', `Publishing ${table} fails: ${cause}. Correct this in the source database`);
+  const { user, mayRead, hasPolicy: isRestricted } = await readAccess(client, table);
+  if (mayRead && isRestricted) return stopped('policy', hasPolicy(table, user));
+  const grants =
+    mayRead || table === OUTBOX || /schema ingestion/.test(cause)
+      ? `grant usage on schema ingestion to ${user}; grant select, insert, update, delete on all tables in schema ingestion to ${user}; ` +
+        `grant usage, select, update on all sequences in schema ingestion to ${user}`
+      : `grant usage on schema ${/^("(?:[^"]|"")*"|[^."]*)\./.exec(table)?.[1] ?? 'public'} to ${user}; grant select on ${table} to ${user}`;
+  return stopped('permission', `User ${user} may not publish ${table}: ${cause}. As an administrator, run: ${grants}`);
+}
+
+/** Throws a `TableTrouble` if changes of the table are not being recorded. `command` creates missing triggers. */
+export function requireTriggers(table: string, definition: Definition, command: string): void {
+  const missing = missingTriggers(definition);
+  if (missing.length > 0)
+    throw new TableTrouble(
+      'triggers',
+      `Changes of ${table} are not recorded, because it has lost the trigger ${missing.join(', ')}. Run: order-ingestion ${command}`,
+    );
+  const disabled = Object.values(definition.triggers).filter(({ isEnabled }) => !isEnabled);
+  const first = disabled.find(({ isOnRoot }) => isOnRoot) ?? disabled[0];
+  if (!first) return;
+  const enabling = disabled.flatMap((one) => (one.table === first.table ? `enable always trigger ${one.name}` : []));
+  throw new TableTrouble(
+    'triggers',
+    `Changes of ${table} are not recorded, because triggers are disabled. Run: alter table ${first.table} ${enabling.join(', ')}`,
+  );
+}
+
+/** The tables that are reported as stopped. */
+export const lasting = (stopped: readonly StoppedTable[]): StoppedTable[] => stopped.filter(({ isBrief }) => !isBrief);
+
+/** One text for all stopped tables, or undefined if there is none. */
+export const describeStopped = (stopped: readonly StoppedTable[]): string | undefined =>
+  lasting(stopped)
+    .map(({ table, reason }) => `${table} is stopped: ${reason}`)
+    .join('. ') || undefined;
+
+/** All tables that have a list of changes, whether they are stopped or not. */
+export const attachedOf = (opened: { tables: readonly Attached[]; stopped: readonly StoppedTable[] }): Attached[] => [
+  ...opened.tables,
+  ...opened.stopped.flatMap(({ attached, isRetried }) => (attached && !isRetried ? attached : [])),
+];

@@ -1,0 +1,170 @@
+// Notices that the key of a table was replaced. Copies with `create` start over by themselves, and other kinds wait for an operator.
+import { isDeepStrictEqual } from 'node:util';
+import {
+  asArgument,
+  type Attachment,
+  attachmentOf,
+  type Database,
+  findHolder,
+  lostKey,
+  readAttachments,
+} from '../capture/attachments.ts';
+import { attachAgainBriefly, hasPublishedNothing } from '../capture/by-source.ts';
+import { keepKeyShape, readKeyColumns } from '../capture/key-shape.ts';
+import { isRecordedKey, type KeyShape } from '../capture/keys.ts';
+import { isLocked } from '../capture/pages.ts';
+import { askSource } from '../capture/server.ts';
+import type { TableShape } from '../capture/table.ts';
+import { areUnrelated, isString, partsOf } from '../schema/types.ts';
+import { tableOf } from '../../db/destination/sinks/table.ts';
+import type { DataType } from '../../messages/description.ts';
+import { hasTable } from '../../messages/kind.ts';
+import type { AttachedTable } from '../../messages/source-table.ts';
+import { ConfigurationError } from '../../runtime/configuration.ts';
+import { reasonOf } from '../../runtime/logger.ts';
+import { type Guard, hasChanged } from './hiding/guard.ts';
+import { isNamed, type Matching } from './matching.ts';
+import { concernsTable, TableTrouble } from './problems.ts';
+
+type Guarded = Matching & { guard: Guard };
+type KeyColumns = NonNullable<KeyShape['columns']>;
+
+/** Compares the key of a table with the one under which its name was published. Resolves with undefined if it was never attached. */
+export async function compareKey(client: Database, shape: TableShape, entries: readonly AttachedTable[]) {
+  const all = await readAttachments(client);
+  const own = attachmentOf(all, shape);
+  const attachment = own ?? all.find(({ name }) => name === shape.name);
+  if (!attachment?.key) return undefined;
+  const { key, keyShape } = attachment;
+  const columns = await readKeyColumns(client, shape);
+  const isAutomatic = entries.every(({ kind }) => kind.copying?.create);
+  const hasListedKey = isRecordedKey(shape.columns, shape.key, own ?? { key, keyNumbers: undefined });
+  // An attached table that takes the name of another one brings its own message IDs to that one's copy.
+  const displaced = all.find((one) => one !== attachment && one.name === shape.name && one.stem !== undefined);
+  const isReplaced =
+    (!!displaced && isAutomatic) ||
+    (!hasListedKey && (!!own || !keyShape)) ||
+    (!!keyShape && !isSameKey(keyShape, columns, isAutomatic));
+  return { attachment, displaced, columns, isAutomatic, isReplaced, isListed: !!own && hasListedKey };
+}
+
+/** A column that has taken the name of another one in the same table may or may not have its values. With `isStrict`, it counts as another key. */
+function isSameKey(
+  { columns: before = [], wasRenamed, wasRetyped }: KeyShape,
+  now: KeyColumns,
+  isStrict: boolean,
+): boolean {
+  const isSame = (old: KeyColumns[number], n: number): boolean => {
+    const column = now[n];
+    if (!column || areUnrelated(old.type, column.type)) return false;
+    // Converting the copy would give its rows keys that the deletions of their messages no longer match.
+    const becomesString = !isString(old.type) && isString(column.type);
+    if (isStrict && ((wasRetyped && becomesString) || countFields(old.type) !== countFields(column.type))) return false;
+    if (old.id === column.id) return true;
+    const isSameTable = parseInt(old.id, 10) === parseInt(column.id, 10);
+    return (
+      old.name === column.name &&
+      isString(old.type) === isString(column.type) &&
+      !(isStrict && (isSameTable || wasRenamed))
+    );
+  };
+  return before.length === now.length && before.every(isSame);
+}
+
+const countFields = (type: DataType): number =>
+  partsOf(type).flatMap((one) => ('fields' in one ? one.fields : [])).length;
+
+/** Returns the shape of a key that has stayed the same, with the changes that it has been through. */
+function continued({ columns: before = [], wasRenamed, wasRetyped }: KeyShape, columns: KeyColumns): KeyShape {
+  const baseOf = ({ type }: KeyColumns[number]) => partsOf(type).filter(({ is }) => is === 'base');
+  const differs = (of: (column: KeyColumns[number]) => unknown) =>
+    before.length > 0 && !isDeepStrictEqual(before.map(of), columns.map(of));
+  return {
+    columns,
+    ...((wasRenamed ?? differs(({ name }) => name)) && { wasRenamed: true }),
+    ...((wasRetyped ?? differs(baseOf)) && { wasRetyped: true }),
+  };
+}
+
+/**
+ * Lets a table start over if its key was replaced, and attaches one that has taken the place of a copied table. Resolves with true if the table
+ * has new triggers, and has to be described again. Rejects with a `TableTrouble` if an operator has to act.
+ */
+export async function followKey(
+  client: Database,
+  shape: TableShape,
+  entries: readonly AttachedTable[],
+  matching: Guarded,
+): Promise<boolean> {
+  const { system, claims } = matching;
+  const found = await compareKey(client, shape, entries);
+  if (!found || (found.attachment.source ?? system) !== system) return false;
+  const { attachment, displaced, columns, isAutomatic, isReplaced, isListed } = found;
+  const { name, stem, source, keyShape } = attachment;
+  if (!isListed) {
+    const holder = await findHolder(client, attachment);
+    // An operator has detached the table, or the attachment has moved on to another entry of the config.
+    if (stem === undefined || name !== shape.name || (holder && holder.name !== name && isNamed(matching, holder.name)))
+      return false;
+  }
+  const isReleased = keyShape ? keyShape.isReleased : source === undefined;
+  if (isReplaced && !isAutomatic && !isReleased && !(await hasPublishedNothing(client, attachment)))
+    throw new TableTrouble('unusable', adviceOf(shape, entries, system, attachment));
+  if (!isListed) return (isReplaced || isAutomatic) && attachAgain(matching, attachment, isReplaced);
+  if (isReplaced && !claims)
+    throw new TableTrouble(
+      'not_attached',
+      `${name} has a new key. Start its source, which then publishes all rows again`,
+    );
+  const now = isReplaced ? { columns } : continued(keyShape ?? {}, columns);
+  if (!claims || keyShape === undefined || (!isReplaced && isDeepStrictEqual(keyShape, now))) return false;
+  // The rebuild retires the messages of the other table, so that has to start over, too.
+  if (isReplaced && displaced) await keepKeyShape(client, displaced, {}, false);
+  await keepKeyShape(client, attachment, now, isReplaced);
+  if (isReplaced)
+    matching.attaching?.logger.warn(
+      { table: name },
+      `all rows of ${name} will be published again, because it has a new key`,
+    );
+  return false;
+}
+
+async function attachAgain({ attaching, guard }: Guarded, attachment: Attachment, startsOver: boolean): Promise<true> {
+  const { name } = attachment;
+  const commands = ['detach', 'attach'].map((verb) => `order-ingestion ${verb} DATABASE_URL ${asArgument(name)}`);
+  const trouble = (why: string) =>
+    new TableTrouble(
+      'not_attached',
+      `${name} or its key was replaced, so it has to be attached again${why}. As its owner, run: ${commands.join(' && ')}`,
+    );
+  if (!attaching) throw trouble(', which a running source does unless MIGRATE is off');
+  // The guard has to see a replaced table before it is attached, or it would not look for hidden values in it.
+  if ((await askSource(attaching.pool, `select where ${guard.permitOf(name).isCurrent}`)).length === 0)
+    throw hasChanged(name);
+  try {
+    if (await attachAgainBriefly(attaching.pool, attachment, startsOver))
+      attaching.logger.info({ table: name }, `attached ${name} again`);
+    return true;
+  } catch (error) {
+    if (isLocked(error) || !(concernsTable(error) || error instanceof ConfigurationError)) throw error;
+    throw trouble(`, which has failed (${reasonOf(error)})`);
+  }
+}
+
+function adviceOf(
+  shape: TableShape,
+  entries: readonly AttachedTable[],
+  system: string,
+  attachment: Attachment,
+): string {
+  const steps = entries.flatMap(({ kind }) => {
+    if (!kind.copying || !hasTable(kind)) return `remove what kind ${kind.name} has stored`;
+    return kind.copying.create ? [] : `empty ${tableOf(kind)} in the destination and give it that key`;
+  });
+  const { key } = attachment;
+  return (
+    `${lostKey(shape, { ...attachment, key: attachment.keyShape?.columns?.map(({ name }) => name) ?? key })}. Restore it. ` +
+    `Or, to start over with the key (${shape.key.map(({ name, type }) => `${name} ${type}`).join(', ')})` +
+    `, ${['let the consumers catch up', ...steps].join(', ')}, and run: order-ingestion retire ${system} ${asArgument(shape.name)}`
+  );
+}

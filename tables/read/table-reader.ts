@@ -1,0 +1,160 @@
+import { confirmChanges, countRows, lastChange } from '../capture/changes.ts';
+import { readFormerKeys } from '../capture/former-keys.ts';
+import { type Page, readChanges, readRows } from '../capture/pages.ts';
+import { hasVanishedRow } from '../capture/partitions.ts';
+import { findReruns } from '../capture/republish.ts';
+import { advanceSnapshot, continueSnapshot, endSnapshot, requestSnapshot } from '../capture/snapshots.ts';
+import type { Outgoing } from '../../messages/outgoing.ts';
+import { descriptionsOf } from './descriptions.ts';
+import type { SourceBatch, Batches, Reading } from './inlet.ts';
+import type { SourceContext } from '../../apis/source/source.ts';
+import type { PublishedTable } from './tables.ts';
+import type { Target } from './targets.ts';
+
+/** Milliseconds between two log lines about the progress of a snapshot. */
+const PROGRESS_INTERVAL = 5_000;
+
+type PageWithReruns = Page & { rerunsOfRows: ReadonlyMap<string, readonly number[]> };
+
+/** Reads the rows of attached tables in pages. */
+export function createTableReader(
+  { pool, pageSize }: Pick<SourceContext, 'pool' | 'pageSize'>,
+  { retry, logger }: Reading,
+) {
+  async function readPage(
+    { shape, terms }: PublishedTable,
+    read: (limit: number) => Promise<Page>,
+  ): Promise<PageWithReruns> {
+    const page = await retry(() => read(pageSize));
+    terms?.checkPage(shape, page);
+    return { ...page, rerunsOfRows: await retry(() => findReruns(pool, shape, page)) };
+  }
+
+  /**
+   * Yields what has changed until now, or up to the entry `upTo` if the caller has just read it. Confirming a page removes its entries from the
+   * list of changes.
+   */
+  async function* changes(table: PublishedTable, upTo?: string): Batches {
+    const last = upTo ?? (await retry(() => lastChange(pool, table)));
+    if (last === undefined) return;
+    const read = (after?: readonly string[]) =>
+      readPage(table, (limit) => readChanges(pool, table, { after, limit, last }));
+    let page = await read();
+    const { server } = page.entries;
+    while (page.rows.length > 0) {
+      const { entries, rows, isFull } = page;
+      // The next page is read while this one is published. Its error is handled when it is awaited.
+      const next = isFull ? read(rows.at(-1)?.key) : undefined;
+      next?.catch(() => undefined);
+      const mayLackPartition = table.shape.isPartitioned && rows.some(({ text }) => text === undefined);
+      if (mayLackPartition && (await retry(() => hasVanishedRow(pool, table.shape, entries))))
+        await retry(() => requestSnapshot(pool, table));
+      let isSameServer = entries.server === server;
+      yield batchOf(table.targets, page, false, async () => {
+        isSameServer &&= await confirmChanges(pool, table, entries);
+      });
+      if (!isSameServer) {
+        // A server that was restarted or replaced may have lost what was confirmed last.
+        yield* changes(table);
+        return;
+      }
+      if (!next) return;
+      page = await next;
+    }
+  }
+
+  async function* changesAndFormerKeys(table: PublishedTable): Batches {
+    yield* changes(table);
+    const read = () => retry(() => readFormerKeys(pool, table, pageSize));
+    for (let found = await read(); found; found = await read())
+      yield batchOf(table.targets, { ...found.page, rerunsOfRows: new Map() }, false, found.confirm);
+  }
+
+  /**
+   * Yields all rows if a snapshot is in progress or has been requested. It can take hours, so it asks for the `current` shape of the table
+   * before each page, ends if the table has stopped, and yields the batches of `between` after each page.
+   */
+  async function* snapshot(
+    table: PublishedTable,
+    { current, between }: { current: () => Promise<PublishedTable | undefined>; between: () => Batches },
+  ): Batches {
+    const begun = await retry(() => continueSnapshot(pool, table));
+    if (!begun) return;
+    let loggedAt = 0;
+    /** The next page is read while one is published. It only counts if the table has not been opened again since. */
+    let ahead: { of: PublishedTable; page: Promise<PageWithReruns> } | undefined;
+    for (let { after } = begun; ;) {
+      const now = await current();
+      if (!now) return;
+      const targets = now.targets.filter(({ slot }) => !begun.skips.includes(slot));
+      if (targets.length === 0) {
+        // The kinds for which it began have left the config. An empty page fails if that is only true for this process.
+        await retry(() => readRows(pool, now, { after, limit: 0 }));
+        break;
+      }
+      const read = (from: typeof after) =>
+        readPage(now, (limit) => readRows(pool, { ...now, targets }, { after: from, limit }));
+      const page = await (ahead?.of === now ? ahead.page : read(after));
+      if (page.rows.length > 0) {
+        after = [...(page.rows.at(-1)?.key ?? [])];
+        ahead = page.isFull ? { of: now, page: read(after) } : undefined;
+        ahead?.page.catch(() => undefined);
+        const progress = { isOwn: true };
+        yield batchOf(targets, page, true, async () => {
+          progress.isOwn = await advanceSnapshot(pool, table, begun, page.rows);
+        });
+        if (!progress.isOwn) {
+          // Another snapshot may have replaced this one.
+          yield* snapshot(now, { current, between });
+          return;
+        }
+      }
+      yield* between();
+      if (Date.now() - loggedAt >= PROGRESS_INTERVAL) {
+        loggedAt = Date.now();
+        await logProgress(table).catch(() => undefined);
+      }
+      if (!page.isFull) break;
+    }
+    await retry(() => endSnapshot(pool, table, begun));
+  }
+
+  async function logProgress(table: PublishedTable): Promise<void> {
+    const { rows, walk } = await countRows(pool, table);
+    const { rows: done, rate, seconds_left: seconds } = progressOf(rows, walk ?? { rows: 0, seconds: 0 });
+    const left = seconds === null ? '' : `, about ${seconds} s left`;
+    logger.info(`publishing all rows of ${table.shape.name}: ${done} of about ${rows}, ${rate}/s${left}`);
+  }
+
+  return { changes, changesAndFormerKeys, snapshot };
+}
+
+/** The progress of a snapshot of `total` rows. The rate is in rows per second. */
+export function progressOf(total: number, { rows, seconds }: { rows: number; seconds: number }) {
+  const rate = Math.round(rows / Math.max(1, seconds));
+  return { rows, rate, seconds_left: rate > 0 ? Math.ceil(Math.max(0, total - rows) / rate) : null };
+}
+
+const batchOf = (
+  targets: readonly Target[],
+  { rows, byTarget, version, isFull, rerunsOfRows }: PageWithReruns,
+  isSnapshot: boolean,
+  confirm: SourceBatch['confirm'],
+): SourceBatch => ({
+  size: rows.length * targets.length,
+  messages: () =>
+    targets.flatMap(({ type, messageOf }, n) => withReruns(byTarget[n]?.map(messageOf) ?? [], rerunsOfRows.get(type))),
+  confirm,
+  version,
+  lastKey: rows.at(-1)?.key,
+  isSnapshot,
+  // Other kinds keep a trace and a delivery for each message as long as there are few.
+  inLists: isFull || (rows.length > 1 && targets.every(({ given }) => given?.kind.copying)),
+  descriptions: descriptionsOf(targets),
+});
+
+/** Deletions and rows that cannot be sent are not processed again. */
+const withReruns = (messages: Outgoing[], versions: readonly number[] | undefined): Outgoing[] =>
+  versions
+    ? messages.map((message, n) => (versions[n] && !message.notice ? { ...message, rerun: versions[n] } : message))
+    : messages;

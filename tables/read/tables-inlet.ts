@@ -1,0 +1,197 @@
+import { countRows } from '../capture/changes.ts';
+import { copyIn } from '../capture/copied-values.ts';
+import { OUTBOX } from '../capture/outbox.ts';
+import { isLocked, TableChangedError } from '../capture/pages.ts';
+import { refuseStandby } from '../capture/server.ts';
+import { requestSnapshot } from '../capture/snapshots.ts';
+import { findWork, type Work } from '../capture/watching.ts';
+import type { Pool } from '../../db/pool.ts';
+import { pause } from '../../runtime/abort.ts';
+import { CodedError } from '../../runtime/logger.ts';
+import { type Announcements, createAnnouncements } from './descriptions.ts';
+import type { Batches, SourceInlet, Reading } from './inlet.ts';
+import type { SourceContext } from '../../apis/source/source.ts';
+import { createTableReader, progressOf } from './table-reader.ts';
+import type { OpenedTables, PublishedTable } from './tables.ts';
+import { type Attached, attachedOf, concernsTable, describeStopped, lasting } from './problems.ts';
+import type { Step, TableWatch } from './watch.ts';
+
+type Context = Pick<SourceContext, 'pool' | 'pageSize'>;
+
+/** Milliseconds between two rounds while a table is locked. */
+const LOCKED_INTERVAL = 250;
+
+/**
+ * The rows of attached tables: their changes, and their snapshots. The `outbox` of the same database takes turns with them. An error of
+ * one table is left to `watch`, and the others continue.
+ */
+export function tablesInlet(context: Context, watch: TableWatch, outbox?: SourceInlet): Required<SourceInlet> {
+  const { pool } = context;
+  const announcements = createAnnouncements();
+  /** What `hasWork` has just found, so that the run that follows need not ask again. */
+  let found: Work | undefined;
+
+  /** Each kind of a table has books of its own. */
+  const booksOf = (table: Attached) =>
+    Promise.all(
+      table.targets.map(async ({ type: kind, slot }) => {
+        const { rows, unpublished, changed, lastWalk = null, walk } = await countRows(pool, table, slot);
+        const snapshot = { last_walk: lastWalk, walk: walk ? progressOf(rows, walk) : null };
+        return { table: table.shape.name, kind, rows, unpublished, changed, ...snapshot };
+      }),
+    );
+
+  async function readBooks() {
+    const opened = await watch.open();
+    const stopped = lasting(opened.stopped);
+    // Only a table that is reported as stopped may be left out.
+    const unlessStopped = (name: string) => (error: unknown) => {
+      if (!concernsTable(error) || !stopped.some(({ table }) => table === name)) throw error;
+      return undefined;
+    };
+    const [sent, ...counted] = await Promise.all([
+      outbox?.books().catch(unlessStopped(OUTBOX)),
+      ...attachedOf(opened).map((table) => booksOf(table).catch(unlessStopped(table.shape.name))),
+    ]);
+    const tables = counted.flatMap((table) => table ?? []);
+    const sumOf = (what: 'rows' | 'unpublished') => tables.reduce((sum, table) => sum + table[what], sent?.[what] ?? 0);
+    return {
+      rows: sumOf('rows'),
+      unpublished: sumOf('unpublished'),
+      tables,
+      stopped,
+      dropped: opened.dropped ?? [],
+      added: opened.added ?? [],
+      outdated: opened.outdated,
+    };
+  }
+
+  return {
+    read(reading) {
+      const first = reading.isRequested ? undefined : found;
+      found = undefined;
+      return readTables({ ...context, announcements }, reading, { watch, outbox, first });
+    },
+    async begin({ isRequested }) {
+      if (!isRequested) return;
+      await refuseStandby(pool);
+      watch.refresh();
+    },
+    async hasWork() {
+      const opened = await watch.open();
+      const work = await workOf(pool, opened);
+      // Only reading a table shows whether it works again.
+      const isUnsure = opened.stopped.some(({ isBrief, isRetried }) => isBrief || isRetried);
+      const hasWork =
+        !work ||
+        isUnsure ||
+        announcements.areDue(opened.tables) ||
+        work.changes.size + work.snapshots.size + work.former.size > 0;
+      found = hasWork ? work : undefined;
+      return hasWork;
+    },
+    books: () =>
+      readBooks().catch((error: unknown) => {
+        if (!concernsTable(error) || isLocked(error)) throw error;
+        // A table may have been dropped or detached since it was opened.
+        watch.refresh();
+        return readBooks();
+      }),
+    async resync() {
+      announcements.repeat();
+      for (const table of attachedOf(await watch.open())) await requestSnapshot(pool, table);
+    },
+  };
+}
+
+/** Resolves with undefined if one list is locked or broken. Each table then has to be asked, which shows the one that is to blame. */
+const workOf = (pool: Pool, { tables, isOutboxOpen }: OpenedTables): Promise<Work | undefined> =>
+  findWork(
+    pool,
+    tables.map(({ shape }) => shape),
+    isOutboxOpen,
+  ).catch((error: unknown) => {
+    if (!concernsTable(error)) throw error;
+    return undefined;
+  });
+
+/** Yields the changes of the tables that have any, and then their snapshots. Repeats that while it has to wait for a locked table. */
+async function* readTables(
+  context: Context & { announcements: Announcements },
+  reading: Reading,
+  { watch, outbox, first }: { watch: TableWatch; outbox: SourceInlet | undefined; first: Work | undefined },
+): Batches {
+  const { isRequested, retry, waitFor, signal } = reading;
+  const reader = createTableReader(context, reading);
+  const open = () => retry(watch.open);
+  /** The tables that were locked in this round. */
+  const locked = new Set<string>();
+
+  /** Runs a step of one table or the outbox, whose failure must not affect the others. */
+  async function* isolated(step: Step, batches: Batches, used?: PublishedTable): Batches {
+    const table = used?.shape.name ?? OUTBOX;
+    try {
+      yield* batches;
+      watch.succeeded(table, step);
+    } catch (error) {
+      if (!concernsTable(error)) throw error;
+      const copy = copyIn(error);
+      if (copy) used?.terms?.noteCopy(table, copy);
+      // Like a lock, a migration that has just changed the table only delays it.
+      if (isLocked(error) || error instanceof TableChangedError) locked.add(table);
+      await retry(() => watch.failed(table, step, error, used));
+    }
+  }
+
+  const ask = () => retry(async () => workOf(context.pool, await watch.open()));
+
+  async function* changesOf(work: Work | undefined): Batches {
+    const { tables, isOutboxOpen } = await open();
+    yield* context.announcements.batchesOf(tables);
+    if (outbox && isOutboxOpen) {
+      if (work?.changes.has(OUTBOX) === false) watch.succeeded(OUTBOX, 'changes');
+      else yield* isolated('changes', outbox.read(reading));
+    }
+    for (const table of tables) {
+      const last = work?.changes.get(table.shape.name);
+      if (work ? work.former.has(table.shape.name) : table.shape.listsTexts)
+        yield* isolated('changes', reader.changesAndFormerKeys(table), table);
+      else if (work && last === undefined) watch.succeeded(table.shape.name, 'changes');
+      else yield* isolated('changes', reader.changes(table, last), table);
+    }
+  }
+
+  async function* allChanges(): Batches {
+    yield* changesOf(await ask());
+  }
+
+  /** Continuous publishing does not wait for a table that has been locked for long, because it will come back to it. */
+  async function isWaitingForLocks(): Promise<boolean> {
+    for (const { table, problem, isBrief } of (await open()).stopped)
+      if (problem === 'locked' && (isBrief || isRequested)) locked.add(table);
+    return locked.size > 0;
+  }
+
+  for (let work = first ?? (await ask()); ; work = await ask()) {
+    locked.clear();
+    yield* changesOf(work);
+    // Reading the changes may have revealed a migration that needs a snapshot.
+    if (isRequested) work = await ask();
+    if (!(await isWaitingForLocks())) waitFor(undefined);
+    for (const table of (await open()).tables) {
+      if (work?.snapshots.has(table.shape.name) === false) {
+        watch.succeeded(table.shape.name, 'snapshot');
+        continue;
+      }
+      const current = async () => (await open()).tables.find(({ shape }) => shape.name === table.shape.name);
+      yield* isolated('snapshot', reader.snapshot(table, { current, between: allChanges }), table);
+    }
+    if (!(await isWaitingForLocks())) break;
+    waitFor(`another transaction has locked ${[...locked].join(', ')}`);
+    await pause(LOCKED_INTERVAL, signal);
+    signal.throwIfAborted();
+  }
+  // The client must not assume that everything has been published.
+  const trouble = isRequested ? describeStopped((await watch.open()).stopped) : undefined;
+  if (trouble !== undefined) throw new CodedError('TABLE_STOPPED', trouble);
+}

@@ -1,0 +1,200 @@
+import { isDeepStrictEqual } from 'node:util';
+import type pg from 'pg';
+import { asArgument, type Attachment, describeAttached } from '../capture/attachments.ts';
+import { probeTable } from '../capture/changes.ts';
+import { checkAttachment, claimTable, NotAttachedError, ownsOutbox } from '../capture/claims.ts';
+import { type Definition, hasColumnsOf, readDefinitions } from '../capture/definitions.ts';
+import { hasOutbox, OUTBOX, probeOutbox } from '../capture/outbox.ts';
+import type { Publishable } from '../capture/pages.ts';
+import { hasPartitionsOf } from '../capture/partitions.ts';
+import { referencedFirst } from '../capture/references.ts';
+import type { TableShape } from '../capture/table.ts';
+import type { Pool } from '../../db/pool.ts';
+import { refuseStandby } from '../capture/server.ts';
+import { readDatabaseId } from '../capture/targets.ts';
+import type { Guard, Permit } from './hiding/guard.ts';
+import type { Addition } from './table-state.ts';
+import { type DroppedTable, type Matching, matchTables, withAdvice } from './matching.ts';
+import { followKey } from './replaced-keys.ts';
+import { openTargets, type Target } from './targets.ts';
+import { explain, requireTriggers, type StoppedTable, TableTrouble } from './problems.ts';
+
+/** A table whose rows a source publishes. */
+export interface PublishedTable extends Publishable {
+  /** Its name as the config spells it. */
+  spelling: string;
+  /** Its kinds, in the order of the config. They share its list of changes. */
+  targets: readonly [Target, ...Target[]];
+  /** The names of the columns that any of its messages contain, including the key. */
+  published: readonly string[];
+  /** It was read before the shape, so a migration in between counts as a change the next time. */
+  definition: Definition;
+  /** The terms under which it was opened. Undefined for the table of a plugin. */
+  terms?: { permit: Permit; database: string } & Pick<Guard, 'noteCopy' | 'checkPage'>;
+}
+
+/** The tables of a source. Trouble with one of them does not affect the others. */
+export interface OpenedTables {
+  /** Those that can be published, in publishing order. */
+  tables: PublishedTable[];
+  /** The others, which may include the outbox. */
+  stopped: StoppedTable[];
+  /** Whether the source has an outbox that can be published. */
+  isOutboxOpen: boolean;
+  dropped?: DroppedTable[];
+  added?: Addition[];
+  /** Says what to run if the database still has the triggers of an earlier release. */
+  outdated?: string | undefined;
+}
+
+type Client = Pool | pg.ClientBase;
+
+interface GivenTables extends Matching {
+  /** Tables that are already open, and have not changed since. */
+  unchanged?: readonly PublishedTable[];
+}
+
+/**
+ * Opens the tables that the config names or matches, and the outbox. Rejects only if the database is unavailable, or is a standby.
+ */
+export async function openTables(
+  client: Client,
+  { claims = false, unchanged: known = [], ...matching }: GivenTables,
+): Promise<OpenedTables> {
+  await refuseStandby(client);
+  const { system } = matching;
+  const { targets: tables, stopped, dropped, guard } = await matchTables(client, { ...matching, claims });
+  const database = await readDatabaseId(client);
+  const unchanged = known.filter((table) => hasSameTerms(table, guard, database));
+  const names = new Set(unchanged.map(({ shape }) => shape.name));
+  const check = (shape: TableShape) => {
+    if (names.has(shape.name))
+      throw new TableTrouble(
+        'unusable',
+        `The config names ${shape.name} twice. Name it once, with a list if it has several kinds`,
+      );
+    names.add(shape.name);
+    return (claims ? claimTable : checkAttachment)(client, shape, system);
+  };
+  const command = (name: string) => `attach DATABASE_URL ${asArgument(name)}`;
+  // One after the other, so that many tables do not occupy all connections.
+  const opened: (PublishedTable | StoppedTable)[] = [];
+  for (const table of new Set(tables.map((one) => one.table))) {
+    const entries = tables.filter((one) => one.table === table);
+    const types = entries.map(({ kind }) => kind.name);
+    const follow = (shape: TableShape) => followKey(client, shape, entries, { ...matching, claims, guard });
+    const one =
+      unchanged.find(({ spelling }) => spelling === table) ??
+      (await openTable(
+        client,
+        { table, types, describe: describeAttached, follow, check, command },
+        async (shape, { namespace, keySince }, definition) => {
+          const terms = {
+            permit: guard.permitOf(shape.name),
+            database,
+            noteCopy: guard.noteCopy,
+            checkPage: guard.checkPage,
+          };
+          return {
+            ...(await openTargets(
+              client,
+              { system, shape, definition, namespace, keySince, claims, ...terms },
+              entries,
+            )),
+            terms,
+          };
+        },
+      ));
+    opened.push('problem' in one && entries[0]?.pattern !== undefined ? withAdvice(one) : one);
+  }
+  opened.push(...stopped);
+  const outbox = await openOutbox(client, {
+    source: system,
+    hasTables: tables.length > 0 || Boolean(matching.patterns?.length),
+    claims,
+  });
+  const sorted = sortOut(typeof outbox === 'boolean' ? opened : [...opened, outbox]);
+  return {
+    ...sorted,
+    tables: await referencedFirst(client, sorted.tables),
+    isOutboxOpen: outbox === true,
+    dropped,
+    added: guard.added,
+  };
+}
+
+function hasSameTerms({ shape, terms }: PublishedTable, guard: Guard, database: string): boolean {
+  try {
+    return terms?.database === database && isDeepStrictEqual(terms.permit, guard.permitOf(shape.name));
+  } catch {
+    // Opening it again reports why it has no permit.
+    return false;
+  }
+}
+
+export const sortOut = (opened: readonly (PublishedTable | StoppedTable)[]) => ({
+  tables: opened.flatMap((one) => ('problem' in one ? [] : one)),
+  stopped: opened.flatMap((one) => ('problem' in one ? one : [])),
+});
+
+interface Opening {
+  table: string;
+  /** The names of its kinds. */
+  types: readonly string[];
+  describe: (client: Client, table: string) => Promise<TableShape>;
+  /** Resolves with true if it has attached the table again. */
+  follow?: (shape: TableShape) => Promise<boolean>;
+  /** Rejects unless the table is attached, and this source may publish it. */
+  check: (shape: TableShape) => Promise<Attachment>;
+  /** The command that creates its triggers if they are missing. */
+  command: (name: string) => string;
+}
+type Completion = Pick<PublishedTable, 'isCurrent' | 'terms'> & { targets: readonly Target[] };
+
+/** Checks everything that publishing a table needs. `complete` says how its rows become messages. */
+export async function openTable(
+  client: Client,
+  opening: Opening,
+  complete: (shape: TableShape, attachment: Attachment, definition: Definition) => Promise<Completion>,
+): Promise<PublishedTable | StoppedTable> {
+  const { table: given, types, describe, follow, check, command } = opening;
+  let name = given;
+  let attached: StoppedTable['attached'];
+  try {
+    const [definition = { files: {}, columns: {}, triggers: {} }] = await readDefinitions(client, [given]);
+    const shape = await describe(client, given);
+    name = shape.name;
+    if (await follow?.(shape)) return await openTable(client, opening, complete);
+    const attachment = await check(shape).catch((error: unknown) => {
+      throw error instanceof NotAttachedError ? new TableTrouble('not_attached', error.message) : error;
+    });
+    attached = { shape, targets: types.map((type) => ({ type })) };
+    requireTriggers(name, definition, command(name));
+    const { targets, isCurrent = 'true', ...rest } = await complete(shape, attachment, definition);
+    const table: PublishedTable = {
+      ...rest,
+      ...{ shape, spelling: given, definition, targets: targets as PublishedTable['targets'] },
+      published: [...new Set(targets.flatMap(({ published }) => published))],
+      isCurrent: `${hasColumnsOf(name, definition)} and ${hasPartitionsOf(shape, definition)} and ${isCurrent}`,
+    };
+    await probeTable(client, table);
+    return table;
+  } catch (error) {
+    return { ...(await explain(client, name, error)), ...(attached && { attached }) };
+  }
+}
+
+/** Resolves with false if another source publishes the outbox. */
+async function openOutbox(client: Client, who: Parameters<typeof ownsOutbox>[1]): Promise<StoppedTable | boolean> {
+  try {
+    if (!(await hasOutbox(client)))
+      throw new TableTrouble(
+        'not_attached',
+        `The database has no table ${OUTBOX}. Run: order-ingestion attach DATABASE_URL`,
+      );
+    await probeOutbox(client);
+    return await ownsOutbox(client, who);
+  } catch (error) {
+    return explain(client, OUTBOX, error);
+  }
+}

@@ -1,0 +1,256 @@
+// A target is a table together with one of its kinds. This file decides what each target gets of a row.
+import { asArgument, type Database } from '../capture/attachments.ts';
+import { unlessCopied } from '../capture/copied-values.ts';
+import type { Definition } from '../capture/definitions.ts';
+import { checkFilter, columnsIn } from '../capture/filter.ts';
+import type { PublishableRow, Selection } from '../capture/pages.ts';
+import { askSource, onSource } from '../capture/server.ts';
+import type { TableShape } from '../capture/table.ts';
+import {
+  hasTargets,
+  keepTargets,
+  namespaceOf,
+  planTargets,
+  readTargets,
+  type WantedTarget,
+} from '../capture/targets.ts';
+import { readDescription } from '../capture/describe.ts';
+import { textOf } from '../../db/exact-text.ts';
+import { hashOf } from '../../messages/body.ts';
+import { type Checker, needsNumber } from '../../messages/numbers.ts';
+import type { Outgoing } from '../../messages/outgoing.ts';
+import type { AttachedTable } from '../../messages/source-table.ts';
+import type { TableDescription } from '../../rabbitmq/descriptions.ts';
+import { hasChanged, type Permit } from './hiding/guard.ts';
+import { messageOfRow, rowMessageId, type RowStamp } from './outgoing.ts';
+import { TableTrouble } from './problems.ts';
+
+export interface Target extends Selection {
+  /** The kind of its messages. */
+  type: string;
+  /** Identifies it in the source database. See `KeptTarget`. */
+  slot: string;
+  /** The message of a row that was read with its selection. It applies `map`. */
+  messageOf: (row: PublishableRow) => Outgoing;
+  /** The names of the columns on which its messages depend, including those of the key and the filter. */
+  published: readonly string[];
+  /** The names of the columns that the destination stores as its messages have them. */
+  verbatim: readonly string[];
+  deletes: RowStamp['deletes'];
+  /** Its messages can have other values than the table, whose own values must not leave the source. */
+  isMapped?: boolean;
+  /** Its entry in the config. Undefined for the table of a plugin. */
+  given?: AttachedTable;
+  /** Only a copy has one, and only in the source itself. */
+  description?: TableDescription | undefined;
+}
+
+interface Opening {
+  system: string;
+  shape: TableShape;
+  definition: Definition;
+  namespace: string;
+  keySince?: number | undefined;
+  /** Whether to record the targets, and begin the snapshots that they need. Otherwise, nothing is changed. */
+  claims: boolean;
+  permit: Permit;
+  /** See `KeptTarget`. */
+  database: string;
+}
+
+/** Opens the targets of an attached table. Rejects with a `ConfigurationError` if one of them cannot be published. */
+export async function openTargets(
+  client: Database,
+  opening: Opening,
+  entries: readonly AttachedTable[],
+): Promise<{ targets: Target[]; isCurrent?: string }> {
+  const { shape, namespace, claims, permit } = opening;
+  if ((await askSource(client, `select where ${permit.isCurrent}`)).length === 0) throw hasChanged(shape.name);
+  const wanted = entries.map((entry) => wantedOf(entry, opening));
+  for (const { kind, where } of entries)
+    if (where !== undefined) await checkFilter(client, shape.name, kind.name, where);
+  const descriptions = new Map<AttachedTable, TableDescription>();
+  for (const entry of entries)
+    if (claims && entry.kind.copying) descriptions.set(entry, await describeTarget(client, entry, opening));
+  for (;;) {
+    const kept = await readTargets(client, namespace);
+    if (kept.targets === undefined && (wanted.length > 1 || !wanted[0]?.isPlain))
+      throw new TableTrouble(
+        'not_attached',
+        `Release 1.2.0 has attached ${shape.name}, which is not enough for several kinds, where, except, map, or a copy of all columns. ` +
+          `Run: order-ingestion attach DATABASE_URL ${asArgument(shape.name)}`,
+      );
+    const plan = planTargets(shape.name, kept, wanted);
+    const targets = entries.map((entry) => {
+      const { slot = '' } = plan.targets.find(({ kind }) => kind === entry.kind.name) ?? {};
+      return targetOf(entry, opening, slot, descriptions.get(entry));
+    });
+    if (!claims || kept.targets === undefined) return { targets, isCurrent: permit.isCurrent };
+    if (await keepTargets(client, namespace, kept, plan))
+      return { targets, isCurrent: `${permit.isCurrent} and ${hasTargets(namespace, plan.targets)}` };
+  }
+}
+
+/** A source opens its tables every few seconds, but a description only changes together with the definition of its table. */
+const described = new WeakMap<Database, Map<string, { from: string; result: TableDescription }>>();
+
+async function describeTarget(
+  client: Database,
+  given: AttachedTable,
+  { system, shape, definition, permit, keySince }: Opening,
+): Promise<TableDescription> {
+  const namesOf = (columns: readonly Column[]) => columns.map(({ plainName }) => plainName);
+  const selection = {
+    key: namesOf(shape.key),
+    published: namesOf(columnsOf(given, shape, permit)),
+    except: [...(given.except ?? []), ...waitingOf(given, permit)],
+  };
+  const kind = given.kind.name;
+  const from = JSON.stringify([system, shape.name, selection, definition, keySince]);
+  const known = described.get(client) ?? new Map<string, { from: string; result: TableDescription }>();
+  const last = known.get(kind);
+  if (last?.from === from) return last.result;
+  const description = {
+    ...(await onSource(() => readDescription(client, shape.name, selection))),
+    ...(keySince !== undefined && { keySince }),
+    ...(definition.hasRowSecurity && { hasRowSecurity: true }),
+  };
+  const content = { source: system, table: shape.name, kind, description };
+  const result = { id: hashOf(JSON.stringify(content)).replaceAll('-', '').slice(0, 16), ...content };
+  described.set(client, known.set(kind, { from, result }));
+  return result;
+}
+
+function targetOf(
+  given: AttachedTable,
+  { system, shape, namespace, permit }: Opening,
+  slot: string,
+  description: Target['description'],
+): Target {
+  const { kind, deletes, where, map } = given;
+  const key = shape.key.map(({ plainName }) => plainName);
+  const stamp: RowStamp = { system, kind: kind.name, table: shape.name, key, deletes, map };
+  if (kind.copying?.create) stamp.description = description?.id;
+  const write = kind.verbatim ? textOf : (column: Column) => jsonOf(column, kind.schemaChecker);
+  const guarded = (column: Column) => {
+    const watched = permit.clearances.get(kind.name)?.watched.find((one) => one.column.name === column.plainName);
+    return watched ? unlessCopied(write(column), watched.column, watched.hidden) : write(column);
+  };
+  const values = Object.fromEntries(
+    columnsOf(given, shape, permit).map((column) => [column.plainName, guarded(column)]),
+  );
+  const hearsOfDeletions = 'onDelete' in kind || 'storeDeletion' in kind;
+  const keyValues = hearsOfDeletions
+    ? Object.fromEntries(shape.key.map((column) => [column.plainName, write(column)]))
+    : undefined;
+  const ofIds = namespaceOf(namespace, slot);
+  const messageOf = (row: PublishableRow) =>
+    messageOfRow(row, stamp, rowMessageId(ofIds, row.key), row.successor && rowMessageId(ofIds, row.successor));
+  const contained = [...new Set([...key, ...Object.keys(values)])];
+  const published = [
+    ...contained,
+    ...columnsIn(
+      where ?? '',
+      shape.columns.map(({ plainName }) => plainName),
+    ),
+  ];
+  const verbatim = kind.verbatim ? contained : [];
+  return {
+    type: kind.name,
+    slot,
+    values,
+    keyValues,
+    where,
+    messageOf,
+    published,
+    verbatim,
+    deletes,
+    isMapped: !!map,
+    given,
+    description,
+  };
+}
+
+function wantedOf(given: AttachedTable, { shape, definition, permit, database }: Opening): WantedTarget {
+  const waiting = waitingOf(given, permit);
+  const { kind, columns, except = [], where, map } = given;
+  const names = columnsOf(given, shape, permit)
+    .map(({ plainName }) => plainName)
+    .sort();
+  const hidden = except.filter((name) => Object.hasOwn(definition.columns, name)).sort();
+  const published = columns ? names : { except: kind.verbatim ? hidden : except.toSorted() };
+  return {
+    kind: kind.name,
+    aliases: kind.aliases ?? [],
+    digest: hashOf(JSON.stringify([kind.name, published, where?.trim(), map?.toString()])),
+    isPlain: where === undefined && !map && except.length === 0 && (!kind.verbatim || columns !== undefined),
+    // A handler that gets all columns does not run again just because the application has added one.
+    ...(kind.verbatim && !columns && { columns: names }),
+    // Only a column that `create` adds is known to begin with nulls, and `map` could give it other values.
+    ...(kind.copying?.create &&
+      !columns &&
+      !map && {
+        files: hashOf(JSON.stringify(definition.files)),
+        // A migration may have added a column since the definition was read.
+        filled: names.filter((name) => !Object.hasOwn(definition.columns, name) || definition.filled?.includes(name)),
+      }),
+    ...(waiting.length > 0 && { waiting }),
+    database,
+  };
+}
+
+const waitingOf = ({ kind }: AttachedTable, { clearances }: Permit): string[] =>
+  clearances.get(kind.name)?.waiting.map(({ name }) => name) ?? [];
+
+type Column = TableShape['columns'][number];
+
+/** The columns in the data of a target's messages. Throws a `TableTrouble` if the config does not fit the table. */
+function columnsOf(given: AttachedTable, shape: TableShape, permit: Permit): Column[] {
+  const { kind, columns: wanted, except = [], pattern } = given;
+  const { name, columns, key } = shape;
+  const has = (one: string) => columns.some(({ plainName }) => plainName === one);
+  const omitted = [...except, ...waitingOf(given, permit)];
+  const visible = columns.filter(({ plainName }) => !omitted.includes(plainName));
+  const known = `Its columns are ${columns.map(({ plainName }) => plainName).join(', ')}`;
+  const missing = wanted?.filter((one) => !has(one)) ?? [];
+  if (missing.length > 0)
+    throw new TableTrouble(
+      'column',
+      `${name} has no column ${missing.join(', ')}. ${known}. Add it again, or correct the columns in the config and restart the consumers and the source`,
+    );
+  const unknown = pattern === undefined && !wanted ? except.filter((one) => !has(one)) : [];
+  if (unknown.length > 0)
+    throw new TableTrouble(
+      'column',
+      `${name} has no column ${unknown.join(', ')}, which except names. It may be misspelled or renamed, and would then be published. ` +
+        `${known}. Correct except in the config, and restart the source`,
+    );
+  const shown = pattern === undefined && kind.verbatim ? (kind.hide ?? []).filter((one) => !has(one)) : [];
+  if (shown.length > 0)
+    throw new TableTrouble(
+      'column',
+      `${name} has no column ${shown.join(', ')}, which hide names. It may be misspelled or renamed, and would then be shown. ` +
+        `${known}. Correct hide in the config, and restart all processes`,
+    );
+  const ofKey = key.find(({ plainName }) => except.includes(plainName));
+  if (ofKey)
+    throw new TableTrouble(
+      'column',
+      `Column ${ofKey.plainName} belongs to the key of ${name}, which every message contains. Remove it from except, or leave the table out`,
+    );
+  return visible.filter(({ plainName }) => wanted?.includes(plainName) ?? true);
+}
+
+/**
+ * The value as handlers expect it. JavaScript would round large and decimal numbers, so these are texts, unless the schema needs a number.
+ * `parseBody` turns the remaining numbers into texts only if it would round them.
+ */
+export function jsonOf({ name, plainName, type, baseType = type }: Column, checker?: Checker): string {
+  const isList = baseType.endsWith('[]');
+  if (/^numeric(\[])?$/.test(baseType) && checker && needsNumber(checker, plainName, isList)) return `t.${name}`;
+  if (baseType === 'numeric[]') return `t.${name}::text[]`;
+  if (baseType === 'money[]') return `t.${name}::numeric[]::text[]`;
+  if (baseType === 'money' || baseType === 'numeric') return `t.${name}::numeric::text`;
+  if (type !== 'bigint') return `t.${name}`;
+  return `case when t.${name} between -9007199254740991 and 9007199254740991 then to_json(t.${name}) else to_json(t.${name}::text) end`;
+}

@@ -1,0 +1,234 @@
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type Definition,
+  keepDefinition,
+  readDefinitions,
+  readKeptDefinitions,
+  unlistedChange,
+} from '../capture/definitions.ts';
+import { OUTBOX } from '../capture/outbox.ts';
+import { isLocked } from '../capture/pages.ts';
+import { partitionChange } from '../capture/partitions.ts';
+import { requestSnapshot } from '../capture/snapshots.ts';
+import { readCatalogStamp, readConditions } from '../capture/watching.ts';
+import type { Pool } from '../../db/pool.ts';
+import type { Logger } from '../../runtime/logger.ts';
+import type { OpenedTables, PublishedTable } from './tables.ts';
+import { concernsTable, explain, lasting, type StoppedTable } from './problems.ts';
+
+/** The two steps of publishing a table. One can fail while the other works. */
+export type Step = 'changes' | 'snapshot';
+
+/** In milliseconds. */
+const TIMES = {
+  /** The shortest time between two looks at the catalog. */
+  look: 200,
+  /** Tables are checked after this time even if the catalog seems to be the same, and sooner while one of them is stopped. */
+  check: 5_000,
+  checkStopped: 1_000,
+  /** A table that has been locked for this long is reported as stopped. */
+  longLock: 5_000,
+  /** A table whose step has failed is left alone for this long. */
+  retry: 3_000,
+  /** The limit for `RESTS`. */
+  longestRest: 15_000,
+};
+/** Many tables or a slow server must not make watching expensive: it pauses for so many times as long as it has taken. */
+const RESTS = 10;
+
+/** When to repeat work that began at `began` and has just ended. */
+function restedAt(began: number, shortestRest: number): number {
+  const now = performance.now();
+  return now + Math.min(TIMES.longestRest, Math.max(shortestRest, (now - began) * RESTS));
+}
+
+interface Options {
+  pool: Pool;
+  /** Opens the tables. It need not open the `unchanged` ones again. */
+  open: (unchanged: readonly PublishedTable[]) => Promise<OpenedTables>;
+  logger: Logger;
+}
+
+/** The tables as they were last opened, and what the database had said about them just before. */
+interface Known {
+  opened: OpenedTables;
+  stamp: string | undefined;
+  conditions: Map<string, string>;
+  lookAt: number;
+  checkAt: number;
+}
+
+/**
+ * Knows which tables of a running source can be published, and logs when one stops or resumes. If a migration has changed values without
+ * firing triggers, it requests a snapshot.
+ */
+export function watchTables(options: Options) {
+  const { pool, logger } = options;
+  const compare = createComparison(options);
+  let known: Known | undefined;
+  /** Counts the requests for a check, and those that had been made when the last one began. */
+  const requests = { made: 0, met: 0 };
+  let looking: Promise<OpenedTables> | undefined;
+  /** Opening many tables takes a while, so routine checks run in the background. Never rejects. */
+  let checking: Promise<unknown> | undefined;
+  let lockedSince = new Map<string, number>();
+  /** Failures of publishing that opening the table does not explain. */
+  const failures = new Map<string, { stopped: StoppedTable; step: Step; retryAt: number }>();
+  let logged = new Map<string, string>();
+
+  /** Compares the open tables with the catalog. If that fails, opening all of them shows why. */
+  async function survey() {
+    const stamp = await readCatalogStamp(pool);
+    try {
+      const conditions = await readConditions(pool);
+      const tables = known?.opened.tables ?? [];
+      const now = await readDefinitions(
+        pool,
+        tables.map(({ shape }) => shape.name),
+      );
+      const hasSameConditions = (name: string) =>
+        conditions.has(name) && conditions.get(name) === known?.conditions.get(name);
+      const unchanged = tables.filter(
+        ({ shape, definition }, n) => hasSameConditions(shape.name) && isDeepStrictEqual(definition, now[n]),
+      );
+      return { stamp, conditions, unchanged };
+    } catch (error) {
+      if (!concernsTable(error)) throw error;
+      return { stamp, conditions: new Map<string, string>(), unchanged: [] };
+    }
+  }
+
+  async function look(): Promise<OpenedTables> {
+    const began = performance.now();
+    const before = known;
+    if (!before || requests.made > requests.met) {
+      await checking;
+      return reopen();
+    }
+    const isSame = checking !== undefined || (await readCatalogStamp(pool)) === before.stamp;
+    before.lookAt = restedAt(began, TIMES.look);
+    // Publishing can go on meanwhile, because each page checks that its table is still as it was opened.
+    if (!isSame || began >= before.checkAt)
+      checking ??= reopen()
+        // The next caller gets the error, if it lasts.
+        .catch(() => (requests.made += 1))
+        .finally(() => (checking = undefined));
+    return before.opened;
+  }
+
+  async function reopen(): Promise<OpenedTables> {
+    const began = performance.now();
+    const { made } = requests;
+    const { stamp, conditions, unchanged } = await survey();
+    const opened = await options.open(unchanged);
+    await compare({ ...opened, tables: opened.tables.filter((table) => !unchanged.includes(table)) });
+    const locked = opened.stopped.filter(({ problem }) => problem === 'locked');
+    lockedSince = new Map(locked.map(({ table }) => [table, lockedSince.get(table) ?? began]));
+    for (const one of locked) one.isBrief = began - (lockedSince.get(one.table) ?? began) < TIMES.longLock;
+    const names = new Set([...opened.tables.map(({ shape }) => shape.name), ...(opened.isOutboxOpen ? [OUTBOX] : [])]);
+    for (const table of failures.keys()) if (!names.has(table)) failures.delete(table);
+    const checkAt = restedAt(began, opened.stopped.length > 0 ? TIMES.checkStopped : TIMES.check);
+    known = { opened, stamp, conditions, lookAt: performance.now() + TIMES.look, checkAt };
+    requests.met = made;
+    return opened;
+  }
+
+  function withFailures(opened: OpenedTables): OpenedTables {
+    const { tables, stopped, isOutboxOpen } = opened;
+    const isDue = (table: string) => (failures.get(table)?.retryAt ?? 0) <= performance.now();
+    const failed = [...failures].map(([name, failure]) => {
+      const attached = tables.find(({ shape }) => shape.name === name);
+      return { ...failure.stopped, isRetried: isDue(name), ...(attached && { attached }) };
+    });
+    return {
+      ...opened,
+      tables: tables.filter(({ shape }) => isDue(shape.name)),
+      stopped: [...stopped, ...failed],
+      isOutboxOpen: isOutboxOpen && isDue(OUTBOX),
+    };
+  }
+
+  function log({ stopped }: OpenedTables): void {
+    const now = new Map(lasting(stopped).map(({ table, reason }) => [table, reason]));
+    for (const [table, reason] of now)
+      if (logged.get(table) !== reason) logger.error({ table }, `${table} is stopped: ${reason}`);
+    for (const table of logged.keys()) if (!now.has(table)) logger.info({ table }, `${table} is no longer stopped`);
+    logged = now;
+  }
+
+  /** Rejects only if the database is unavailable, or is a standby. */
+  async function open(): Promise<OpenedTables> {
+    const { made } = requests;
+    let latest = known && performance.now() < known.lookAt ? known.opened : undefined;
+    // A look that is in progress may have begun before the request.
+    while (!latest || requests.met < made) latest = await (looking ??= look().finally(() => (looking = undefined)));
+    const opened = withFailures(latest);
+    log(opened);
+    return opened;
+  }
+
+  return {
+    open,
+    /** Makes the next call of `open` see everything that has been changed or fixed until now. */
+    refresh(): void {
+      requests.made += 1;
+      for (const failure of failures.values()) failure.retryAt = 0;
+    },
+    /** Stops a table because of an error for which `concernsTable` is true. `used` is the table as it was being read, unless it is the outbox. */
+    async failed(table: string, step: Step, error: unknown, used?: PublishedTable): Promise<void> {
+      // A look that is in progress may have seen the table before it changed.
+      await looking;
+      await checking;
+      known?.conditions.delete(table);
+      requests.made += 1;
+      const { tables, isOutboxOpen } = await open();
+      const now = tables.find(({ shape }) => shape.name === table);
+      // If the table is stopped now, or has changed, that explains the error. So does a lock that has ended.
+      const isSame = used
+        ? isDeepStrictEqual([now?.definition, now?.terms?.permit], [used.definition, used.terms?.permit])
+        : isOutboxOpen;
+      if (!isSame || isLocked(error)) return;
+      const stopped = await explain(pool, table, error);
+      failures.set(table, { stopped, step, retryAt: performance.now() + TIMES.retry });
+    },
+    succeeded(table: string, step: Step): void {
+      if (failures.get(table)?.step === step) failures.delete(table);
+    },
+  };
+}
+export type TableWatch = ReturnType<typeof watchTables>;
+
+/**
+ * Returns a function that compares tables with their previous definitions, and requests the snapshots that are needed. The database keeps these
+ * definitions, so that it also notices what happened while no source was running. Without the column for them, only this process does.
+ */
+function createComparison({ pool, logger }: Options) {
+  const remembered = new Map<string, Definition>();
+
+  async function compareTable(table: PublishedTable, kept: Map<string, Definition> | undefined): Promise<void> {
+    const { shape, definition, published } = table;
+    const before = kept?.get(shape.name) ?? remembered.get(shape.name);
+    const change =
+      before &&
+      (unlistedChange(before, definition, published) ?? (await partitionChange(pool, shape, before, definition)));
+    if (kept && !isDeepStrictEqual(kept.get(shape.name), definition))
+      await keepDefinition(pool, shape.name, definition, change !== undefined);
+    else if (change !== undefined) await requestSnapshot(pool, table);
+    remembered.set(shape.name, definition);
+    if (change !== undefined) logger.warn(`all rows of ${shape.name} will be published again, because ${change}`);
+  }
+
+  const unrecorded = new Set<string>();
+
+  return async ({ tables, stopped }: OpenedTables): Promise<void> => {
+    // There may be no earlier definition to compare with once the triggers are back.
+    for (const { table, problem, attached } of stopped)
+      if (problem === 'triggers' && attached && !unrecorded.has(table)) {
+        await requestSnapshot(pool, attached);
+        unrecorded.add(table);
+      }
+    if (tables.length === 0) return;
+    const kept = await readKeptDefinitions(pool);
+    for (const table of tables) await compareTable(table, kept);
+  };
+}

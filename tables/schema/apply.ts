@@ -1,0 +1,93 @@
+import type pg from 'pg';
+import type { Description } from '../../messages/description.ts';
+import { reasonOf } from '../../runtime/logger.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
+import { setLocally, TEXT_SETTINGS } from '../capture/pages.ts';
+import { dependentsOf, isDatabaseError, isTemporary } from '../../db/errors.ts';
+import { type Pool, transactionOn, withClient } from '../../db/pool.ts';
+import { readExisting } from './catalog.ts';
+import { type History, type Plan, planTable, scriptOf } from './plan.ts';
+import { literal } from './sql.ts';
+
+/** `busy` means that another transaction uses the table. `refused` needs an operator, and its reason says what to do. */
+export type Applied = { state: 'applied'; statements: string[] } | { state: 'busy' | 'refused'; reason: string };
+
+/** Readers of a table wait behind a statement that waits for it. PostgreSQL only interrupts autovacuum after a second. */
+const SETTINGS = setLocally({ ...TEXT_SETTINGS, lock_timeout: '1500ms', statement_timeout: '0', row_security: 'off' });
+
+/** Milliseconds that rewriting a table may take. */
+const LONGEST_REWRITE = 24 * 3_600_000;
+
+const busy = (table: string): Applied => ({
+  state: 'busy',
+  reason: `table ${table} has to be changed, which waits until other transactions no longer use it`,
+});
+
+/** Runs `work` while no other process makes the same table fit a description. After an error, closing the connection ends the turn. */
+export const inTurn = (
+  pool: Pool,
+  table: string,
+  work: (client: pg.ClientBase) => Promise<Applied>,
+): Promise<Applied> =>
+  withClient(pool, async (client) => {
+    const turn = `hashtextextended(${literal(`ingestion: alter ${table}`)}, 0)`;
+    await client.query(`set local lock_timeout to ${responseTimeout(3_000)}; select pg_advisory_lock(${turn})`);
+    const applied = await work(client);
+    await client.query(`select pg_advisory_unlock(${turn})`);
+    return applied;
+  }).catch((error: unknown) => {
+    if (isDatabaseError(error, 'lock_not_available', 'deadlock_detected')) return busy(table);
+    throw error;
+  });
+
+/**
+ * Creates, widens or rebuilds a table of the destination, so that it takes the rows of a description. `table` is its name with its schema, as in
+ * SQL. Call it `inTurn`. Unless it `migrates`, it changes nothing, and refuses a table that does not fit. It only rejects with temporary errors.
+ */
+export async function applyDescription(
+  client: pg.ClientBase,
+  table: string,
+  description: Description,
+  { migrates = true, history }: { migrates?: boolean; history?: History } = {},
+): Promise<Applied> {
+  const plan = async () => planTable(description, await readExisting(client, table, description), history);
+  const done: string[] = [];
+  let left: Plan | undefined;
+  try {
+    // Each step plans again under its lock, because another process may have been faster.
+    for (let next = await plan(); ; next = await plan()) {
+      if ('refusal' in next) return { state: 'refused', reason: next.refusal };
+      const step = next.create.length > 0 ? 'create' : 'alter';
+      if (next[step].every((statement) => done.includes(statement))) return { state: 'applied', statements: done };
+      if (!migrates) {
+        const reason = `table ${table} has to follow its source, but MIGRATE is off. Run order-ingestion migrate, or: ${scriptOf(next)}`;
+        return { state: 'refused', reason };
+      }
+      await transactionOn(client, async () => {
+        // Tables share types, so all processes take turns at creating. That is quick, whereas a rewrite must not hold up other tables.
+        if (step === 'create')
+          await client.query(`select pg_advisory_xact_lock(hashtextextended('ingestion: create copies', 0))`);
+        await client.query(`select ${SETTINGS}`);
+        const now = await plan();
+        if ('refusal' in now) return;
+        left = now;
+        for (const text of now[step]) await client.query({ text, ...{ query_timeout: LONGEST_REWRITE } });
+        done.push(...now[step]);
+      });
+    }
+  } catch (error) {
+    if (!isDatabaseError(error) || isTemporary(error)) throw error;
+    return { state: 'refused', reason: explain(table, error, left) };
+  }
+}
+
+function explain(table: string, error: pg.DatabaseError, left: Plan | undefined): string {
+  const dependents = dependentsOf(error);
+  const start = `table ${table} cannot follow its source (${dependents ?? reasonOf(error)})`;
+  if (!left) return `${start}. Check its name, and that the consumer may use its schema`;
+  const script = scriptOf(left);
+  if (dependents !== undefined) return `${start}. Drop what depends on it, and create it again after: ${script}`;
+  if (!isDatabaseError(error, 'insufficient_privilege'))
+    return `${start}. Remove the cause, or adapt and run: ${script}`;
+  return `${start}. Give the consumer that permission, or run as an administrator: ${script}`;
+}

@@ -1,0 +1,218 @@
+// The descriptions of copied tables that the destination keeps. They also tell every process which tables the patterns have matched.
+import type pg from 'pg';
+import type { Description } from '../../messages/description.ts';
+import { type AnyKind, hasTable, type Kinds, namesOf, type TableKind } from '../../messages/kind.ts';
+import type { AttachedTable } from '../../messages/source-table.ts';
+import { learnKind } from '../../messages/table-patterns.ts';
+import { CodedError } from '../../runtime/logger.ts';
+import { startOverSql } from '../capture/key-shape.ts';
+import { hasRow, type Pool, rowsOf } from '../../db/pool.ts';
+import { type Applied, applyDescription, inTurn } from './apply.ts';
+import { IS_TABLE } from './catalog.ts';
+import type { History } from './plan.ts';
+import { refusalOfOwnSource } from './own-source.ts';
+import { fenceOutdated, retireOutdated } from '../../db/destination/messages/replaced-keys.ts';
+import { tableOf } from '../../db/destination/sinks/table.ts';
+
+type Client = Pool | pg.ClientBase;
+
+export interface KeptDescription {
+  id: string;
+  source: string;
+  table: string;
+  kind: string;
+  /** The destination table that was made to fit it. */
+  appliedTo: string | null;
+  /** Whether its source has sent no other one for this table and kind since. */
+  isNewest: boolean;
+  /** See `Description`. It is 0 for the first key of a table. */
+  keySince: number;
+}
+
+const ALL = `
+  select id, source, table_name as table, kind, applied_to as "appliedTo", first_received_at, description,
+         coalesce((description ->> 'keySince')::float8, 0) as "keySince",
+         row_number() over (partition by source, table_name, kind order by sent_at desc, first_received_at desc) = 1 as "isNewest"
+    from ingestion.descriptions`;
+
+/** Lists all descriptions in the order of their arrival, without their columns. */
+export const listDescriptions = (client: Client): Promise<KeptDescription[]> =>
+  rowsOf(
+    client,
+    `select id, source, "table", kind, "appliedTo", "isNewest", "keySince" from (${ALL}) d order by first_received_at`,
+  );
+
+/** Reads the newest description of each copy. */
+export const readDescriptions = (client: Client): Promise<(KeptDescription & { description: Description })[]> =>
+  rowsOf(client, `select * from (${ALL}) d where "isNewest" order by first_received_at`);
+
+/**
+ * A source whose clock was ahead must not keep later descriptions from becoming the newest. A description that returns, because a migration was
+ * rolled back, has to be applied again.
+ */
+export async function keepDescription(
+  pool: Pool,
+  sent: Omit<KeptDescription, 'appliedTo' | 'isNewest' | 'keySince'> & { description: Description; sentAt: number },
+): Promise<void> {
+  await pool.query(
+    `insert into ingestion.descriptions as d (id, source, table_name, kind, description, sent_at)
+     values ($1, $2, $3, $4, $5, to_timestamp(least($6::float8 / 1000, extract(epoch from clock_timestamp()))))
+     on conflict (id) do update set sent_at = greatest(d.sent_at, excluded.sent_at),
+       applied_to = (select d.applied_to where not exists (
+         select from ingestion.descriptions where applied_to = d.applied_to and sent_at > d.sent_at and sent_at < excluded.sent_at
+            and (source, table_name, kind) = (d.source, d.table_name, d.kind)))`,
+    [sent.id, sent.source, sent.table, sent.kind, JSON.stringify(sent.description), sent.sentAt],
+  );
+}
+
+/** Adds the kinds of all tables that patterns have matched to `kinds`, and resolves with their targets. */
+export async function learnTables(client: Client, kinds: Kinds): Promise<(AttachedTable & { source: string })[]> {
+  if (![...kinds.values()].some(({ standsFor }) => standsFor)) return [];
+  return learnFrom(await listDescriptions(client), kinds);
+}
+
+export const learnFrom = (kept: readonly KeptDescription[], kinds: Kinds): (AttachedTable & { source: string })[] =>
+  kept.flatMap((one) => {
+    const target = learnKind(kinds, one);
+    return typeof target === 'object' && one.isNewest ? { ...target, source: one.source } : [];
+  });
+
+/** Whether the table of a kind may be missing at startup, because it only appears once its source has described it. */
+export const appearsLater = ({ copying, matched }: AnyKind): boolean =>
+  copying?.create === true || matched !== undefined;
+
+/** Whether a config has patterns, or copies with `create`. */
+export const followsSources = (kinds: Kinds): boolean =>
+  [...kinds.values()].some((kind) => kind.standsFor !== undefined || appearsLater(kind));
+
+/** The copy with `create` whose table has to fit a description. */
+export function creatorOf({ source, table, kind: name }: KeptDescription, kinds: Kinds): TableKind | undefined {
+  const kind = kinds.get(name);
+  const isOwn = !kind?.matched || (kind.matched.source === source && kind.matched.table === table);
+  return kind?.copying?.create && hasTable(kind) && isOwn ? kind : undefined;
+}
+
+const isMissing = (client: Client, table: string): Promise<boolean> =>
+  hasRow(client, `select where not ${IS_TABLE}`, [table]);
+
+/** The version at which the latest key among these descriptions of a kind began. */
+export const keySinceOf = (kept: readonly KeptDescription[], kind: TableKind): number =>
+  kept.reduce((latest, one) => (one.keySince > latest && namesOf(kind).includes(one.kind) ? one.keySince : latest), 0);
+
+type Whole = KeptDescription & { description: Description };
+
+const REFILL = 'run order-ingestion migrate to create it and order-ingestion verify --repair to fill it';
+
+/** Reads what the table of a kind has been through before a description. Without `recreates`, it refuses a table that has disappeared. */
+export async function readHistory(
+  client: Client,
+  { source, table: name, keySince }: KeptDescription,
+  kind: TableKind,
+  recreates = false,
+): Promise<(History & { startsOver: boolean }) | { refusal: string }> {
+  const table = tableOf(kind);
+  const applied = await rowsOf<Whole>(
+    client,
+    `select * from (${ALL} where applied_to = $1 or (applied_to is not null and (source, kind) = ($2, $3))) d order by first_received_at`,
+    [table, source, kind.name],
+  );
+  const own = applied.filter(
+    (one) => namesOf(kind).includes(one.kind) || (one.source === source && one.table === name),
+  );
+  const earlier = applied.flatMap((one) => (one.appliedTo === table ? one.description : []));
+  const isShared = own.length < applied.length;
+  const fitted = Math.max(0, ...own.map((one) => one.keySince));
+  const rebuild = `To rebuild the copy, run in the source database: ${startOverSql(name)}`;
+  if (keySince < fitted)
+    return { refusal: `table ${table} has a newer key than its source, which may have been restored. ${rebuild}` };
+  const startsOver = keySince > fitted;
+  const isGone = await isMissing(client, table);
+  if (isGone && applied.length > 0 && !recreates && (!startsOver || isShared)) {
+    const trouble =
+      earlier.length > 0
+        ? `table ${table} was dropped. Restore it`
+        : `table ${table} does not exist, and the rows so far were copied to ${String(own.at(-1)?.appliedTo)}. Rename that table`;
+    return { refusal: `${trouble}, or ${REFILL}` };
+  }
+  const remedy = isShared
+    ? `Another copy has used this table, so set "table" of copyOf to a new one, and ${REFILL}`
+    : rebuild;
+  return { earlier, startsOver, hasNewKey: startsOver && !isShared && !isGone, ...(earlier.length > 0 && { remedy }) };
+}
+
+/**
+ * Makes the table of a kind fit a description. Unless it `recreates`, it creates no table for a kind that has had one, because an empty table would
+ * look like a complete copy. Rejects only if the destination is unavailable.
+ */
+export async function applyKept(
+  pool: Pool,
+  { id }: Pick<KeptDescription, 'id'>,
+  kind: TableKind,
+  { migrates, recreates = false, isDryRun = false }: { migrates: boolean; recreates?: boolean; isDryRun?: boolean },
+): Promise<Applied> {
+  const table = tableOf(kind);
+  const refusal = await refusalOfOwnSource(pool, kind);
+  if (refusal !== undefined) return { state: 'refused', reason: refusal };
+  return inTurn(pool, table, async (client) => {
+    const [found] = await rowsOf<Whole>(client, `${ALL} where id = $1`, [id]);
+    if (!found) return { state: 'busy', reason: `the description of ${table} has been deleted` };
+    const history = await readHistory(client, found, kind, recreates);
+    if ('refusal' in history) return { state: 'refused', reason: history.refusal };
+    // Rows with a new key wait until the last statement, so all steps can be repeated after a crash.
+    const replacement = { ...found, kinds: namesOf(kind), version: found.keySince };
+    if (history.startsOver && !isDryRun) await fenceOutdated(client, replacement);
+    const applied = await applyDescription(client, table, found.description, { migrates, history });
+    if (applied.state !== 'applied' || isDryRun) return applied;
+    if (history.startsOver) await retireOutdated(client, replacement);
+    // An older description may have undone what the newest one needs, such as the name of the key. Those of earlier keys no longer fit.
+    await client.query(
+      `update ingestion.descriptions
+          set applied_to = case when id = $1 then $2 end, applied_at = case when id = $1 and $6 then now() else applied_at end
+        where id = $1 or id in (select id from (${ALL}) d where "appliedTo" = $2 and ($3 and "isNewest" or kind = any ($4) and "keySince" < $5))`,
+      [
+        id,
+        table,
+        applied.statements.length > 0,
+        namesOf(kind),
+        found.keySince,
+        history.earlier.length > 0 && found.appliedTo !== table,
+      ],
+    );
+    return applied;
+  });
+}
+
+/**
+ * Makes the tables of all copies with `create` fit their descriptions, and resolves with the names of these steps. If tables cannot be
+ * changed, it finishes the others and then rejects with a `CodedError`.
+ */
+export async function migrateCopies(
+  pool: Pool,
+  kinds: Kinds,
+  { isDryRun, onStep }: { isDryRun: boolean; onStep?: ((name: string) => void) | undefined },
+): Promise<string[]> {
+  if (await isMissing(pool, 'ingestion.created_objects')) return [];
+  const kept = await listDescriptions(pool);
+  learnFrom(kept, kinds);
+  const steps = new Set<string>();
+  const faults: string[] = [];
+  for (const one of kept) {
+    const kind = creatorOf(one, kinds);
+    if (!kind || (!one.isNewest && (one.appliedTo === tableOf(kind) || one.keySince < keySinceOf(kept, kind))))
+      continue;
+    if ((await applyKept(pool, one, kind, { migrates: false, isDryRun })).state === 'applied') continue;
+    const name = `table ${tableOf(kind)} of message kind ${kind.name}`;
+    if (!steps.has(name)) onStep?.(name);
+    steps.add(name);
+    if (isDryRun) continue;
+    const applied = await applyKept(pool, one, kind, { migrates: true, recreates: true });
+    if (applied.state !== 'applied' && one.isNewest) faults.push(`${name} failed: ${applied.reason}`);
+  }
+  // The loop has seen only the copies with `create` whose descriptions have arrived.
+  for (const kind of faults.length > 0 ? [] : kinds.values()) {
+    const refusal = kind.copying && hasTable(kind) ? await refusalOfOwnSource(pool, kind) : undefined;
+    if (refusal !== undefined) faults.push(refusal);
+  }
+  if (faults.length > 0) throw new CodedError('MIGRATION_FAILED', faults.join('; '));
+  return [...steps];
+}

@@ -1,0 +1,95 @@
+// Finds where the tables of copies lag behind the descriptions of their sources. It only reads the destination.
+import type pg from 'pg';
+import type { DescribedColumn, Description } from '../../messages/description.ts';
+import { hasTable, type Kinds, type TableKind } from '../../messages/kind.ts';
+import { isTableError } from '../../db/errors.ts';
+import { type KeptDescription, learnFrom, readDescriptions, readHistory } from './descriptions.ts';
+import { tableOf } from '../../db/destination/sinks/table.ts';
+import { readExisting } from './catalog.ts';
+import { planColumns, planTable, scriptOf } from './plan.ts';
+import { typeSql } from './sql.ts';
+import { additions, holds } from './types.ts';
+
+export interface Drift {
+  source: string;
+  /** The name of the table in the source. */
+  table: string;
+  /** Whether the copy takes no rows because of it. */
+  isStopped: boolean;
+  /** Describes the difference and its remedy. */
+  reason: string;
+}
+type Found = Pick<Drift, 'isStopped' | 'reason'>;
+
+/** Consumers keep copies with `create` up to date, so their tables are only compared `withCreated`. */
+export async function readDrift(client: pg.ClientBase, kinds: Kinds, { withCreated = false } = {}): Promise<Drift[]> {
+  if (![...kinds.values()].some(({ copying, standsFor }) => copying ?? standsFor)) return [];
+  const kept = await readDescriptions(client);
+  learnFrom(kept, kinds);
+  const drift: Drift[] = [];
+  for (const one of kept) {
+    const { source, table, kind: name, description } = one;
+    const kind = kinds.get(name);
+    if (kind?.name !== name || !kind.copying || !hasTable(kind)) continue;
+    const compare = kind.copying.create ? (withCreated ? compareCreated : undefined) : compareTable;
+    const ofTable = await compare?.(client, kind, one).catch((error: unknown) => {
+      // Probing the table reports a missing permission.
+      if (!isTableError(error)) throw error;
+      return undefined;
+    });
+    for (const found of [ofTable, compareList(kind, description)]) if (found) drift.push({ source, table, ...found });
+  }
+  return drift;
+}
+
+/** The description may be older than the config. */
+function compareList({ columns, copying }: TableKind, { unlisted = [] }: Description): Found | undefined {
+  const names = unlisted.filter((name) => !columns.includes(name) && !copying?.except?.includes(name));
+  if (copying?.hasAllColumns || names.length === 0) return undefined;
+  const reason = `these columns are not copied: ${names.join(', ')}. Add them to "columns" of copyOf, or to "except" if that is intended`;
+  return { isStopped: false, reason };
+}
+
+async function compareCreated(
+  client: pg.ClientBase,
+  kind: TableKind,
+  kept: KeptDescription & { description: Description },
+) {
+  const [table, { description }] = [tableOf(kind), kept];
+  const history = await readHistory(client, kept, kind);
+  const plan =
+    'refusal' in history ? history : planTable(description, await readExisting(client, table, description), history);
+  if ('refusal' in plan) return { isStopped: true, reason: plan.refusal };
+  const script = scriptOf(plan);
+  if (script === '') return undefined;
+  const reason = `table ${table} does not fit its source yet. If a consumer is running, its log says why. The table needs: ${script}`;
+  return { isStopped: false, reason };
+}
+
+async function compareTable(client: pg.ClientBase, kind: TableKind, { description }: { description: Description }) {
+  const table = tableOf(kind);
+  const existing = await readExisting(client, table, description);
+  const remedy = (columns: readonly DescribedColumn[]) =>
+    `Set create: true in copyOf, or run: ${scriptOf(planColumns({ ...description, columns }, existing))}`;
+  if (!existing.columns)
+    return { isStopped: true, reason: `the destination has no table ${table}. ${remedy(description.columns)}` };
+  const own = new Map(existing.columns.map((column) => [column.name, column]));
+  const lagging = description.columns.flatMap((column) => {
+    const fault = faultOf(own.get(column.name), column);
+    return fault === undefined ? [] : { column, fault };
+  });
+  if (lagging.length === 0) return undefined;
+  const columns = lagging.map(({ column }) => column);
+  return {
+    isStopped: columns.some(({ name }) => !own.has(name)),
+    reason: `in table ${table} of the destination, ${lagging.map(({ fault }) => fault).join(', and ')}. ${remedy(columns)}`,
+  };
+}
+
+function faultOf(own: DescribedColumn | undefined, { name, type }: DescribedColumn): string | undefined {
+  if (!own) return `column ${name} is missing`;
+  if (!holds(own.type, type))
+    return `column ${name} has type ${typeSql(own.type)}, which cannot hold all values of the source's ${typeSql(type)}`;
+  const missing = additions(own.type, type).map((one) => ('label' in one ? `'${one.label}'` : `field ${one.field}`));
+  return missing.length > 0 ? `the type of column ${name} lacks ${missing.join(', ')}` : undefined;
+}

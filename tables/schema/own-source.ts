@@ -1,0 +1,46 @@
+// A consumer does not know the URL of a source. But a source notes in its database where it runs, and a consumer of the same database finds that note.
+import { namesOf, type TableKind } from '../../messages/kind.ts';
+import { OWN_TRIGGERS } from '../capture/table.ts';
+import { isTableError } from '../../db/errors.ts';
+import { hasRow, type Pool } from '../../db/pool.ts';
+import { DATABASE_ID, RUNNING_DATABASE_ID } from '../../db/same-database.ts';
+import { tableOf } from '../../db/destination/sinks/table.ts';
+
+const IS_ATTACHED = `select from ${OWN_TRIGGERS} where tgrelid = to_regclass($1)`;
+
+/**
+ * Another project may publish the table under the same kind, so the descriptions have to be of this very table. The result is recorded, because a
+ * restart of the server outdates the note while rows may still wait.
+ */
+const IS_OWN_SOURCE = `
+  with noted as (
+    select to_jsonb(a) ->> 'source' as source
+      from ingestion.attached_tables a, jsonb_path_query(to_jsonb(a), '$.targets[*]') target
+     where to_jsonb(a) ->> 'stem' in (select stem from ${OWN_TRIGGERS} where tgrelid = to_regclass($1))
+       and target ->> 'kind' = any ($2) and target ->> 'database' = ${RUNNING_DATABASE_ID}
+  ), described as (
+    select id, found_in = ${DATABASE_ID} as was_found, split_part(description ->> 'keyId', '.', 1) = to_regclass($1)::oid::text as is_same,
+           source in (table noted) as is_noted
+      from ingestion.descriptions where kind = any ($2)
+  ), recorded as (
+    update ingestion.descriptions set found_in = ${DATABASE_ID}
+     where id in (select id from described where is_same and is_noted and was_found is not true)
+  )
+  select from described where (is_same and is_noted) or (was_found and (is_same or is_noted))
+   union all select from noted where not exists (table described)`;
+
+/** Resolves with a reason if the rows of a copy come from the table to which they would be written. A late one would undo what the application has written. */
+export async function refusalOfOwnSource(pool: Pool, kind: TableKind): Promise<string | undefined> {
+  const table = tableOf(kind);
+  try {
+    if (!(await hasRow(pool, IS_ATTACHED, [table])) || !(await hasRow(pool, IS_OWN_SOURCE, [table, namesOf(kind)])))
+      return undefined;
+  } catch (error) {
+    if (isTableError(error)) return undefined;
+    throw error;
+  }
+  return (
+    `table ${table} would be copied onto itself, because DESTINATION_DATABASE_URL is the database of its source. Name another database, ` +
+    'or another table in copyOf. If the source has moved, detach the table in this database'
+  );
+}

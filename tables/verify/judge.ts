@@ -1,0 +1,66 @@
+import type { DestinationRow } from './verifications.ts';
+import type { SourceRow, SourceTable } from './protocol.ts';
+
+/**
+ * Says what is compared besides the version of a row: the row that a copy has stored under the same key, the row that a plugin's kind has
+ * stored under the message ID, or nothing, because only a handler knows what it has made of the row. A table that several copies
+ * share has rows that this source does not know.
+ */
+export type Evidence = 'copy' | 'shared copy' | 'message' | 'version';
+
+export interface Fault {
+  type: 'missing' | 'different' | 'surplus';
+  /** The columns that differ. It is empty if they are not known. */
+  columns: string[];
+  /** The current version is a dead letter, so the books already account for it. */
+  isDead: boolean;
+  /** The destination has processed the current version, so no message in flight can explain the fault. */
+  isCertain: boolean;
+}
+
+/** `kept`: its deletion was not followed. `overruled`: an operator has edited or discarded its message. */
+export type Verdict = Fault | 'equal' | 'in_flight' | 'kept' | 'overruled';
+
+/** Compares a row of a source with what the destination has of it. `source` is null if the source cannot read a row with this key. */
+export function judgeRow(
+  source: SourceRow | null,
+  destination: DestinationRow,
+  { evidence, table }: { evidence: Evidence; table: Pick<SourceTable, 'deletes' | 'columns'> },
+): Verdict {
+  const { message } = destination;
+  if (message?.state === 'waiting') return 'in_flight';
+  const exists = source !== null && source.stamp !== null;
+  const contents = [source?.content ?? null, ...(source?.earlier ?? [])];
+  const isCurrent = message !== null && message.version !== null && contents.includes(message.content);
+  // Releases before 1.2.0 did not record which version they had processed.
+  const mayBeCurrent = isCurrent || (exists && message?.version === null);
+  const type = typeOf(source, destination, { evidence, exists, mayBeCurrent });
+  if (type === undefined) return 'equal';
+  if (message?.state === 'discarded' || (message?.isEdited && mayBeCurrent && message.state !== 'dead'))
+    return 'overruled';
+  if (type === 'surplus' && table.deletes === 'keep' && isCurrent) return 'kept';
+  if (source?.is_pending && !isCurrent) return 'in_flight';
+  const differs = (n: number) => source?.columns && destination.columns && source.columns[n] !== destination.columns[n];
+  return {
+    type,
+    columns: table.columns.filter((_, n) => type === 'different' && differs(n)).map(({ name }) => name),
+    isDead: isCurrent && message.state === 'dead',
+    isCertain: isCurrent || source === null,
+  };
+}
+
+function typeOf(
+  source: SourceRow | null,
+  { message, digest }: DestinationRow,
+  { evidence, exists, mayBeCurrent }: { evidence: Evidence; exists: boolean; mayBeCurrent: boolean },
+): Fault['type'] | undefined {
+  const isCounted = message !== null && message.state !== 'deleted';
+  if (!exists) return (isCounted && !mayBeCurrent) || (evidence === 'copy' && digest !== null) ? 'surplus' : undefined;
+  const comparesValues = evidence === 'copy' || evidence === 'shared copy';
+  if (comparesValues || (evidence === 'message' && message?.state === 'stored')) {
+    if (digest === null) return 'missing';
+    return digest === source?.digest ? undefined : 'different';
+  }
+  if (mayBeCurrent) return undefined;
+  return isCounted ? 'different' : 'missing';
+}

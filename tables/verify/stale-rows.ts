@@ -1,0 +1,84 @@
+// Finds the messages of rows that their source has to publish again, although it has noticed no change.
+import type { Attempt } from '../../messages/message.ts';
+import { type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
+
+/** The message of a row, with the names and values of its key. */
+export interface StaleRow {
+  message_id: string;
+  kind: string;
+  key: Record<string, string>;
+}
+
+/** Messages that are looked at together. */
+const LOOKED_AT = 20_000;
+const FIRST = '00000000-0000-0000-0000-000000000000';
+
+/** Yields the rows of a source whose version is lower than the one that `versions` has for their kind. */
+export async function* findOlder(
+  pool: Pool,
+  source: string,
+  versions: ReadonlyMap<string, number>,
+): AsyncGenerator<(StaleRow & { version: number })[]> {
+  const text = `
+    with page as materialized (
+      select message_id, source, kind, version, content, row_key from ingestion.messages
+       where message_id > $3 order by message_id limit ${LOOKED_AT}
+    )
+    select (select coalesce(json_agg(json_build_object('message_id', message_id, 'kind', kind, 'key', row_key::json, 'version', version)), '[]')
+              from page where source = $1 and version < ($2::jsonb ->> kind)::bigint and content is not null and row_key is not null) as rows,
+           (select message_id from page order by message_id offset ${LOOKED_AT - 1}) as last`;
+  for (let after: string | null = FIRST; after !== null;) {
+    const values: unknown[] = [source, JSON.stringify(Object.fromEntries(versions)), after];
+    const [page] = await rowsOf<{ rows: (StaleRow & { version: number })[]; last: string | null }>(pool, text, values);
+    yield page?.rows ?? [];
+    after = page?.last ?? null;
+  }
+}
+
+/** Yields the dead letters of rows that were too large for release 1.3.0 or older. */
+export async function* findOnceTooLarge(pool: Pool, source: string): AsyncGenerator<StaleRow[]> {
+  const text = `
+    select message_id, kind, row_key::json as key from ingestion.messages
+     where source = $1 and died_at is not null and row_key is not null and state = 'dead' and message_id > $2
+       and error_message ~ 'has [0-9]+ bytes as JSON, which do not fit|has [0-9]{6} bytes in UTF-8, which do not fit'
+     order by message_id limit ${LOOKED_AT}`;
+  for (let after: string | undefined = FIRST; after !== undefined;) {
+    const rows: StaleRow[] = await rowsOf(pool, text, [source, after]);
+    yield rows;
+    after = rows[LOOKED_AT - 1]?.message_id;
+  }
+}
+
+/** Call it in the transaction that settles the attempts. After a deletion, no attempt for the previous spelling of its key can follow. */
+export async function noteSuccessors(client: PoolClient, attempts: readonly Attempt[]): Promise<void> {
+  const ids: string[] = [];
+  for (const { outcome } of attempts)
+    if (outcome.state === 'deleted' && outcome.deletion.successor) ids.push(outcome.deletion.successor.messageId);
+  if (ids.length === 0) return;
+  await client.query(
+    `insert into ingestion.successors select distinct unnest($1::uuid[]) order by 1
+         on conflict (message_id) do update set noted_at = excluded.noted_at`,
+    [ids],
+  );
+}
+
+type Successor = StaleRow & { noted_at: string };
+
+/** Reads some of the rows that `noteSuccessors` has noted, and whose messages have been settled. */
+export const findSuccessors = (pool: Pool, source: string, kinds: readonly string[]): Promise<Successor[]> =>
+  rowsOf(
+    pool,
+    `select message_id, kind, row_key::json as key, noted_at::text from ingestion.successors s,
+            lateral (select kind, row_key from ingestion.messages
+                      where message_id = s.message_id and source = $1 and kind = any ($2) and state <> 'waiting' offset 0) m
+      limit ${LOOKED_AT}`,
+    [source, kinds],
+  );
+
+/** Keeps those that have been noted again since they were read. */
+export async function forgetSuccessors(pool: Pool, rows: readonly Successor[]): Promise<void> {
+  await pool.query(
+    'delete from ingestion.successors where (message_id, noted_at) in (select * from unnest($1::uuid[], $2::timestamptz[]))',
+    [rows.map((row) => row.message_id), rows.map((row) => row.noted_at)],
+  );
+}

@@ -1,0 +1,131 @@
+// The exact half of a comparison: it decides which of the suspect rows really differ.
+import { isDeepStrictEqual } from 'node:util';
+import { findKeys, type Key } from '../capture/compare.ts';
+import { readDestinationRows } from './verifications.ts';
+import { pause } from '../../runtime/abort.ts';
+import { inParts, inPartsByWeight } from '../../runtime/parts.ts';
+import type { Comparison } from './comparison.ts';
+import { type Fault, judgeRow } from './judge.ts';
+import { KEYS_AT_ONCE, type SourceRow } from './protocol.ts';
+import type { Difference, TableResult } from './result.ts';
+import type { Suspects } from './suspects.ts';
+
+/** A row that differed when it was last looked at. */
+export interface FaultyRow {
+  key: Key;
+  /** Undefined if the source cannot read the row. */
+  messageId: string | undefined;
+  fault: Fault;
+  /** The source's stamp of the row and its latest version at the first look. */
+  stamp: string | null;
+  version: number;
+  /** Its share of the milliseconds that the first look took. */
+  took: number;
+}
+
+export interface Examination {
+  /** Receives the counts. */
+  result: TableResult;
+  /** Waits until the destination has seen everything that has been published. Resolves with the reason if that takes too long. */
+  awaitLane: () => Promise<string | undefined>;
+  /** Awaited after each step. */
+  onStep: () => Promise<void> | void;
+  stop: AbortSignal;
+}
+
+/** The number of faulty rows that are kept in memory and share one wait for the lane. */
+const CONFIRMED_AT_ONCE = 20_000;
+/** Milliseconds within which most changes arrive. */
+const USUAL_LAG = 300;
+/** Milliseconds that one question should take. It keeps large rows from adding up. */
+const QUESTION_TIME = 3_000;
+
+/**
+ * Yields the rows that really differ. Such a row has the same fault at a second look, although the source has not written it in between, and
+ * the destination has seen all that the source had published before.
+ */
+export async function* confirmSuspects(
+  comparison: Comparison,
+  suspects: AsyncIterable<Suspects>,
+  examination: Examination,
+): AsyncGenerator<FaultyRow[]> {
+  const { result, awaitLane, onStep, stop } = examination;
+
+  async function look(rows: readonly (Pick<FaultyRow, 'key'> & Partial<FaultyRow>)[]): Promise<FaultyRow[]> {
+    const faulty: FaultyRow[] = [];
+    const parts = inPartsByWeight(rows, QUESTION_TIME, ({ took = 0 }) => took);
+    for (const some of parts.flatMap((part) => inParts(part, KEYS_AT_ONCE))) {
+      const began = performance.now();
+      const { source, about, pool, stored, evidence } = comparison;
+      const { version, rows: ours } = await source.inspect({
+        ...about,
+        keys: some.map(({ key }) => key),
+        // They are expensive, so only rows that differed at the first look get them.
+        with_earlier: some[0]?.fault !== undefined,
+      });
+      const wanted = some.map(({ key }, n) => {
+        const messageId = ours[n]?.message_id;
+        return { messageId, key: evidence === 'message' ? [messageId ?? ''] : key };
+      });
+      const all = await readDestinationRows(pool, stored, wanted);
+      const succeeded = await findSucceeded(comparison, ours);
+      const took = (performance.now() - began) / some.length;
+      for (const [n, theirs] of all.entries()) {
+        const [row = null, before] = [ours[n], some[n]];
+        const verdict = judgeRow(row, succeeded.has(row) ? { ...theirs, digest: null } : theirs, comparison);
+        if (verdict === 'equal' || !before) continue;
+        const first = { stamp: row?.stamp ?? null, version, took, ...before };
+        if (typeof verdict === 'string') result[verdict] += 1;
+        // A row that was deleted at both looks may have existed in between.
+        else if (
+          first.stamp !== (row?.stamp ?? null) ||
+          (!verdict.isCertain && (theirs.message?.version ?? 0) > first.version)
+        )
+          result.in_flight += 1;
+        else faulty.push({ ...first, key: row?.key ?? first.key, messageId: row?.message_id, fault: verdict });
+      }
+      await onStep();
+    }
+    return faulty;
+  }
+
+  async function confirm(found: readonly FaultyRow[]): Promise<FaultyRow[]> {
+    if (found.length === 0) return [];
+    await pause(USUAL_LAG, stop);
+    const faulty = await look(found);
+    const [certain, open] = [faulty.filter(isCertain), faulty.filter((row) => !isCertain(row))];
+    if (open.length === 0) return certain;
+    result.waited_for ??= (await awaitLane()) ?? null;
+    if (result.waited_for === null) return [...certain, ...(await look(open))];
+    result.in_flight += open.length;
+    return certain;
+  }
+
+  let found: FaultyRow[] = [];
+  for await (const { keys, passed } of suspects) {
+    result.rows += passed;
+    if (keys.length === 0) await onStep();
+    found.push(...(await look(keys.map((key) => ({ key })))));
+    if (found.length < CONFIRMED_AT_ONCE) continue;
+    yield await confirm(found);
+    found = [];
+  }
+  yield await confirm(found);
+}
+
+/** Finds the keys whose row in the copy belongs to another spelling, which the source has. Such a row is not surplus. */
+async function findSucceeded({ stored }: Comparison, rows: readonly (SourceRow | null)[]): Promise<Set<unknown>> {
+  const respelled = rows.flatMap((row) => (row?.successor ? row : []));
+  const keys = respelled.flatMap(({ key, successor = [] }) => [key, successor]);
+  const found = stored ? await findKeys(stored, keys) : [];
+  return new Set(respelled.filter((_, n) => isDeepStrictEqual(found[2 * n], found[2 * n + 1])));
+}
+
+const isCertain = ({ fault }: FaultyRow): boolean => fault.isCertain;
+
+export const differenceOf = ({ table }: Comparison, { key, fault }: FaultyRow): Difference => ({
+  type: fault.type,
+  key: Object.fromEntries(table.key.map(({ name }, n) => [name, key[n] ?? ''])),
+  columns: fault.columns,
+  is_dead: fault.isDead,
+});

@@ -1,0 +1,187 @@
+// The destination's side of `verify`: what it knows of source rows, and the results of comparisons.
+import type { MessageState } from '../../messages/message.ts';
+import { type Compared, digestsOf, forKeys, type Key, lookupOf } from '../capture/compare.ts';
+import { type Pool, rowsOf } from '../../db/pool.ts';
+import { TOTALS_NOW } from '../../db/destination/totals.ts';
+
+/** The message of a source row. Releases before 1.2.0 stored no version. */
+export interface RowMessage {
+  state: MessageState;
+  version: number | null;
+  /** The digest of that version, or null for a deletion. */
+  content: string | null;
+  /** Whether an operator has edited this version. */
+  isEdited: boolean;
+}
+
+/** The destination's state of a source row. `digest` is null if its table has no such row. */
+export interface DestinationRow {
+  message: RowMessage | null;
+  digest: string | null;
+  columns: string[] | null;
+}
+
+/** An edit is current if operators have begun all cycles since, because a new version would have begun one, too. */
+export const IS_EDITED = `
+  m.operation is not null and exists (
+    select from (select a.cycle, o.act, count(*) over (order by a.cycle desc) as cycles
+                   from ingestion.acts a join ingestion.operations o on o.id = a.operation
+                  where a.message_id = m.message_id and o.act in ('edit', 'redrive')) begun
+     where act = 'edit' and cycle + cycles = m.cycle)`;
+
+const MESSAGE = `
+  select json_build_object('state', m.state, 'version', m.version, 'content', replace(m.content::text, '-', ''), 'isEdited', ${IS_EDITED})
+    from ingestion.messages m`;
+
+/** Reads messages together with their rows in `stored`, if the kind has such a table. */
+export async function readDestinationRows(
+  pool: Pool,
+  stored: Compared | undefined,
+  wanted: readonly { messageId: string | undefined; key: Key }[],
+): Promise<DestinationRow[]> {
+  const read = (side: Compared | undefined) => (some: typeof wanted) => {
+    const ids = some.map(({ messageId }) => messageId);
+    if (!side) {
+      const text = `
+        select (${MESSAGE} where m.message_id = k.id) as message, null as digest, null as columns
+          from unnest($1::uuid[]) with ordinality as k (id, n) order by k.n`;
+      return rowsOf<DestinationRow>(pool, text, [ids]);
+    }
+    const { given, isSame, values } = lookupOf(
+      side,
+      some.map(({ key }) => key),
+    );
+    // One statement, so that the message and its row are from the same moment.
+    const text = `
+      select (${MESSAGE} where m.message_id = i.id) as message, d.digest, d.columns
+        from ${given} join unnest($${values.length + 1}::uuid[]) with ordinality as i (id, n) using (n), ${digestsOf(side, isSame, true)}
+       order by n`;
+    return side.transact((client) => rowsOf<DestinationRow>(client, text, [...values, ids]));
+  };
+  const found = await forKeys(wanted, read(stored));
+  // The table cannot have a row whose key does not fit its types, but the row's message may be a dead letter.
+  const unfit = wanted.filter((_, n) => found[n] === null);
+  const messages = unfit.length > 0 ? await read(undefined)(unfit) : [];
+  return found.map((row) => row ?? messages.shift() ?? { message: null, digest: null, columns: null });
+}
+
+/** A message that the books count as a row of its source. Messages in a plugin's format have no `rowKey`. */
+export interface CountedMessage {
+  messageId: string;
+  rowKey: string | null;
+  body: string | null;
+}
+
+/** One statement looks at this many messages of any kind. */
+const LOOKED_AT = 5_000;
+
+/**
+ * Resolves with the counted messages of some kinds among those after `after`. `last` is undefined at the end. With `withBodies`, messages that
+ * have no `rowKey` and are not stored come with their body.
+ */
+export async function listCountedMessages(
+  pool: Pool,
+  {
+    source,
+    kinds,
+    after,
+    withBodies,
+  }: { source: string; kinds: readonly string[]; after: string | undefined; withBodies: boolean },
+): Promise<{ messages: CountedMessage[]; last: string | undefined }> {
+  const [page] = await rowsOf<{ messages: CountedMessage[]; last: string | null }>(
+    pool,
+    `with page as materialized (
+       select message_id, source, kind, state, version, content, row_key from ingestion.messages
+        where message_id > $3 order by message_id limit ${LOOKED_AT}
+     )
+     select (select coalesce(json_agg(json_build_object('messageId', message_id, 'rowKey', row_key, 'body', (
+                      select encode(body, 'base64') from ingestion.message_bodies b
+                       where b.message_id = page.message_id and row_key is null and $4 and state <> 'stored'))), '[]')
+               from page where source = $1 and kind = any ($2) and (version is null or content is not null)) as messages,
+            (select message_id from page order by message_id offset ${LOOKED_AT - 1}) as last`,
+    [source, kinds, after ?? '00000000-0000-0000-0000-000000000000', withBodies],
+  );
+  return { messages: page?.messages ?? [], last: page?.last ?? undefined };
+}
+
+/**
+ * Replaces the digests of messages with one that no row has. Their next version is then processed even if its content has not changed.
+ * Deletions that failed keep their null, which the balance relies on, so they have to be redriven at the desk.
+ */
+export async function forgetContents(pool: Pool, messageIds: readonly string[]): Promise<void> {
+  await pool.query(
+    `update ingestion.messages set content = '00000000-0000-0000-0000-000000000000'
+      where message_id in (select message_id from ingestion.messages
+                            where message_id = any ($1::uuid[]) and version is not null
+                              and (state in ('stored', 'deleted') or (state = 'dead' and content is not null))
+                            order by message_id for update)`,
+    [messageIds],
+  );
+}
+
+/**
+ * Counts the waiting messages of some kinds, except scheduled ones. With `dueFor`, only those count that have been due for so many
+ * milliseconds.
+ */
+export async function countWaiting(
+  pool: Pool,
+  source: string,
+  kinds: readonly string[],
+  dueFor?: number,
+): Promise<number> {
+  const all = `
+    select coalesce(sum(messages), 0)::int as n from ${TOTALS_NOW} t
+     where state = 'waiting' and reason is null and source = $1 and kind = any ($2)`;
+  const due = `
+    select count(*)::int as n from ingestion.messages where due_at < now() - $3 * interval '1 ms' and source = $1 and kind = any ($2)`;
+  const [row] = await (dueFor === undefined
+    ? rowsOf<{ n: number }>(pool, all, [source, kinds])
+    : rowsOf<{ n: number }>(pool, due, [source, kinds, dueFor]));
+  return row?.n ?? 0;
+}
+
+export async function countDead(pool: Pool, source: string, kinds: readonly string[]): Promise<number> {
+  const text = `
+    select count(*)::int as n from ingestion.messages where died_at is not null and state = 'dead' and source = $1 and kind = any ($2)`;
+  return (await rowsOf<{ n: number }>(pool, text, [source, kinds]))[0]?.n ?? 0;
+}
+
+/** The latest comparison of a table with one of its kinds. `age` is in milliseconds, by the clock of the database. */
+export interface Verification<Result> {
+  source: string;
+  table: string;
+  /** Empty if the source could not open the table. */
+  kind: string;
+  endedAt: Date;
+  age: number;
+  seconds: number;
+  result: Result;
+}
+
+export const readVerifications = <Result>(pool: Pool): Promise<Verification<Result>[]> =>
+  rowsOf(
+    pool,
+    `select source, table_name as "table", kind, ended_at as "endedAt", result, date_part('epoch', now() - ended_at) * 1000 as age,
+            date_part('epoch', ended_at - began_at) as seconds
+       from ingestion.verifications order by source, table_name, kind`,
+  );
+
+/** Has no effect if a comparison that began later has already ended. */
+export async function saveVerification(
+  pool: Pool,
+  {
+    source,
+    table,
+    kind,
+    seconds,
+    result,
+  }: Pick<Verification<object>, 'source' | 'table' | 'kind' | 'seconds' | 'result'>,
+): Promise<void> {
+  await pool.query(
+    `with reopened as (delete from ingestion.verifications where source = $1 and table_name = $2 and kind = '' and $5 <> '')
+     insert into ingestion.verifications as v (source, table_name, kind, began_at, result) values ($1, $2, $5, now() - $3 * interval '1 s', $4)
+     on conflict (source, table_name, kind) do update set began_at = excluded.began_at, ended_at = now(), result = excluded.result
+      where v.began_at <= excluded.began_at`,
+    [source, table, seconds, JSON.stringify(result), kind],
+  );
+}

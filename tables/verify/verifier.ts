@@ -1,0 +1,128 @@
+import { countSettled } from '../../db/destination/totals.ts';
+import { forgetContents, readVerifications, saveVerification } from './verifications.ts';
+import { reasonOf } from '../../runtime/logger.ts';
+import { inParts } from '../../runtime/parts.ts';
+import { type Comparison, openComparison, type Target } from './comparison.ts';
+import { createFlow, type FlowOptions } from './flow.ts';
+import { KEYS_AT_ONCE } from './protocol.ts';
+import { type Difference, emptyResult, isConclusive, type TableResult, unaccountedIn } from './result.ts';
+import { findOrphans, findSuspects } from './suspects.ts';
+import { confirmSuspects, differenceOf, type Examination, type FaultyRow } from './table.ts';
+
+export interface VerifierOptions extends FlowOptions {
+  /** Awaited after each step, with the counts so far. */
+  onStep: (target: Target, result: TableResult) => Promise<void> | void;
+}
+
+/** The number of differences that a result names. */
+const EXAMPLES = 10;
+
+/** Compares tables, records the results in the destination, and repairs what differs. */
+export function createVerifier(options: VerifierOptions) {
+  const { pool, kinds, stop } = options;
+  const flow = createFlow(options);
+
+  const examinationOf = (target: Target, result: TableResult): Examination => ({
+    result,
+    awaitLane: () => flow.awaitLaneOf(target),
+    onStep: () => {
+      stop.throwIfAborted();
+      return options.onStep(target, result);
+    },
+    stop,
+  });
+
+  /** Has the source publish rows again, and makes sure that the consumers do not take them for duplicates. */
+  async function requestRepair(target: Target, rows: readonly FaultyRow[]): Promise<void> {
+    for (const some of inParts(
+      rows.filter(({ messageId }) => messageId !== undefined),
+      KEYS_AT_ONCE,
+    )) {
+      await forgetContents(
+        pool,
+        some.flatMap(({ messageId }) => messageId ?? []),
+      );
+      await target.source.publish({ table: target.table.table, keys: some.map(({ key }) => key) });
+    }
+  }
+
+  /** Rows that came or went without the triggers are missing in the source's count, or still have a message although neither table has them. */
+  async function repairBooks(target: Target, comparison: Comparison): Promise<void> {
+    await target.source.recount({ table: target.table.table });
+    if (comparison.evidence !== 'copy') return;
+    for await (const rows of confirmSuspects(comparison, findOrphans(comparison), examinationOf(target, emptyResult())))
+      await requestRepair(target, rows);
+  }
+
+  /** A row whose key has changed its spelling can have two messages, even if the tables are equal. */
+  const hasMoreMessages = async ({ table }: Target, { rows }: TableResult): Promise<boolean> =>
+    ((await countSettled(pool)).get(table.kind)?.stored ?? 0) > rows;
+
+  /** A difference stays known until a comparison has shown that it is gone. */
+  async function record(
+    { system, table: { table, kind } }: Target,
+    result: TableResult,
+    seconds: number,
+  ): Promise<void> {
+    const all = isConclusive(result) ? [] : await readVerifications<TableResult>(pool);
+    const [known] = all
+      .flatMap((one) =>
+        one.source === system && one.table === table && (kind === '' || one.kind === kind) ? one.result : [],
+      )
+      .sort((a, b) => unaccountedIn(b) - unaccountedIn(a));
+    const isKept = known !== undefined && unaccountedIn(known) > unaccountedIn(result);
+    if (isKept)
+      result.problem ??= `rows differed at the last comparison, and their changes have not arrived because ${result.waited_for ?? ''}`;
+    const kept = isKept ? { ...known, problem: result.problem } : result;
+    await saveVerification(pool, { source: system, table, kind, seconds, result: kept });
+  }
+
+  /** Rows that are in flight only become equal if they keep moving. Notes in the result why they do not. */
+  async function checkFlow(target: Target, { format }: Comparison, result: TableResult): Promise<void> {
+    result.problem = (await flow.findHold(target)) ?? null;
+    if (target.table.is_walking) result.waited_for ??= 'the source is publishing all rows';
+    // A plugin's source may publish only on request.
+    if (!format) result.waited_for ??= (await flow.findStalledSource(target)) ?? null;
+    if (isConclusive(result)) result.waited_for = (await flow.findStalledLane(target)) ?? null;
+  }
+
+  return {
+    /**
+     * Compares a table, and passes each difference to `onDifference`. With `repairs`, the rows are published again, which `awaitProcessed` waits
+     * for. The result names the problem if the comparison fails. Rejects if it is stopped, or if the result cannot be recorded.
+     */
+    async verify(
+      target: Target,
+      { repairs = false, onDifference }: { repairs?: boolean; onDifference?: (difference: Difference) => void } = {},
+    ): Promise<TableResult> {
+      const result = emptyResult();
+      const began = performance.now();
+      try {
+        const comparison = await openComparison({ ...target, pool }, kinds);
+        if (comparison.evidence === 'version') result.compared = 'versions';
+        for await (const rows of confirmSuspects(comparison, findSuspects(comparison), examinationOf(target, result))) {
+          for (const row of rows) {
+            const difference = differenceOf(comparison, row);
+            result[difference.type] += 1;
+            if (difference.is_dead) result.dead += 1;
+            if (result.examples.length < EXAMPLES) result.examples.push(difference);
+            onDifference?.(difference);
+          }
+          if (repairs) await requestRepair(target, rows);
+        }
+        if (repairs && (result.missing + result.surplus > 0 || (await hasMoreMessages(target, result))))
+          await repairBooks(target, comparison);
+        if (result.in_flight > 0) await checkFlow(target, comparison, result);
+        result.problem ??= (await flow.findBlock(target)) ?? null;
+      } catch (error) {
+        stop.throwIfAborted();
+        result.problem = reasonOf(error);
+      }
+      await record(target, result, (performance.now() - began) / 1_000);
+      return result;
+    },
+
+    awaitProcessed: flow.awaitProcessed,
+  };
+}
+export type Verifier = ReturnType<typeof createVerifier>;
