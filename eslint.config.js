@@ -1,67 +1,5 @@
 import tseslint from 'typescript-eslint';
 
-// The layers of the project and the folders that each may import from, see CONTRIBUTING.md. Folders of one layer never import
-// each other.
-const FLOORS = {
-  runtime: [],
-  messages: ['runtime'],
-  config: ['runtime', 'messages'],
-  db: ['runtime', 'messages'],
-  rabbitmq: ['runtime', 'messages'],
-  apis: ['runtime', 'messages', 'db', 'rabbitmq'],
-  consumer: ['runtime', 'messages', 'db', 'rabbitmq'],
-  'kafka-relay': ['runtime', 'messages', 'rabbitmq'],
-  // It checks what all others need.
-  doctor: ['runtime', 'messages', 'config', 'db', 'rabbitmq', 'apis', 'consumer', 'kafka-relay', 'local'],
-};
-// Tests are exempt, because they also use the test harness and start servers. So are the files that forward to what has moved.
-const EXEMPT = ['**/*.test.ts', '**/*.fixture.ts', '{messages,kinds}/{order,new-order,purchase}/*.ts'];
-const restrictImports = (folder, regex, message, more = {}) => ({
-  files: [`${folder}/**/*.ts`],
-  ignores: EXEMPT,
-  rules: { 'no-restricted-imports': ['error', { patterns: [{ regex, message, ...more }] }] },
-});
-// Only index.ts and the adapter in released/ know the plugins. This rule also covers types and dynamic imports.
-const PLUGIN_PATH = String.raw`/^(\.\.\x2f)+(orders|queues|webhooks|demo)\x2f/`;
-const core = {
-  files: [`{${Object.keys(FLOORS).join()},cli,local,testing}/**/*.ts`],
-  ignores: EXEMPT,
-  rules: {
-    'no-restricted-syntax': [
-      'error',
-      {
-        selector: `:matches(ImportDeclaration, ImportExpression, ExportNamedDeclaration, ExportAllDeclaration, TSImportType) Literal[value=${PLUGIN_PATH}]`,
-        message: 'the library must not import orders or the demonstration: add a member to Plugin instead',
-      },
-    ],
-  },
-};
-const floors = Object.entries(FLOORS).map(([floor, below]) => {
-  const others = [...Object.keys(FLOORS), 'cli', 'examples', 'kinds', 'local', 'test'].filter(
-    (name) => ![floor, ...below].includes(name),
-  );
-  const message = `${floor} may import only from: ${[floor, ...below].join(', ')}`;
-  return restrictImports(floor, `^\\.\\.?/(.*/)?(${others.join('|')})/`, message);
-});
-const plugin = restrictImports('messages/plugin', '^\\.\\./(?!runtime/)', 'plugins load their parts lazily', {
-  allowTypeImports: true,
-});
-const launcher = restrictImports(
-  'local',
-  '/(apis|consumer|kafka-relay|db|rabbitmq)/',
-  'local starts these programs as processes and must not import them',
-);
-// What users write, so it imports the package by its name.
-const users = restrictImports(
-  '{demo/kinds,demo/payment-provider,kinds,examples}',
-  `^(\\.\\./)+(${Object.keys(FLOORS).join('|')}|cli|local|orders|queues|webhooks|released)/`,
-  "use import { ... } from 'order-ingestion'",
-);
-const checker = restrictImports(
-  'test/faults/checker',
-  '^(\\.\\.|\\./.*\\.\\./|/|#|file:)',
-  'the checker must not share code with the system that it checks',
-);
 // The pages are plain JavaScript for browsers, with their own type check. They show untrusted text, so nothing may turn text
 // into markup.
 const PAGE = '{apis,plugins/orders}/pages/browser/**/*.js';
@@ -95,7 +33,7 @@ export default tseslint.config(
   {
     languageOptions: {
       parserOptions: {
-        projectService: { allowDefaultProject: ['eslint.config.js'] },
+        projectService: { allowDefaultProject: ['eslint.config.js', '.dependency-cruiser.js'] },
         tsconfigRootDir: import.meta.dirname,
       },
     },
@@ -120,12 +58,6 @@ export default tseslint.config(
     ],
     rules: { 'no-console': 'off' },
   },
-  ...floors,
-  { ...plugin, files: ['messages/plugin.ts'] },
-  core,
-  launcher,
-  users,
-  checker,
   { files: ['**/*.js'], ignores: [PAGE], ...tseslint.configs.disableTypeChecked },
   page,
 );

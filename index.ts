@@ -6,7 +6,7 @@ import { type Config, environmentOf, environmentOfSource } from './config/define
 import { configFor, environmentFor, environmentForSource, type StartOptions } from './config/start-options.ts';
 import type { StoreSteps } from './plugins/preset/migrate.ts';
 import type { Finding } from './doctor/finding.ts';
-import type { Kinds } from './messages/kind.ts';
+import type { Kinds } from './messages/message-kind.ts';
 import type {
   DeadLettersOptions,
   ImportOptions,
@@ -38,7 +38,7 @@ export {
   type ProjectKeepOptions,
   type RetryOptions,
   type TableKind,
-} from './messages/kind.ts';
+} from './messages/message-kind.ts';
 export type { From, QueueDelivery } from './messages/from.ts';
 export type { When } from './messages/later.ts';
 export type { Log } from './messages/log.ts';
@@ -47,7 +47,8 @@ export type { Store, StoreClient, StoreContext } from './messages/store.ts';
 export type { Listener } from './messages/listener.ts';
 export type { Attempt, Message } from './messages/message.ts';
 export type { Finding, RepublishOptions, RepublishReport, StoreSteps, VerifyOptions, VerifyReport };
-export { order, orderRow } from './plugins/orders/kind.ts';
+export { orderRow } from './plugins/orders/handler.ts';
+export { order } from './plugins/orders/kind.ts';
 export type { Order, OrderMessage } from './plugins/orders/message.ts';
 export type { FollowUpOptions, Send } from './messages/send.ts';
 export {

@@ -5,7 +5,7 @@ import { connect } from 'amqplib';
 import { toPublications } from '../apis/source/publications.ts';
 import { messageOfOrder } from '../plugins/orders/source/outgoing.ts';
 import { runConsumer } from '../consumer/process.ts';
-import { type Kind, kindsOf, type Row } from '../messages/kind.ts';
+import { type Kind, kindsOf, type Row } from '../messages/message-kind.ts';
 import { PRIMARY_LANE } from '../messages/lanes.ts';
 import type { Store } from '../messages/store.ts';
 import { order } from '../plugins/orders/kind.ts';

@@ -2,7 +2,7 @@ import { closestMatch } from 'leven';
 import type { TSchema } from 'typebox';
 import { fieldsOf } from '../messages/body.ts';
 import { faultsOfHidden } from '../messages/hide.ts';
-import { type AnyKind, type Kinds, KindsByName, kindsOf, type ProjectKeepOptions } from '../messages/kind.ts';
+import { type AnyKind, type Kinds, KindsByName, kindsOf, type ProjectKeepOptions } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { EVENTS, type Listener } from '../messages/listener.ts';
 import { pluginsOf } from '../messages/plugin.ts';

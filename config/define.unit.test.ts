@@ -1,6 +1,6 @@
 import Type from 'typebox';
 import { expect, test } from 'vitest';
-import { defineKind } from '../messages/kind.ts';
+import { defineKind } from '../messages/define-kind.ts';
 import { order } from '../plugins/orders/kind.ts';
 import { defineConfig } from '../plugins/preset/config.ts';
 import { copyOf } from '../plugins/preset/kind.ts';

@@ -113,3 +113,6 @@ function createLoader() {
     },
   };
 }
+
+/** In this order of precedence. */
+export const CONFIG_NAMES = ['ts', 'mts', 'js', 'mjs'].map((extension) => `ingestion.config.${extension}`);

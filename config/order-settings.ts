@@ -50,3 +50,6 @@ export const shopSettings = {
   ),
   PAYMENT_PORT: port(8090, 'Payment provider for demonstration purchases.'),
 };
+
+/** Every config may have these settings, even without the plugins that read them, because they used to be part of the core. */
+export const FORMER_CORE_SETTINGS = { ...orderSourceSettings, ...orderLauncherSettings, ...shopSettings };

@@ -1,10 +1,10 @@
 import type { Static, TObject, TProperties } from 'typebox';
-import type { Kinds } from '../messages/kind.ts';
+import type { Kinds } from '../messages/message-kind.ts';
 import { settingsOfPlugins } from '../messages/plugin.ts';
-import { FORMER_CORE_SETTINGS } from './released-settings.ts';
 import { suggest } from '../runtime/options.ts';
 import { namesOf, type RELEASED_NAMES } from '../runtime/released-names.ts';
 import * as groups from '../runtime/settings.ts';
+import { FORMER_CORE_SETTINGS } from './order-settings.ts';
 
 const CORE = {
   ...{ ...groups.processSettings, ...groups.databaseSettings, ...groups.rabbitmqSettings },

@@ -1,6 +1,6 @@
 // Finds mistakes in the tables of sources.
 import { fieldsOf } from '../messages/body.ts';
-import { sinkNameOf } from '../messages/kind.ts';
+import { sinkNameOf } from '../messages/message-kind.ts';
 import type { AttachedTable, Decisions, SourceTable, SourceTables } from '../messages/source-table.ts';
 import { commonMatchOf, filledIn, identityOf, isPattern } from '../messages/table-names.ts';
 import { configuredTablesOf, entriesOf, patternOf, targetOf } from '../messages/table-patterns.ts';

@@ -2,7 +2,7 @@ import Type from 'typebox';
 import { expect, test } from 'vitest';
 import { copyOf, defineConfig, defineKind } from '../index.ts';
 import { readContent } from '../messages/content.ts';
-import { primaryKindOf } from '../messages/kind.ts';
+import { primaryKindOf } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { policiesOf, retryPolicyOf } from '../messages/retries.ts';
 import type { SourceTables } from '../messages/source-table.ts';

@@ -1,6 +1,6 @@
 import { closestMatch } from 'leven';
 import { fieldsOf } from '../messages/body.ts';
-import type { AnyKind, HttpRoute } from '../messages/kind.ts';
+import type { AnyKind, HttpRoute } from '../messages/message-kind.ts';
 import { ignoredOptions } from '../runtime/options.ts';
 
 const KIND: (keyof AnyKind)[] = [

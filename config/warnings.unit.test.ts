@@ -1,7 +1,7 @@
 import Type from 'typebox';
 import { expect, test } from 'vitest';
 import demonstration from '../ingestion.config.ts';
-import { defineKind } from '../messages/kind.ts';
+import { defineKind } from '../messages/define-kind.ts';
 import { order } from '../plugins/orders/kind.ts';
 import { copyOf } from '../messages/source-table.ts';
 import { defineConfig } from '../plugins/preset/config.ts';

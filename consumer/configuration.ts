@@ -1,7 +1,7 @@
 import { userOf } from '../rabbitmq/connection.ts';
 import { brokerOf } from '../rabbitmq/declare.ts';
 import { LONGEST_DELAY } from '../messages/failure.ts';
-import { type AnyKind, type Kinds, mapKinds } from '../messages/kind.ts';
+import { type AnyKind, type Kinds, mapKinds } from '../messages/message-kind.ts';
 import { type Lane, lanesOf } from '../messages/lanes.ts';
 import type { Listener } from '../messages/listener.ts';
 import { checkForBroker } from '../messages/plugin.ts';
@@ -19,6 +19,14 @@ import {
 } from '../runtime/settings.ts';
 import type { Trust } from './deliveries.ts';
 import { createDecide } from './outcome.ts';
+
+/** @internal */
+declare module '../messages/plugin.ts' {
+  interface Plugin {
+    /** Returns one of the plugin's kinds with a handler that uses the consumer's settings. */
+    forConsumer?: (kind: AnyKind, configuration: ConsumerConfiguration) => AnyKind;
+  }
+}
 
 /**
  * Milliseconds. A message that waits longer for its handler to start returns to the queue, because the broker takes back deliveries that are

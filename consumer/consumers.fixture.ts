@@ -1,7 +1,7 @@
 import { createPublisher, defineConfig, startConsumer } from 'order-ingestion';
 import { pino } from 'pino';
 import { expect, onTestFinished } from 'vitest';
-import type { AnyKind } from '../messages/kind.ts';
+import type { AnyKind } from '../messages/message-kind.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { createServiceLog } from '../test/harness/service-logs.ts';
 import { createSharedSystem } from '../test/harness/system.ts';

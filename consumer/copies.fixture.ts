@@ -8,7 +8,7 @@ import { describeTable } from '../tables/capture/table.ts';
 import { createDestinationPool } from '../db/destination/pool.ts';
 import { textOf } from '../db/exact-text.ts';
 import { rowsOf } from '../db/pool.ts';
-import { kindsOf } from '../messages/kind.ts';
+import { kindsOf } from '../messages/message-kind.ts';
 import { lanesOf, PRIMARY_LANE } from '../messages/lanes.ts';
 import { copyOf } from '../messages/source-table.ts';
 import type { Publication } from '../rabbitmq/publisher.ts';

@@ -3,6 +3,7 @@ import { settle } from '../db/destination/messages/settle.ts';
 import { FEWEST_COPIED } from '../db/destination/sinks/copy-rows.ts';
 import { isDatabaseError } from '../db/errors.ts';
 import { rowsOf } from '../db/pool.ts';
+import { ALL_SINKS } from '../tables/copy/write.ts';
 import { postgresUrl } from '../test/harness/context.ts';
 import { queryOnce } from '../test/harness/databases.ts';
 import { deliveryOf } from '../test/harness/deliveries.ts';
@@ -300,7 +301,7 @@ test('COPY stores the same values, and leaves tables that already have the rows 
   );
   for (const { name } of kinds.values()) {
     const attempts = messages.flatMap((message) => (message.kind === name && successOf(message, kinds)) || []);
-    expect(await settle(pool, attempts, { kinds })).toHaveLength(FEWEST_COPIED);
+    expect(await settle(pool, attempts, { kinds, sinks: ALL_SINKS })).toHaveLength(FEWEST_COPIED);
   }
   expect(await copies.inDestination()).toEqual(await copies.inSource());
   expect((await destination.query('select from indexless')).rowCount).toBe(FEWEST_COPIED);

@@ -9,7 +9,7 @@ import { runOperations } from '../apis/web/dead-letters/worker.ts';
 import { startOperation } from '../db/destination/dead-letters/commands.ts';
 import { readRunning } from '../db/destination/dead-letters/operations.ts';
 import { idOfBytes } from '../messages/body.ts';
-import { kindsOf } from '../messages/kind.ts';
+import { kindsOf } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { order as orderKind } from '../plugins/orders/kind.ts';
 import type { Publication } from '../rabbitmq/publisher.ts';

@@ -12,7 +12,7 @@ import { digestOf, FILTERED, mayNeedOtherKind, readContent } from '../messages/c
 import { type Arrived, type Chunk, type Content, type Message, newMessage, type Version } from '../messages/message.ts';
 import { storableText, textOf } from '../messages/failure.ts';
 import { writeJson } from '../messages/json.ts';
-import { type Kinds, primaryKindOf } from '../messages/kind.ts';
+import { type Kinds, primaryKindOf } from '../messages/message-kind.ts';
 import { type Position } from '../messages/steps.ts';
 import { CHUNK_TYPE, readChunk } from '../rabbitmq/chunks.ts';
 import { COMMAND_TYPE } from '../rabbitmq/commands.ts';

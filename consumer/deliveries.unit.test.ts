@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { idOfBytes, MAX_BODY_BYTES, parseBody } from '../messages/body.ts';
 import config from '../ingestion.config.ts';
-import { kindsOf } from '../messages/kind.ts';
+import { kindsOf } from '../messages/message-kind.ts';
 import { copyOf } from '../messages/source-table.ts';
 import { anyMessage } from '../test/harness/any-message.ts';
 import { deliveryOf, orderMessage } from '../test/harness/deliveries.ts';

@@ -16,7 +16,7 @@ import { refusalOfOwnSource } from '../tables/schema/own-source.ts';
 import { tableOf } from '../db/destination/sinks/table.ts';
 import type { Pool } from '../db/pool.ts';
 import { contentOf, contentOfOrigin } from '../messages/content.ts';
-import { hasTable, type Kinds, type TableKind } from '../messages/kind.ts';
+import { hasTable, type Kinds, type TableKind } from '../messages/message-kind.ts';
 import type { Lanes } from '../messages/lanes.ts';
 import type { Message } from '../messages/message.ts';
 import type { SentDescription } from '../rabbitmq/descriptions.ts';

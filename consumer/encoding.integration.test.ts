@@ -4,7 +4,7 @@ import { afterAll, expect, test } from 'vitest';
 import { createDecide } from './outcome.ts';
 import { settleAttempts } from './settle.ts';
 import { escapeUnicode } from '../messages/failure.ts';
-import { kindsOf } from '../messages/kind.ts';
+import { kindsOf } from '../messages/message-kind.ts';
 import { type Attempt, type Message, messageAfter } from '../messages/message.ts';
 import { order } from '../plugins/orders/kind.ts';
 import { recordOf } from '../messages/record.ts';

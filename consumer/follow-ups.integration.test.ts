@@ -9,7 +9,7 @@ import { rowsOf } from '../db/pool.ts';
 import { defineKind } from '../messages/define-kind.ts';
 import { FOLLOW_UP_SOURCE, sendingOf } from '../messages/follow-ups.ts';
 import type { Send } from '../messages/send.ts';
-import { type AnyKind, kindsOf } from '../messages/kind.ts';
+import { type AnyKind, kindsOf } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { type Attempt, messageAfter, newMessage } from '../messages/message.ts';
 import { retryPolicyOf } from '../messages/retries.ts';

@@ -1,5 +1,4 @@
 import { setMaxListeners } from 'node:events';
-import { sinkOf } from '../db/destination/sinks/sinks.ts';
 import type { UserSession } from '../db/destination/access/user-sessions.ts';
 import { contentOf, maskOfMessage } from '../messages/content.ts';
 import { failureOf, refuseError, requestedDelay, TransientError, unavailableService } from '../messages/failure.ts';
@@ -13,13 +12,14 @@ import {
 } from '../messages/follow-ups.ts';
 import type { Send } from '../messages/send.ts';
 import { type GroupHold, groupHoldOf } from '../messages/group-hold.ts';
-import type { AnyKind, Kinds } from '../messages/kind.ts';
+import type { AnyKind, Kinds } from '../messages/message-kind.ts';
 import { MessageLog } from '../messages/log.ts';
 import type { Attempt, Deletion, Message, Outcome } from '../messages/message.ts';
 import { type HandlerContext, isStepDone, nextAttempt, type StepDone } from '../messages/steps.ts';
 import { follow } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { rememberingLast } from '../runtime/remembering.ts';
+import { ALL_SINKS } from '../tables/copy/write.ts';
 import type { Strays } from './late-attempts.ts';
 import { createNumberWarnings } from './number-warnings.ts';
 import { DestinationOutageError } from './outage/hold.ts';
@@ -69,7 +69,7 @@ export function createHandlers(options: HandlerOptions) {
     if (deletion) {
       refuseError(value, 'onDelete');
       outcome = { state: 'deleted', kind, deletion };
-    } else outcome = isStepDone(value) ? progressed(message, value) : sinkOf(kind).accept(kind, value);
+    } else outcome = isStepDone(value) ? progressed(message, value) : ALL_SINKS.of(kind).accept(kind, value);
     if (sent) outcome = withFollowUps(outcome, sent.followUps);
     return attemptOf(message, outcome, performance.now() - startedAt, turn);
   };

@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { InvalidMessageError, RetryLater, Unavailable } from '../messages/failure.ts';
-import { type AnyKind, type Handler, kindsOf, type Row } from '../messages/kind.ts';
+import { type AnyKind, type Handler, kindsOf, type Row } from '../messages/message-kind.ts';
 import type { Message } from '../messages/message.ts';
 import { order } from '../plugins/orders/kind.ts';
 import { retryPolicyOf } from '../messages/retries.ts';

@@ -5,7 +5,7 @@ import { forgetBodies } from '../db/destination/messages/bodies.ts';
 import { readMessages } from '../db/destination/messages/messages.ts';
 import { retireMessages } from '../db/destination/messages/retire.ts';
 import { defineKind } from '../messages/define-kind.ts';
-import { kindsOf } from '../messages/kind.ts';
+import { kindsOf } from '../messages/message-kind.ts';
 import { openEndput } from '../test/harness/databases.ts';
 import { deliveryOf, ticketOf } from '../test/harness/deliveries.ts';
 import { eventually } from '../test/harness/eventually.ts';

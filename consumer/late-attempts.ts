@@ -4,7 +4,7 @@
 import { insertAllWaiting, readMessages } from '../db/destination/messages/messages.ts';
 import { beginRepeats, reportLateAttempts } from '../db/destination/messages/repeats.ts';
 import type { Pool } from '../db/pool.ts';
-import type { Kinds } from '../messages/kind.ts';
+import type { Kinds } from '../messages/message-kind.ts';
 import type { KeptMessage, Message } from '../messages/message.ts';
 import { heartbeatIntervalOf, retentionOf } from '../messages/retention.ts';
 import { MOST_NAMED, ticketsNow } from '../rabbitmq/tickets.ts';

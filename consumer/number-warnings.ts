@@ -2,7 +2,7 @@
 import { fieldsOf } from '../messages/body.ts';
 import { HIDDEN, hideFields } from '../messages/hide.ts';
 import { type LongNumber, longNumbersIn, type Path } from '../messages/json.ts';
-import type { AnyKind } from '../messages/kind.ts';
+import type { AnyKind } from '../messages/message-kind.ts';
 import { replaceNumbers } from '../messages/numbers.ts';
 import type { Logger } from '../runtime/logger.ts';
 

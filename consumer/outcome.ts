@@ -2,7 +2,7 @@ import { parsedOfKept } from '../messages/body.ts';
 import { maskOfMessage, titleOf } from '../messages/content.ts';
 import type { Failure } from '../messages/failure.ts';
 import { maskFailure } from '../messages/hide.ts';
-import type { Kinds } from '../messages/kind.ts';
+import type { Kinds } from '../messages/message-kind.ts';
 import type { Message, Outcome } from '../messages/message.ts';
 import { delayBefore, type RetryPolicy } from '../messages/retries.ts';
 import { nextAttempt } from '../messages/steps.ts';

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import Type from 'typebox';
 import { expect, test } from 'vitest';
 import { defineKind } from '../messages/define-kind.ts';
-import { kindsOf } from '../messages/kind.ts';
+import { kindsOf } from '../messages/message-kind.ts';
 import type { Message } from '../messages/message.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import { createDecide } from './outcome.ts';

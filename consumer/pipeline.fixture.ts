@@ -6,7 +6,7 @@ import { expect } from 'vitest';
 import type { Pool } from '../db/pool.ts';
 import { defineKind } from '../messages/define-kind.ts';
 import { InvalidMessageError } from '../messages/failure.ts';
-import { type AnyKind, type AttemptContext, kindsOf } from '../messages/kind.ts';
+import { type AnyKind, type AttemptContext, kindsOf } from '../messages/message-kind.ts';
 import { type Lane, laneOf, lanesOf } from '../messages/lanes.ts';
 import type { Message } from '../messages/message.ts';
 import { retryPolicyOf } from '../messages/retries.ts';

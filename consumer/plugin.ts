@@ -3,6 +3,14 @@ import type { Pool } from '../db/pool.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { ConsumerSetup } from './configuration.ts';
 
+/** @internal */
+declare module '../messages/plugin.ts' {
+  interface Plugin {
+    /** Loads the part that runs in each consumer, beside the lanes. */
+    consumer?: () => Promise<ConsumerPart>;
+  }
+}
+
 /**
  * Runs beside the lanes until `stop` is aborted, also during outages. It never runs in the quarantine's process. If it rejects, the
  * consumer stops.

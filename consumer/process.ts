@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { checkStores } from '../db/check-stores.ts';
 import { openAttemptLog } from '../db/attempt-log/open.ts';
 import { createDestinationPool } from '../db/destination/pool.ts';
-import type { Kinds } from '../messages/kind.ts';
+import type { Kinds } from '../messages/message-kind.ts';
 import type { Listener } from '../messages/listener.ts';
 import { pluginsOf } from '../messages/plugin.ts';
 import { CONSUMER } from '../messages/record.ts';

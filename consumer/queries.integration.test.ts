@@ -1,6 +1,6 @@
 import { pino } from 'pino';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
-import { type AnyKind, type AttemptContext, kindsOf } from '../messages/kind.ts';
+import { type AnyKind, type AttemptContext, kindsOf } from '../messages/message-kind.ts';
 import type { Message } from '../messages/message.ts';
 import { order } from '../plugins/orders/kind.ts';
 import { retryPolicyOf } from '../messages/retries.ts';

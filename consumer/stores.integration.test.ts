@@ -10,7 +10,7 @@ import { rowsOf } from '../db/pool.ts';
 import { defineKind } from '../messages/define-kind.ts';
 import { InvalidMessageError, RetryLater } from '../messages/failure.ts';
 import { sendingOf } from '../messages/follow-ups.ts';
-import { kindsOf } from '../messages/kind.ts';
+import { kindsOf } from '../messages/message-kind.ts';
 import { type Attempt, newMessage } from '../messages/message.ts';
 import { retryPolicyOf } from '../messages/retries.ts';
 import type { Store, StoreClient } from '../messages/store.ts';

@@ -3,7 +3,9 @@ import Type from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
 import { probeTable, statementsOf } from '../db/destination/probes.ts';
 import { withClient } from '../db/pool.ts';
-import { type TableKind, defineKind } from '../messages/kind.ts';
+import { defineKind } from '../messages/define-kind.ts';
+import type { TableKind } from '../messages/message-kind.ts';
+import { ALL_SINKS } from '../tables/copy/write.ts';
 import { deliveryOf } from '../test/harness/deliveries.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { noteMessage, openPipelines } from './pipeline.fixture.ts';
@@ -93,7 +95,9 @@ test('the probes find what only changed and deleted rows need, which does not st
   );
   const kind = kindOf('events');
   const attached = [{ table: 'public.events', kind, deletes: 'follow' as const, columns: undefined }];
-  const probes = statementsOf(kind, attached).map((how) => withClient(pool, (client) => probeTable(client, kind, how)));
+  const probes = statementsOf(ALL_SINKS, kind, attached).map((how) =>
+    withClient(pool, (client) => probeTable(client, ALL_SINKS, kind, how)),
+  );
   const denied = expect.stringMatching(/permission denied for table events.*run: grant/) as string;
   expect(await Promise.all(probes)).toEqual([undefined, denied, denied]);
 

@@ -1,15 +1,14 @@
-import { appearsLater } from '../tables/schema/descriptions.ts';
 import { postponeMessages } from '../db/destination/messages/messages.ts';
 import { explainTableError, probeDestination, probeTable, purposeOf, statementsOf } from '../db/destination/probes.ts';
 import type { How } from '../db/destination/sinks/sink.ts';
-import { statementOf } from '../db/destination/sinks/sinks.ts';
 import { tableOf } from '../db/destination/sinks/table.ts';
 import { isDatabaseError, isTableError, TableError } from '../db/errors.ts';
 import { withClient } from '../db/pool.ts';
-import { type AnyKind, hasTable, namesOf, type TableKind } from '../messages/kind.ts';
+import { type AnyKind, appearsLater, hasTable, namesOf, type TableKind } from '../messages/message-kind.ts';
 import type { Attempt, Message } from '../messages/message.ts';
 import type { AttachedTable } from '../messages/source-table.ts';
 import { pause } from '../runtime/abort.ts';
+import { ALL_SINKS } from '../tables/copy/write.ts';
 import { createDescriptions, type DescriptionsOptions } from './descriptions.ts';
 import { type Hold, PROBES } from './limiter.ts';
 import type { OutageHold } from './outage/hold.ts';
@@ -89,11 +88,11 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     for (const name of before.keys()) if (!unfit.has(name)) onResumed(name);
   });
   const probe = (kind: TableKind, how: How) =>
-    withClient(pool, (client) => probeTable(client, kind, how)).catch(unlessLocked);
+    withClient(pool, (client) => probeTable(client, ALL_SINKS, kind, how)).catch(unlessLocked);
 
   /** Finds the statement that fails among those of attempts of one kind. */
   async function diagnose(attempts: readonly Attempt[], kind: TableKind, error: unknown): Promise<void> {
-    for (const how of new Set(attempts.flatMap((attempt) => statementOf(attempt) ?? []))) {
+    for (const how of new Set(attempts.flatMap((attempt) => ALL_SINKS.statementOf(attempt) ?? []))) {
       const explanation = await probe(kind, how);
       if (!explanation) continue;
       block(kind, explanation, how);
@@ -125,7 +124,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     const hold: OutageHold = (operation) =>
       context.hold(() =>
         operation().catch(async (error: unknown) => {
-          if (!isTableError(error) || !attempts.some(statementOf)) throw error;
+          if (!isTableError(error) || !attempts.some(ALL_SINKS.statementOf)) throw error;
           // Trouble with our own tables is an outage.
           await probeDestination(pool);
           throw new TableError(error.message, { cause: error });
@@ -134,13 +133,16 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     try {
       const settled = await settleAttempts(attempts, { ...context, hold }, earlier);
       for (const { kind, how } of blocked.values())
-        if (!how && settled.some((attempt) => namesOf(kind).includes(attempt.message.kind) && statementOf(attempt)))
+        if (
+          !how &&
+          settled.some((attempt) => namesOf(kind).includes(attempt.message.kind) && ALL_SINKS.statementOf(attempt))
+        )
           release(kind.name);
       return settled;
     } catch (error) {
       if (!(error instanceof TableError)) throw error;
       const kindOf = (attempt: Attempt) =>
-        statementOf(attempt) && 'kind' in attempt.outcome && hasTable(attempt.outcome.kind)
+        ALL_SINKS.statementOf(attempt) && 'kind' in attempt.outcome && hasTable(attempt.outcome.kind)
           ? attempt.outcome.kind
           : undefined;
       const kinds = [...new Set(attempts.map(kindOf))];
@@ -177,7 +179,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     async check(kinds: readonly AnyKind[], attached: readonly AttachedTable[]): Promise<void> {
       await descriptions.open();
       for (const kind of kinds.filter(hasTable).filter((one) => !appearsLater(one)))
-        for (const [n, how] of statementsOf(kind, attached).entries()) {
+        for (const [n, how] of statementsOf(ALL_SINKS, kind, attached).entries()) {
           const explanation = await probe(kind, how);
           if (!explanation) continue;
           if (n > 0) logger.warn({ kind: kind.name }, `cannot ${purposeOf(kind, how, false)} ${explanation}`);

@@ -44,3 +44,12 @@ export function textOf({ name, type, baseType = type }: { name: string; type: st
 /** Matches base types whose equal values have the same text, unless their collation is nondeterministic. */
 export const ONE_SPELLING =
   /^(smallint|integer|bigint|uuid|boolean|bytea|date|timestamp.*zone|text|character varying)$/;
+
+/** Texts of keys and values must not depend on the settings of a server. */
+export const TEXT_SETTINGS = {
+  timezone: 'UTC',
+  datestyle: 'ISO',
+  intervalstyle: 'postgres',
+  extra_float_digits: '1',
+  bytea_output: 'hex',
+};

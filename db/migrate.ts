@@ -12,6 +12,14 @@ import { dependentsOf, isDatabaseError } from './errors.ts';
 import { hasRow, rowsOf, transactionOn, TIMEOUTS } from './pool.ts';
 import { closeClient, requireSession } from './pooler.ts';
 
+/** @internal */
+declare module '../messages/plugin.ts' {
+  interface PluginSource {
+    /** Loads the migrations of the source's database. */
+    store: () => Promise<Store>;
+  }
+}
+
 /** Something that a database still lacks, such as `migration 0002_format`. */
 export interface Step {
   name: string;

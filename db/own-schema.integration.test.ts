@@ -7,7 +7,7 @@ import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { newOrder } from '../demo/kinds/new-order/kind.ts';
 import { order } from '../plugins/orders/kind.ts';
-import { kindsOf } from '../messages/kind.ts';
+import { kindsOf } from '../messages/message-kind.ts';
 import { createDatabase, createEndput, queryOnce } from '../test/harness/databases.ts';
 import { readDump } from '../test/releases/restore.ts';
 import { openAttemptLog } from './attempt-log/open.ts';

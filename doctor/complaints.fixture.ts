@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { defineConfig, order } from '../index.ts';
-import type { Kinds } from '../messages/kind.ts';
+import type { Kinds } from '../messages/message-kind.ts';
 import { SIGNING_SECRET, tellsSecret } from '../test/harness/secret.ts';
 import { runDoctor } from './doctor.ts';
 import type { Finding } from './finding.ts';

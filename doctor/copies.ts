@@ -7,7 +7,7 @@ import { usesCopySink } from '../tables/copy/parts.ts';
 import { tableOf } from '../db/destination/sinks/table.ts';
 import { isTableError } from '../db/errors.ts';
 import { createPool, hasRow } from '../db/pool.ts';
-import type { TableKind } from '../messages/kind.ts';
+import type { TableKind } from '../messages/message-kind.ts';
 import type { Report } from './finding.ts';
 
 /** A table of a source, and its copy in the destination. */

@@ -4,7 +4,7 @@ import { openTables } from '../tables/read/tables.ts';
 import { listSourceApis, readWebConfiguration } from '../apis/web/configuration.ts';
 import { NOTIFIER_CONNECTIONS } from '../apis/web/notifications/notifier.ts';
 import type { Config } from '../config/define.ts';
-import type { Kinds } from '../messages/kind.ts';
+import type { Kinds } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import { pluginsOf, pluginSourceOf, webFaultsOf } from '../messages/plugin.ts';
 import { delaysOf, policiesOf } from '../messages/retries.ts';
@@ -31,6 +31,18 @@ import { checkPublished } from './published.ts';
 import { checkRabbitmq } from './rabbitmq.ts';
 import { checkSettings } from './settings.ts';
 import { checkExpiry, checkPrefix, checkTables } from './tables.ts';
+
+/** @internal */
+declare module '../messages/plugin.ts' {
+  interface Plugin {
+    /** Loads the checks that `doctor` runs for a consumer. */
+    checks?: () => Promise<PluginChecks>;
+  }
+  interface PluginSource {
+    /** Loads the checks that `doctor` runs for the source. */
+    checks: () => Promise<SourceChecks>;
+  }
+}
 
 /** Milliseconds for all checks of one server. Each request also has a limit, so that the command ends. */
 const TIMEOUT = 30_000;

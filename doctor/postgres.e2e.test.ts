@@ -4,7 +4,7 @@ import { pino } from 'pino';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { prepareDestination } from '../db/destination/prepare.ts';
 import { defineKind, Type } from '../index.ts';
-import { kindsOf } from '../messages/kind.ts';
+import { kindsOf } from '../messages/message-kind.ts';
 import { queryOnce } from '../test/harness/databases.ts';
 import { privatePostgres } from '../test/harness/private-services.ts';
 import { useRealTimeouts } from '../test/harness/timeouts.ts';

@@ -1,7 +1,7 @@
 import { readWebConfiguration } from '../apis/web/configuration.ts';
 import { settingsFor } from '../config/settings.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
-import type { Kinds } from '../messages/kind.ts';
+import type { Kinds } from '../messages/message-kind.ts';
 import { checkRetention } from '../messages/retention.ts';
 import { ConfigurationError, readConfiguration, removedSettings } from '../runtime/configuration.ts';
 import { namesOf } from '../runtime/released-names.ts';

@@ -1,5 +1,6 @@
 import type pg from 'pg';
-import { appearsLater, learnTables } from '../tables/schema/descriptions.ts';
+import { ALL_SINKS } from '../tables/copy/write.ts';
+import { learnTables } from '../tables/schema/descriptions.ts';
 import { readDrift } from '../tables/schema/drift.ts';
 import { checkPrimaryKind } from '../db/destination/lanes.ts';
 import { warnOfOrderChanges } from '../db/destination/scheduler/changes.ts';
@@ -10,7 +11,7 @@ import { probeDestination, probeTable, purposeOf, statementsOf } from '../db/des
 import { tableExists, tableOf } from '../db/destination/sinks/table.ts';
 import { hasRow } from '../db/pool.ts';
 import { warnOfSearchPath } from '../db/search-path.ts';
-import { hasTable, type Kinds } from '../messages/kind.ts';
+import { appearsLater, hasTable, type Kinds } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import type { AttachedTable } from '../messages/source-table.ts';
 import type { Report } from './finding.ts';
@@ -27,8 +28,8 @@ export async function checkTables(
   const targets = [...attached, ...(await learnTables(client, kinds))];
   for (const kind of [...kinds.values()].filter(hasTable)) {
     if (appearsLater(kind) && !(await tableExists(client, tableOf(kind)))) continue;
-    for (const [n, how] of statementsOf(kind, targets).entries()) {
-      const explanation = await probeTable(client, kind, how);
+    for (const [n, how] of statementsOf(ALL_SINKS, kind, targets).entries()) {
+      const explanation = await probeTable(client, ALL_SINKS, kind, how);
       if (explanation === undefined) continue;
       hasFailed = true;
       report.problem('tables', `consumers cannot ${purposeOf(kind, how, n === 0)} ${explanation}`);

@@ -1,6 +1,14 @@
 // Describes what the launcher runs. Plugins import this file, so it must not import anything that starts a process.
 import type { Runner } from './supervise.ts';
 
+/** @internal */
+declare module '../messages/plugin.ts' {
+  interface Plugin {
+    /** The servers and addresses that the plugin adds to `start`. */
+    launcher?: LauncherPart;
+  }
+}
+
 /** The user name for every server that we start. */
 export const USER = 'ingestion';
 

@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { forgetCompiled, listImports } from '../config/compile.ts';
 import type { Config } from '../config/define.ts';
-import { CONFIG_NAMES } from '../plugins/preset/load.ts';
+import { CONFIG_NAMES } from '../config/import-file.ts';
 import { ROOT } from '../runtime/data-folder.ts';
 import { reasonOf } from '../runtime/logger.ts';
 import type { Project } from './layout.ts';

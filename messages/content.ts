@@ -13,7 +13,7 @@ import {
 import { isInvalidMessage, isPlain, storableText, textOf } from './failure.ts';
 import { type Mask, maskOf, maskOfBody } from './hide.ts';
 import { exactNumber, hasLongNumbers, UnrepresentableError, writeJson } from './json.ts';
-import type { AnyKind, Kinds } from './kind.ts';
+import type { AnyKind, Kinds } from './message-kind.ts';
 import { timeIn } from './later.ts';
 import { groupOf } from './placement.ts';
 import type { Content, Deletion, Message } from './message.ts';

@@ -25,7 +25,7 @@ import {
   type HttpRoute,
   type Kind,
   type KindOptions,
-} from './kind.ts';
+} from './message-kind.ts';
 import type { When } from './later.ts';
 import { roundFractions } from './numbers.ts';
 import { envelopeOf } from './outgoing.ts';

@@ -6,7 +6,7 @@ import type { Publisher } from '../rabbitmq/app-publisher.ts';
 import { titleOf, writeBody } from './content.ts';
 import { jsonSchemaOf } from './data.ts';
 import { defineKind } from './define-kind.ts';
-import { type AnyKind, kindsOf, type TableKind } from './kind.ts';
+import { type AnyKind, kindsOf, type TableKind } from './message-kind.ts';
 import { envelopeOf } from './outgoing.ts';
 import { policiesOf, retryPolicyOf } from './retries.ts';
 import { sampleOf } from './sample.ts';

@@ -4,7 +4,7 @@ import { faultOfOptions } from '../runtime/options.ts';
 import { BodyError, fieldsOf, idOfName, parseBody, traceparentOf } from './body.ts';
 import { writeBody } from './content.ts';
 import { InvalidMessageError } from './failure.ts';
-import type { AnyKind, Kinds } from './kind.ts';
+import type { AnyKind, Kinds } from './message-kind.ts';
 import { lanesOf } from './lanes.ts';
 import { timeOf } from './later.ts';
 import { groupOf, NO_GROUP } from './placement.ts';

@@ -4,7 +4,7 @@ import { defineKind } from './define-kind.ts';
 import { InvalidMessageError } from './failure.ts';
 import { collectFollowUps, MOST_FOLLOW_UPS, sendingOf } from './follow-ups.ts';
 import type { FollowUpOptions } from './send.ts';
-import { kindsOf } from './kind.ts';
+import { kindsOf } from './message-kind.ts';
 import { type Message, newMessage } from './message.ts';
 
 const handle = () => undefined;

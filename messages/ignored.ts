@@ -3,7 +3,7 @@ import distance from 'leven';
 import type { Logger } from '../runtime/logger.ts';
 import { escapeUnicode } from './failure.ts';
 import { maskOf } from './hide.ts';
-import type { AnyKind } from './kind.ts';
+import type { AnyKind } from './message-kind.ts';
 import { fullTypeOf, type Metadata } from './received.ts';
 
 /** The limit for each source. Senders choose the types, and a routing key may contain an ID. */

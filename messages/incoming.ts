@@ -15,7 +15,7 @@ import { LONGEST_STACK, storableError, storableText, textOf } from './failure.ts
 import { maskFailure, maskOfBody } from './hide.ts';
 import { ignoredTypeOf } from './ignored.ts';
 import { exactNumber, parseJson, writeJson } from './json.ts';
-import { type AnyKind, namesOf } from './kind.ts';
+import { type AnyKind, namesOf } from './message-kind.ts';
 import type { Lanes } from './lanes.ts';
 import { timeOf } from './later.ts';
 import { placementOf, usesLine } from './placement.ts';

@@ -3,8 +3,8 @@ import Type from 'typebox';
 import { expect, test } from 'vitest';
 import { parseBody } from './body.ts';
 import { writeBody } from './content.ts';
+import { defineKind } from './define-kind.ts';
 import { parseJson, writeJson } from './json.ts';
-import { defineKind } from './kind.ts';
 
 test.each([
   '820982911946154508',

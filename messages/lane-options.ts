@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
 import { faultOfOptions, isSynchronous } from '../runtime/options.ts';
-import type { AnyKind, LaneOptions, LimitOptions } from './kind.ts';
+import type { AnyKind, LaneOptions, LimitOptions } from './message-kind.ts';
 
 /** Without a limit, `concurrency` is infinite. */
 export interface Limits {

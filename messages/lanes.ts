@@ -1,5 +1,5 @@
 import { ConfigurationError } from '../runtime/configuration.ts';
-import { type AnyKind, type Kinds, namesOf, primaryKindOf } from './kind.ts';
+import { type AnyKind, type Kinds, namesOf, primaryKindOf } from './message-kind.ts';
 import { faultOfKind, faultOfSharing, type Limits, limitsOf, optionsOfLane } from './lane-options.ts';
 
 export type { Limits, Rate } from './lane-options.ts';

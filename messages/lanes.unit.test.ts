@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { kindsOf, type LaneOptions } from './kind.ts';
+import { kindsOf, type LaneOptions } from './message-kind.ts';
 import { comparePrimary, lanesOf } from './lanes.ts';
 import { order } from '../plugins/orders/kind.ts';
 

@@ -2,7 +2,7 @@ import { rememberingLast } from '../runtime/remembering.ts';
 import type { Failure } from './failure.ts';
 import type { GroupHold } from './group-hold.ts';
 import type { Mask } from './hide.ts';
-import type { AnyKind, Row } from './kind.ts';
+import type { AnyKind, Row } from './message-kind.ts';
 import type { Metadata } from './received.ts';
 import type { RowKey } from './row-key.ts';
 import type { FollowUpOptions } from './send.ts';

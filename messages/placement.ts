@@ -1,7 +1,7 @@
 // Which messages use the line of their lane, and in which group.
 import { BodyError } from './body.ts';
 import { isPlain, textOf } from './failure.ts';
-import type { AnyKind } from './kind.ts';
+import type { AnyKind } from './message-kind.ts';
 import { hasTotal, type Lanes } from './lanes.ts';
 import type { Content, Placement } from './message.ts';
 

@@ -2,7 +2,7 @@ import Type from 'typebox';
 import { expect, test } from 'vitest';
 import { readContent, writeBody } from './content.ts';
 import { defineKind } from './define-kind.ts';
-import { type AnyKind, kindsOf } from './kind.ts';
+import { type AnyKind, kindsOf } from './message-kind.ts';
 import { lanesOf } from './lanes.ts';
 import { timeOf } from './later.ts';
 import { placementOf } from './placement.ts';

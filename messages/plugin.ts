@@ -1,26 +1,22 @@
 import type { TProperties } from 'typebox';
-import type { OpenSource } from '../apis/source/source.ts';
-import type { OwnFormat } from '../tables/verify/comparison.ts';
-import type { ConsumerConfiguration } from '../consumer/configuration.ts';
-import type { ConsumerPart } from '../consumer/plugin.ts';
-import type { Store } from '../db/migrate.ts';
-import type { PluginChecks, SourceChecks } from '../doctor/doctor.ts';
-import type { WebPart } from '../apis/web/plugin.ts';
-import type { PluginTotals } from '../db/destination/totals.ts';
-import type { LauncherPart } from '../local/service.ts';
 import { ConfigurationError } from '../runtime/configuration.ts';
-import type { AnyKind, HttpRoute, Kinds } from './kind.ts';
+import type { AnyKind, HttpRoute, Kinds } from './message-kind.ts';
+
+declare module './message-kind.ts' {
+  interface KindOptions {
+    /** @internal The features that come with the kind. */
+    plugins?: readonly Plugin[];
+  }
+}
 
 /**
- * A feature that is not part of the core. A kind brings its plugins, so a copy such as `{ ...kind, handle }` keeps them. Each part is loaded
- * by the process that needs it. The package does not export this type yet.
+ * A feature that is not part of the core. A kind brings its plugins, so a copy such as `{ ...kind, handle }` keeps them. Each process adds
+ * its members with `declare module`, and loads only its own part. The package does not export this type yet.
  */
 export interface Plugin {
   name: string;
   /** The schemas of its settings, which `start` and `doctor` check. */
   settings?: TProperties;
-  /** The servers and addresses that it adds to `start`. */
-  launcher?: LauncherPart;
   /** The options that it adds to `http` of its kinds. */
   routeOptions?: readonly string[];
   /** It serves `http` of its kinds itself, as public routes that the intake port has, too. */
@@ -33,18 +29,8 @@ export interface Plugin {
   brokerFaults?: (kinds: Kinds, rabbitmq: OwnBroker) => string[];
   /** Finds mistakes in a config that concern several of its kinds. */
   faults?: (kinds: Kinds) => string[];
-  /** @internal What it runs in each consumer, beside the lanes. */
-  consumer?: () => Promise<ConsumerPart>;
-  /** @internal Returns one of its kinds with a handler that uses the consumer's settings. */
-  forConsumer?: (kind: AnyKind, configuration: ConsumerConfiguration) => AnyKind;
-  /** @internal What `doctor` checks for a consumer. */
-  checks?: () => Promise<PluginChecks>;
   /** @internal Prepares the private broker of `startForTest` for one of its kinds. Resolves with a kind that uses no other server. */
   forTest?: (kind: AnyKind, rabbitmqUrl: string) => Promise<AnyKind>;
-  /** @internal Its routes, pages and lists in the feed. */
-  web?: () => Promise<WebPart>;
-  /** @internal Its own totals, which consumers and web processes keep up to date. */
-  totals?: () => Promise<PluginTotals>;
   /** What the sources without tables in a config run. It publishes the kind that brings the plugin. */
   source?: PluginSource;
 }
@@ -59,13 +45,6 @@ export interface OwnBroker {
 export interface PluginSource {
   /** The names of its tables, with their schema. */
   tables: readonly string[];
-  load: () => Promise<OpenSource>;
-  /** The migrations of its database. */
-  store: () => Promise<Store>;
-  /** What `doctor` checks for it. */
-  checks: () => Promise<SourceChecks>;
-  /** What `verify` needs to know about its messages. */
-  format: () => Promise<OwnFormat>;
 }
 
 /** The plugins of all kinds, each of them once. */

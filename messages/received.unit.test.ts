@@ -5,7 +5,7 @@ import { arrivalOf, decodeJson, type Incoming } from './incoming.ts';
 import { MAX_BODY_BYTES } from './body.ts';
 import { contentOf } from './content.ts';
 import { defineKind } from './define-kind.ts';
-import { type AnyKind, kindsOf } from './kind.ts';
+import { type AnyKind, kindsOf } from './message-kind.ts';
 import { newMessage } from './message.ts';
 import { receivedOf } from './received.ts';
 

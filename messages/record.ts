@@ -5,7 +5,7 @@ import { fieldsOf } from './body.ts';
 import { contentOf } from './content.ts';
 import type { Failure } from './failure.ts';
 import { hideFields } from './hide.ts';
-import type { AnyKind, Kinds } from './kind.ts';
+import type { AnyKind, Kinds } from './message-kind.ts';
 import type { Attempt, Content, KeptMessage, MessageState } from './message.ts';
 import { titleOfRow } from './source-table.ts';
 import { endingOf, nextAttempt, nextStep, type Position, type Progress } from './steps.ts';

@@ -3,7 +3,7 @@ import { ConfigurationError, isDuration, parseDuration, readConfiguration } from
 import { faultOfOptions } from '../runtime/options.ts';
 import { consumerSettings, webSettings } from '../runtime/settings.ts';
 import { fieldsOf } from './body.ts';
-import type { AnyKind, KeepOptions, Kinds, ProjectKeepOptions } from './kind.ts';
+import type { AnyKind, KeepOptions, Kinds, ProjectKeepOptions } from './message-kind.ts';
 import { ordinaryRouteOf } from './plugin.ts';
 
 const FOREVER = 'forever';

@@ -1,7 +1,7 @@
 import { ConfigurationError, parseDurations } from '../runtime/configuration.ts';
 import { faultOfOptions } from '../runtime/options.ts';
 import { LONGEST_DELAY } from './failure.ts';
-import type { Kinds, RetryOptions } from './kind.ts';
+import type { Kinds, RetryOptions } from './message-kind.ts';
 import { NOT_YET_DELAY } from './steps.ts';
 
 export interface RetryPolicy {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { RetryLater } from './failure.ts';
-import { kindsOf, type RetryOptions } from './kind.ts';
+import { kindsOf, type RetryOptions } from './message-kind.ts';
 import { order } from '../plugins/orders/kind.ts';
 import { delayBefore, delaysOf, policiesOf, retryPolicyOf } from './retries.ts';
 

@@ -1,7 +1,7 @@
 import { types } from 'node:util';
 import { fieldsOf } from './body.ts';
 import { InvalidResultError, textOf } from './failure.ts';
-import type { Row, TableKind } from './kind.ts';
+import type { Row, TableKind } from './message-kind.ts';
 
 /** Objects that refer to themselves reach it, too. */
 const DEEPEST_NESTING = 500;

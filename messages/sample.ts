@@ -1,6 +1,6 @@
 import { idOfName } from './body.ts';
 import { exampleOf } from './example.ts';
-import type { AnyKind, Kinds } from './kind.ts';
+import type { AnyKind, Kinds } from './message-kind.ts';
 import { envelopeOf } from './outgoing.ts';
 import { ordinaryRouteOf } from './plugin.ts';
 

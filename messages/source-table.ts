@@ -1,6 +1,6 @@
 import { ignoredOptions, optionsOf } from '../runtime/options.ts';
 import { BodyError, fieldsOf } from './body.ts';
-import type { AnyKind, AttachedTable, Copying, LaneOptions, RetryOptions, Row, TableKind } from './kind.ts';
+import type { AnyKind, AttachedTable, Copying, LaneOptions, RetryOptions, Row, TableKind } from './message-kind.ts';
 import { filledIn, isPattern, plainNameOf } from './table-names.ts';
 
 export type { AttachedTable };

@@ -2,8 +2,9 @@ import Type from 'typebox';
 import { expect, test } from 'vitest';
 import { attemptContext } from '../test/harness/attempt-context.ts';
 import { readContent } from './content.ts';
+import { defineKind } from './define-kind.ts';
 import { recordedAttempt, recordedOf } from './record.ts';
-import { defineKind, kindsOf } from './kind.ts';
+import { kindsOf } from './message-kind.ts';
 import type { KeptMessage } from './message.ts';
 import { Ended, nextAttempt, notYet, NOT_YET_DELAY, StepDone } from './steps.ts';
 

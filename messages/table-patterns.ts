@@ -1,7 +1,7 @@
 // Turns the `tables` of a source in the config into targets: pairs of a table and a kind.
 import { BodyError, fieldsOf } from './body.ts';
 import { type Hide, hideFields } from './hide.ts';
-import type { AnyKind, Kinds } from './kind.ts';
+import type { AnyKind, Kinds } from './message-kind.ts';
 import type { AttachedTable, ConfiguredTables, SourceTable, SourceTables, TablePattern } from './source-table.ts';
 import { filledIn, identityOf, isPattern, matches, specificityOf } from './table-names.ts';
 

@@ -1,7 +1,7 @@
 // The titles that the destination keeps, so that operators can search for messages in any state.
 import { LONGEST_TITLE, titleOf } from './content.ts';
 import { storableText } from './failure.ts';
-import type { AnyKind } from './kind.ts';
+import type { AnyKind } from './message-kind.ts';
 import type { Message } from './message.ts';
 import { fullTypeOf, type Metadata, receivedOf } from './received.ts';
 

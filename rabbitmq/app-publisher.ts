@@ -4,7 +4,7 @@ import { BodyError, fieldsOf, MAX_SYSTEM_LENGTH, parsedOf } from '../messages/bo
 import { writeBody } from '../messages/content.ts';
 import { InvalidMessageError, TransientError } from '../messages/failure.ts';
 import type { DataMessage } from '../messages/define-kind.ts';
-import type { AnyKind, Kind } from '../messages/kind.ts';
+import type { AnyKind, Kind } from '../messages/message-kind.ts';
 import { laneNameOf } from '../messages/lanes.ts';
 import { timeOf, type When } from '../messages/later.ts';
 import { envelopeOf, idOfKey } from '../messages/outgoing.ts';

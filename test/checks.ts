@@ -10,6 +10,7 @@ const FORMAT = ['--check', '--log-level', 'warn', '--cache'];
 const LINT = ['--max-warnings', '0'];
 /** The compiler itself finds out which files a change affects. */
 const TYPES: Check = ['types', 'tsc', '--noEmit', '--incremental', '--tsBuildInfoFile', 'node_modules/.cache/tsc'];
+const IMPORTS: Check = ['imports', 'depcruise', '--output-type', 'err-long', '.'];
 const PAGE_TYPES: Check = [
   ...(['types of the page', 'tsc', '-p', 'tsconfig.page.json'] as const),
   ...['--incremental', '--tsBuildInfoFile', 'node_modules/.cache/tsc-page'],
@@ -21,7 +22,7 @@ const PAGE_TYPES: Check = [
  */
 export const ALL_CHECKS: Check[][] = [
   [['lint', 'eslint', ...LINT, '.']],
-  [['format', 'prettier', ...FORMAT, '.'], TYPES, PAGE_TYPES],
+  [['format', 'prettier', ...FORMAT, '.'], IMPORTS, TYPES, PAGE_TYPES],
 ];
 
 /** Files that change the rules for all others. */
@@ -33,8 +34,8 @@ export function checksOf(changed: readonly string[]): Check[][] {
   const code = changed.filter((file) => /\.[cm]?[jt]s$/.test(file));
   const lint: Check = ['lint', 'eslint', ...LINT, '--no-warn-ignored', '--', ...code];
   const format: Check = ['format', 'prettier', ...FORMAT, '--ignore-unknown', '--', ...changed];
-  // Types are always checked, because deleting a file can break others.
-  return [[...(changed.length > 0 ? [format] : []), TYPES, PAGE_TYPES, ...(code.length > 0 ? [lint] : [])]];
+  // Imports and types are always checked, because deleting a file can break others.
+  return [[...(changed.length > 0 ? [format] : []), IMPORTS, TYPES, PAGE_TYPES, ...(code.length > 0 ? [lint] : [])]];
 }
 
 /** Returns the files that are new, or differ from the commit at which this branch left its upstream branch, or else `main`. */

@@ -19,7 +19,7 @@ test('make check formats and lints the changed files, and everything once the ru
     checksOf([])
       .flat()
       .map(([title]) => title),
-  ).toEqual(['types', 'types of the page']);
+  ).toEqual(['imports', 'types', 'types of the page']);
   expect(checksOf(['eslint.config.js'])).toBe(ALL_CHECKS);
 });
 

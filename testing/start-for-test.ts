@@ -7,7 +7,7 @@ import type { Settings } from '../config/settings.ts';
 import { Client } from '../db/client.ts';
 import type { Pool } from '../db/pool.ts';
 import { createPublisher, type Publisher, startConsumer, startWeb } from '../index.ts';
-import { type AnyKind, type Kinds, mapKinds } from '../messages/kind.ts';
+import { type AnyKind, type Kinds, mapKinds } from '../messages/message-kind.ts';
 import { lanesOf } from '../messages/lanes.ts';
 import type { When } from '../messages/later.ts';
 import type { HostLogger } from '../runtime/logger.ts';

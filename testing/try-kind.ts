@@ -11,7 +11,7 @@ import { ANY_DATA } from '../messages/data.ts';
 import { type DataMessage, defineKind } from '../messages/define-kind.ts';
 import { type Failure, failureOf, requestedDelay } from '../messages/failure.ts';
 import { followUpsOf, type Sending, sendingOf } from '../messages/follow-ups.ts';
-import { type AnyKind, type Kind, kindsOf } from '../messages/kind.ts';
+import { type AnyKind, type Kind, kindsOf } from '../messages/message-kind.ts';
 import {
   type DeadLetterReason,
   type Message,

@@ -1,9 +1,10 @@
 import { createUpdater, OUTDATED } from '../../tables/capture/updates.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { ConfiguredTables } from '../../messages/source-table.ts';
+import type { SourceContext } from '../../tables/read/inlet.ts';
 import { outboxInlet } from '../../tables/read/outbox-inlet.ts';
 import { registerRows } from './routes/rows.ts';
-import type { OwnApi, Source, SourceContext } from './source.ts';
+import type { OwnApi, Source } from './source.ts';
 import { tablesInlet } from '../../tables/read/tables-inlet.ts';
 import { openTables } from '../../tables/read/tables.ts';
 import { watchTables } from '../../tables/read/watch.ts';

@@ -1,5 +1,5 @@
 import { createSourcePool } from '../../tables/capture/pool.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { checkForBroker, type PluginSource, settingsOfPlugins } from '../../messages/plugin.ts';
 import { hasRetention, heartbeatIntervalOf, shortestRetentionOf } from '../../messages/retention.ts';

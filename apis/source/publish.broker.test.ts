@@ -3,7 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { planAttach } from '../../tables/capture/attach.ts';
 import { runPlan } from '../../tables/capture/steps.ts';
 import { createPool, withClient } from '../../db/pool.ts';
-import { kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { copyOf } from '../../messages/source-table.ts';
 import { userOf } from '../../rabbitmq/connection.ts';

@@ -4,7 +4,7 @@ import { describeTable } from '../../tables/capture/table.ts';
 import { namespaceOf, readTargets } from '../../tables/capture/targets.ts';
 import { forgetReceived, forgetTables, retireMessages } from '../../db/destination/messages/retire.ts';
 import { createPool, type Pool } from '../../db/pool.ts';
-import { namesOf } from '../../messages/kind.ts';
+import { namesOf } from '../../messages/message-kind.ts';
 import type { AttachedTable, ConfiguredSource } from '../../messages/source-table.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { Logger } from '../../runtime/logger.ts';

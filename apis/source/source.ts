@@ -2,17 +2,22 @@
 import type { Registry } from 'prom-client';
 import type { Static, TObject, TProperties } from 'typebox';
 import type { Pool } from '../../db/pool.ts';
-import type { Lanes } from '../../messages/lanes.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import type { rabbitmqSettings, sourceSettings } from '../../runtime/settings.ts';
 import type { ApiDescription } from '../http/documentation.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import type { SourceDatabase } from './database.ts';
-import type { SourceInlet } from '../../tables/read/inlet.ts';
+import type { SourceContext, SourceInlet } from '../../tables/read/inlet.ts';
 import type { Lease } from './lease.ts';
 import type { Polling, Publishing } from './publishing.ts';
 import type { OpenedTables } from '../../tables/read/tables.ts';
+
+/** @internal */
+declare module '../../messages/plugin.ts' {
+  interface PluginSource {
+    load: () => Promise<OpenSource>;
+  }
+}
 
 export interface Source extends Polling {
   inlet: SourceInlet;
@@ -29,17 +34,6 @@ export interface Source extends Polling {
   api: OwnApi;
   /** Ends the work for which requests may be waiting. It is called before the HTTP server closes. */
   stop?: () => Promise<void>;
-}
-
-export interface SourceContext {
-  system: string;
-  pool: Pool;
-  lanes: Lanes;
-  /** The most rows that are read together. */
-  pageSize: number;
-  /** Whether the source may change its own tables. */
-  migrates: boolean;
-  logger: Logger;
 }
 
 export type OpenSource = (

@@ -1,7 +1,7 @@
 import { withSessionLock } from '../../db/destination/pool.ts';
 import { readVerifications, type Verification } from '../../tables/verify/verifications.ts';
 import type { Pool } from '../../db/pool.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { pause } from '../../runtime/abort.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { SourceApi } from '../web/configuration.ts';

@@ -1,5 +1,5 @@
 // Finds the tables that an operator has named.
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { pluginSourceOf } from '../../messages/plugin.ts';
 import { learnKind } from '../../messages/table-patterns.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';

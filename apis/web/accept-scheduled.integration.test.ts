@@ -1,7 +1,7 @@
 import Type from 'typebox';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { defineKind } from '../../messages/define-kind.ts';
-import { kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { openEndput } from '../../test/harness/databases.ts';
 import { registerIntake } from './accept.ts';

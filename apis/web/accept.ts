@@ -4,7 +4,7 @@ import Type from 'typebox';
 import { type Acceptance, acceptRequest } from '../../db/destination/messages/requests.ts';
 import { isBodyError, MAX_BODY_BYTES, parseBody } from '../../messages/body.ts';
 import { readContent, titleOf } from '../../messages/content.ts';
-import { type AnyKind, DEFAULT_ANSWER, type HttpRoute, namesOf, type Query } from '../../messages/kind.ts';
+import { type AnyKind, DEFAULT_ANSWER, type HttpRoute, namesOf, type Query } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { timeOf, type When } from '../../messages/later.ts';
 import { isScheduled, placementOf, usesLine } from '../../messages/placement.ts';

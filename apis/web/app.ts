@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
 import { sampleOf } from '../../messages/sample.ts';
 import { createHttpServer } from '../http/http-server.ts';

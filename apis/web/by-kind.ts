@@ -1,6 +1,6 @@
 // Selects and counts by kind. Stored messages keep the name that their kind had, which may be an alias by now.
 import Type from 'typebox';
-import { type Kinds, namesFor } from '../../messages/kind.ts';
+import { type Kinds, namesFor } from '../../messages/message-kind.ts';
 
 export const KindAsked = Type.Optional(
   Type.String({ minLength: 1, maxLength: 255, description: 'The name of a kind of message. Its aliases match too.' }),

@@ -1,5 +1,5 @@
 import type { Registry } from 'prom-client';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { createMeters } from '../../runtime/meters.ts';
 
 export function createWebMetrics(registry: Registry, kinds: Kinds) {

@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { fieldsOf } from '../../messages/body.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { type HostUser, startService } from '../../runtime/embedded.ts';

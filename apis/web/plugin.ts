@@ -1,6 +1,6 @@
 import type { Registry } from 'prom-client';
 import type { Pool } from '../../db/pool.ts';
-import type { AnyKind, Kinds, Query } from '../../messages/kind.ts';
+import type { AnyKind, Kinds, Query } from '../../messages/message-kind.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
 import type { ApiDescription } from '../http/documentation.ts';
 import type { HttpServer } from '../http/http-server.ts';
@@ -11,6 +11,14 @@ import type { ListContent } from './feed/messages.ts';
 import type { SignUp } from './access/routes.ts';
 import type { AddedDetails } from './messages/details.ts';
 import type { Services } from './services.ts';
+
+/** @internal */
+declare module '../../messages/plugin.ts' {
+  interface Plugin {
+    /** Loads the plugin's routes, pages and lists in the feed. */
+    web?: () => Promise<WebPart>;
+  }
+}
 
 /** What a plugin adds to the web process. */
 export interface WebPart {

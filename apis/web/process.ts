@@ -7,7 +7,7 @@ import { createCountingPool, createWebPool, createVerifyPool } from '../../db/de
 import { registerPrefix, WrongPrefixError } from '../../db/destination/prefix.ts';
 import { createUserSessions } from '../../db/destination/access/user-sessions.ts';
 import type { ConfiguredChannel } from '../../messages/channels.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { checkForBroker, checkForWeb } from '../../messages/plugin.ts';
 import { checkRetention } from '../../messages/retention.ts';

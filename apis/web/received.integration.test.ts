@@ -4,7 +4,7 @@ import { createWebPool } from '../../db/destination/pool.ts';
 import { receive } from '../../db/destination/messages/receive.ts';
 import { arrivalOf, decodeJson, type Incoming } from '../../messages/incoming.ts';
 import { defineKind } from '../../messages/define-kind.ts';
-import { kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { createMetricsRegistry } from '../../runtime/meters.ts';
 import { createEndput } from '../../test/harness/databases.ts';

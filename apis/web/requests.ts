@@ -3,7 +3,7 @@ import { ApiError, invalidRequest } from '../http/errors.ts';
 import { BodyError, BodyTooLargeError, UUID_TEXT } from '../../messages/body.ts';
 import { writeBody } from '../../messages/content.ts';
 import { isPlain } from '../../messages/failure.ts';
-import type { AnyKind } from '../../messages/kind.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { isProgrammingError } from '../../runtime/programming-errors.ts';
 

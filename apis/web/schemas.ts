@@ -1,6 +1,6 @@
 import Type, { type Static, type TProperties } from 'typebox';
 import { StepRecord } from '../../messages/attempt-record.ts';
-import { nullable } from '../http/nullable.ts';
+import { nullable } from '../../runtime/nullable.ts';
 import { RELEASED } from './released/fields.ts';
 
 // Schemas that the feed and the API share. Texts are returned as stored, so a page has to escape them.

@@ -1,7 +1,7 @@
 import type { AttemptLog } from '../../db/attempt-log/attempt-log.ts';
 import type { UserSessions } from '../../db/destination/access/user-sessions.ts';
 import type { Pool } from '../../db/pool.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import type { RecordContext } from '../../messages/record.ts';
 import type { ConfiguredSource } from '../../messages/source-table.ts';

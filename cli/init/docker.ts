@@ -1,7 +1,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { CONFIG_NAMES } from '../../plugins/preset/load.ts';
 import manifest from '../../package.json' with { type: 'json' };
+import { CONFIG_NAMES } from '../../config/import-file.ts';
 import { chooseNames, INTAKE_IN_DOCKER, type Project, servicesOf } from '../../local/layout.ts';
 import type { Database } from '../../local/service.ts';
 import { serversPassword } from '../../local/settings.ts';

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { cp, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { CONFIG_NAMES } from '../../plugins/preset/load.ts';
+import { CONFIG_NAMES } from '../../config/import-file.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { saveSourceToken } from './dot-env.ts';
 

@@ -4,7 +4,7 @@ import type { ConsumeMessage } from 'amqplib';
 import { type Activity, pruneActivity, reportActivity } from '../../db/destination/activity.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { AttemptOutcome } from '../../messages/attempt-record.ts';
-import { type Kinds, primaryKindOf } from '../../messages/kind.ts';
+import { type Kinds, primaryKindOf } from '../../messages/message-kind.ts';
 import type { Listener } from '../../messages/listener.ts';
 import { outcomeOf } from '../../messages/record.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';

@@ -1,5 +1,5 @@
 import { type AttemptOutcome } from '../../messages/attempt-record.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { outcomeOf } from '../../messages/record.ts';
 import type { DeadLetterReason } from '../../messages/message.ts';
 import { createMeters, createMetricsRegistry, UNKNOWN_KIND } from '../../runtime/meters.ts';

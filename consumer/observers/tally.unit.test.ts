@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import { order } from '../../plugins/orders/kind.ts';
 import { readRecords, readTally } from '../../rabbitmq/attempt-records.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';

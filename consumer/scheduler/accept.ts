@@ -3,7 +3,7 @@ import { adoptMessages } from '../../db/destination/scheduler/adopt.ts';
 import { insertAllWaiting, withLargeBody } from '../../db/destination/messages/messages.ts';
 import type { Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { NO_GROUP, placeInLine, placementOf, usesLine } from '../../messages/placement.ts';
 import type { Message, Placement } from '../../messages/message.ts';

@@ -3,7 +3,7 @@ import { replaceCanceled } from '../../db/destination/scheduler/later.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import type { Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { placeInLine } from '../../messages/placement.ts';
 import type { Logger } from '../../runtime/logger.ts';

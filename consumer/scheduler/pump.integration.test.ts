@@ -16,7 +16,7 @@ import {
   Type,
   Unavailable,
 } from '../../index.ts';
-import type { AnyKind } from '../../messages/kind.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import { envelopeOf, writeEnvelope } from '../../messages/outgoing.ts';
 import { createDatabase, queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';

@@ -6,7 +6,7 @@ import { HOUR, scriptLine } from '../../db/destination/scheduler/scheduler.fixtu
 import { readRules } from '../../db/destination/scheduler/rules.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import { defineKind } from '../../messages/define-kind.ts';
-import type { AnyKind } from '../../messages/kind.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { openEndput } from '../../test/harness/databases.ts';

@@ -12,7 +12,7 @@ import {
   type StoredRules,
 } from '../../db/destination/scheduler/rules.ts';
 import type { Pool } from '../../db/pool.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { type Lane, laneOf, type Lanes } from '../../messages/lanes.ts';
 import type { Listener } from '../../messages/listener.ts';
 import type { Attempt } from '../../messages/message.ts';

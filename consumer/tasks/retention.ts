@@ -6,7 +6,7 @@ import { type Pass, resumePass, takeStep } from '../../db/destination/retention/
 import { grantFor } from '../../db/grants.ts';
 import { type Pool, withClient } from '../../db/pool.ts';
 import { idOfName } from '../../messages/body.ts';
-import { type AnyKind, type AttachedTable, hasTable, type Kinds, namesOf } from '../../messages/kind.ts';
+import { type AnyKind, type AttachedTable, hasTable, type Kinds, namesOf } from '../../messages/message-kind.ts';
 import { lanesOf, PRIMARY_LANE } from '../../messages/lanes.ts';
 import {
   auditRetentionOf,

@@ -1,6 +1,6 @@
 import { foldUnattended, pluginTotalsOf } from '../../db/destination/totals.ts';
 import type { Pool } from '../../db/pool.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { pause } from '../../runtime/abort.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import type { Logger } from '../../runtime/logger.ts';

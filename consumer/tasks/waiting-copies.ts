@@ -7,7 +7,7 @@ import { retireOutdatedLetters } from '../../db/destination/messages/replaced-ke
 import { isTableError, refusalOf } from '../../db/errors.ts';
 import { inTransaction, isolateRefused, type Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
-import { type Kinds, namesOf, type Row } from '../../messages/kind.ts';
+import { type Kinds, namesOf, type Row } from '../../messages/message-kind.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { ticketsNow } from '../../rabbitmq/tickets.ts';
 import { pause } from '../../runtime/abort.ts';

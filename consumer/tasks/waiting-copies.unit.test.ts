@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import { type Attempt, type Message, newMessage } from '../../messages/message.ts';
 import { retryPolicyOf } from '../../messages/retries.ts';
 import { copyOf } from '../../messages/source-table.ts';

@@ -1,6 +1,6 @@
 import type pg from 'pg';
 import { escapeUnicode } from '../../messages/failure.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { comparePrimary, lanesOf, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { lacksCharacter } from '../errors.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../pool.ts';

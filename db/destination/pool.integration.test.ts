@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
-import { kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import { copyOf } from '../../messages/source-table.ts';
 import { createDatabase, createEndput, queryOnce } from '../../test/harness/databases.ts';
 import { dead, stored, waiting } from '../../test/harness/settlements.ts';

@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import { TEXT_SETTINGS } from '../../tables/capture/pages.ts';
+import { TEXT_SETTINGS } from '../exact-text.ts';
 import { createPool, type Pool, type PoolClient, type PoolOptions, rowsOf, withClient } from '../pool.ts';
 
 /** Releases the locks of a client within half a minute after its machine fails, its network breaks or its process hangs. */

@@ -1,13 +1,11 @@
 import { fileURLToPath } from 'node:url';
 import type pg from 'pg';
-import type { AnyKind, Kinds } from '../../messages/kind.ts';
+import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { CodedError, type Logger } from '../../runtime/logger.ts';
 import { findFiles, listRun, runFile, runSteps, type Step, type Steps, type Store } from '../migrate.ts';
 import { findOwnSteps, type OwnTables } from '../own-schema.ts';
 import { rowsOf } from '../pool.ts';
-import { appearsLater } from '../../tables/schema/descriptions.ts';
-import { sinkOf } from './sinks/sinks.ts';
-import { tableExists } from './sinks/table.ts';
+import { findTableSteps, tableExists } from './sinks/table.ts';
 
 const SCHEMA = 'ingestion';
 const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
@@ -81,8 +79,7 @@ async function findStepsOfKind(client: pg.Client, kind: AnyKind, run: ReadonlySe
   const searchPath = `public, ${path}, ${SCHEMA}`;
   const after = () => keepSearchPath(client);
   const runSchema = (file: URL) => runFile(client, file, searchPath).then(after);
-  const created = appearsLater(kind) ? [] : await sinkOf(kind).migrations(client, kind, runSchema);
-  const steps = [created];
+  const steps = [await findTableSteps(client, kind, runSchema)];
   if (migrations) {
     const files = await findFiles(
       client,

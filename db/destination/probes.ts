@@ -1,12 +1,12 @@
 import type pg from 'pg';
-import type { TableKind } from '../../messages/kind.ts';
+import type { TableKind } from '../../messages/message-kind.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { isDatabaseError, isTemporary } from '../errors.ts';
 import { grantFor } from '../grants.ts';
 import type { Pool } from '../pool.ts';
 import type { How } from './sinks/sink.ts';
-import { sinkOf } from './sinks/sinks.ts';
+import type { Sinks } from './sinks/sinks.ts';
 import { tableOf } from './sinks/table.ts';
 
 /** Statements that write no row are checked for tables, columns, permissions and read-only mode all the same. */
@@ -22,11 +22,11 @@ export async function probeDestination(database: Pool | pg.ClientBase): Promise<
 }
 
 /** The statements that a kind needs. Every message needs the first one, and changed or deleted source rows need the others. */
-export function statementsOf(kind: TableKind, attached: readonly AttachedTable[]): How[] {
+export function statementsOf(sinks: Sinks, kind: TableKind, attached: readonly AttachedTable[]): How[] {
   const tables = attached.filter((table) => table.kind.name === kind.name);
   // A kind that identifies source rows gets their changes, even if no table of the config names it.
   const changes = tables.length > 0 || kind.identify !== undefined;
-  return sinkOf(kind).statements(kind, { changes, deletes: tables.some(({ deletes }) => deletes === 'follow') });
+  return sinks.of(kind).statements(kind, { changes, deletes: tables.some(({ deletes }) => deletes === 'follow') });
 }
 
 /** The action that is impossible if a statement fails, as in "cannot store messages of kind reading". */
@@ -37,12 +37,17 @@ export const purposeOf = ({ name }: TableKind, how: How, isFirst: boolean): stri
  * Runs a statement of a kind without rows. Resolves with its error and the remedy, or with undefined if it works. Rejects with temporary errors,
  * also if the table is locked.
  */
-export async function probeTable(client: pg.ClientBase, kind: TableKind, how: How): Promise<string | undefined> {
+export async function probeTable(
+  client: pg.ClientBase,
+  sinks: Sinks,
+  kind: TableKind,
+  how: How,
+): Promise<string | undefined> {
   try {
     // Triggers for each statement run even without rows, so what they do is rolled back.
     await client.query(`begin; set local lock_timeout to '2s'`);
     try {
-      await sinkOf(kind).probe(client, kind, how);
+      await sinks.of(kind).probe(client, kind, how);
     } finally {
       await client.query('rollback');
     }

@@ -1,8 +1,16 @@
 import { MAX_IGNORED_TYPES } from '../../messages/ignored.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { MessageState } from '../../messages/message.ts';
 import { pluginsOf } from '../../messages/plugin.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock } from '../pool.ts';
+
+/** @internal */
+declare module '../../messages/plugin.ts' {
+  interface Plugin {
+    /** Loads the plugin's own totals, which consumers and web processes keep up to date. */
+    totals?: () => Promise<PluginTotals>;
+  }
+}
 
 export interface Total {
   source: string;

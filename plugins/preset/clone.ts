@@ -1,7 +1,7 @@
 // Releases before 1.1.0 had no config. Their users edited `consumer/main.ts` and `messages/kinds.ts` in a clone of this repository.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { order } from '../orders/kind.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
 import { reasonOf } from '../../runtime/logger.ts';

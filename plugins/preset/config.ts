@@ -1,5 +1,5 @@
 import { checkConfig, type Config, type ConfigDefinition, type Source } from '../../config/define.ts';
-import type { AnsweringKind, AnyKind, TableKind } from '../../messages/kind.ts';
+import type { AnsweringKind, AnyKind, TableKind } from '../../messages/message-kind.ts';
 import type { ConfiguredSource, SourceTable } from '../../messages/source-table.ts';
 import { entriesOf } from '../../messages/table-patterns.ts';
 import { ORDER_TYPE } from '../orders/message.ts';

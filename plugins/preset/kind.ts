@@ -9,7 +9,7 @@ import {
   mapKinds,
   type Query,
   type TableKind,
-} from '../../messages/kind.ts';
+} from '../../messages/message-kind.ts';
 import { copyOf as coreCopyOf } from '../../messages/source-table.ts';
 import { ORDER_TYPE } from '../orders/message.ts';
 import { orderSourcePlugin, ordersPlugin, shopPlugin } from '../orders/plugin.ts';
@@ -18,7 +18,7 @@ import { isSynchronous } from '../../runtime/options.ts';
 import { isWebhook, webhooksPlugin } from '../webhooks/plugin.ts';
 import type { KindsOf } from './types.ts';
 
-declare module '../../messages/kind.ts' {
+declare module '../../messages/message-kind.ts' {
   interface KindOptions {
     /**
      * Its rows are orders, and its `schema` also counts products and their sales, as that of the kind `order` does. The live page then

@@ -7,10 +7,7 @@ import { ROOT } from '../../runtime/data-folder.ts';
 import { CodedError, reasonOf } from '../../runtime/logger.ts';
 import { compile } from '../../config/compile.ts';
 import type { Config, ConfigDefinition } from '../../config/define.ts';
-import { importFile } from '../../config/import-file.ts';
-
-/** In this order of precedence. */
-export const CONFIG_NAMES = ['ts', 'mts', 'js', 'mjs'].map((extension) => `ingestion.config.${extension}`);
+import { CONFIG_NAMES, importFile } from '../../config/import-file.ts';
 
 /** Loads `ingestion.config.ts` from the project's folder. Throws a `ConfigurationError` if it is missing or has mistakes. */
 export async function loadConfig(): Promise<Config> {

@@ -1,4 +1,4 @@
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { pluginSourceOf } from '../../messages/plugin.ts';
 import { ConfigurationError, readConfiguration } from '../../runtime/configuration.ts';
 import { CodedError, type Logger, reasonOf, withoutPassword } from '../../runtime/logger.ts';

@@ -1,6 +1,6 @@
 // Up to release 1.2.0, every kind had a table and every route an answer. Programs in which that still holds keep these types.
 import type { Config } from '../../config/define.ts';
-import type { AnsweringKind, Kinds, TableKind } from '../../messages/kind.ts';
+import type { AnsweringKind, Kinds, TableKind } from '../../messages/message-kind.ts';
 
 /** The map of the kinds in the union `Given`. */
 export type KindsOf<Given> = [Given] extends [TableKind]

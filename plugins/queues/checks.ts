@@ -2,7 +2,7 @@
 import { explainConnectionError, type Target, targetOf } from '../../doctor/connection-errors.ts';
 import type { PluginChecks } from '../../doctor/doctor.ts';
 import type { Report } from '../../doctor/finding.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import {
   type BrokerAccess,

@@ -4,7 +4,7 @@ import { fieldsOf, MAX_PAYLOAD_BYTES } from '../../messages/body.ts';
 import { textOf } from '../../messages/failure.ts';
 import { exactNumber, writeJson } from '../../messages/json.ts';
 import { distinctKey } from '../../messages/keys.ts';
-import type { AnyKind } from '../../messages/kind.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import {
   type Attributes,
   attributesInHeaders,

@@ -1,4 +1,4 @@
-import type { AnyKind } from '../../messages/kind.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import { onChannel, openConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 
 /**

@@ -1,7 +1,7 @@
 import { BodyError, fieldsOf } from '../../messages/body.ts';
 import { ANY_DATA } from '../../messages/data.ts';
 import { defineKind } from '../../messages/define-kind.ts';
-import type { AnyKind } from '../../messages/kind.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import { receivedOf } from '../../messages/received.ts';
 import { faultOfOptions, isSynchronous } from '../../runtime/options.ts';
 import { decodeDelivery, type Decoding, typeOf } from './decode.ts';

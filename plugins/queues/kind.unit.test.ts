@@ -6,7 +6,7 @@ import { arrivalOf } from '../../messages/incoming.ts';
 import { MAX_PAYLOAD_BYTES } from '../../messages/body.ts';
 import { readContent } from '../../messages/content.ts';
 import type { QueueDelivery } from '../../messages/from.ts';
-import { type AnyKind, kindsOf } from '../../messages/kind.ts';
+import { type AnyKind, kindsOf } from '../../messages/message-kind.ts';
 import { receivedOf } from '../../messages/received.ts';
 import { plainHeaders } from './headers.ts';
 import { faultOfQueue, queuesOf, sourceOfQueue } from './queue.ts';

@@ -1,6 +1,6 @@
 // Which queues of other programs a config reads, and what can be wrong with them.
 import { fieldsOf, hashOf, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
-import type { AnyKind, Kinds } from '../../messages/kind.ts';
+import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import type { OwnBroker } from '../../messages/plugin.ts';
 import {
@@ -35,7 +35,7 @@ export interface QueueReading {
   store?: () => Promise<StoreDeliveries>;
 }
 
-declare module '../../messages/kind.ts' {
+declare module '../../messages/message-kind.ts' {
   interface KindOptions {
     /** The queue from which consumers fetch its messages. */
     reads?: QueueReading;

@@ -3,7 +3,7 @@ import { pino } from 'pino';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createReport, type Finding } from '../../doctor/finding.ts';
 import { deadLettersOf, defineConfig, defineKind, startConsumer, Type } from '../../index.ts';
-import type { AnyKind } from '../../messages/kind.ts';
+import type { AnyKind } from '../../messages/message-kind.ts';
 import { createDatabase, queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { callManagement } from '../../test/harness/management.ts';

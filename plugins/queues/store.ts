@@ -2,7 +2,7 @@ import type { ConsumeMessage } from 'amqplib';
 import { type Receipt, receive } from '../../db/destination/messages/receive.ts';
 import type { Pool } from '../../db/pool.ts';
 import { type Arrival, type Incoming, placedArrivalOf } from '../../messages/incoming.ts';
-import type { AnyKind, Kinds } from '../../messages/kind.ts';
+import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
 import type { Publish } from '../../rabbitmq/publisher.ts';

@@ -2,7 +2,7 @@
 import { timingSafeEqual } from 'node:crypto';
 import type { Bytes } from '../../messages/bytes.ts';
 
-declare module '../../messages/kind.ts' {
+declare module '../../messages/message-kind.ts' {
   interface HttpRoute {
     /** Makes the route a webhook: a sender from `order-ingestion/webhooks`, or your own function. It decides which requests are stored. */
     webhook?: Webhook;

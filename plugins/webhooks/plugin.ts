@@ -1,6 +1,6 @@
 // Every file of kinds loads this one, so it imports its routes lazily.
 import { MAX_PAYLOAD_BYTES } from '../../messages/body.ts';
-import type { HttpRoute } from '../../messages/kind.ts';
+import type { HttpRoute } from '../../messages/message-kind.ts';
 import type { Plugin } from '../../messages/plugin.ts';
 import { isOfSender } from './hook.ts';
 

@@ -11,7 +11,7 @@ import { fieldsOf, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
 import { textOf } from '../../messages/failure.ts';
 import { hideInBody, maskOf, maskUnknown } from '../../messages/hide.ts';
 import { createIgnoredLog } from '../../messages/ignored.ts';
-import type { AnyKind, HttpRoute, Kinds } from '../../messages/kind.ts';
+import type { AnyKind, HttpRoute, Kinds } from '../../messages/message-kind.ts';
 import { receivedOf } from '../../messages/received.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';

@@ -2,7 +2,7 @@ import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { Key } from './compare.ts';
 import { isDatabaseError, isTableError } from '../../db/errors.ts';
-import { ONE_SPELLING } from '../../db/exact-text.ts';
+import { ONE_SPELLING, TEXT_SETTINGS } from '../../db/exact-text.ts';
 import { inTransaction, type Pool, type PoolClient } from '../../db/pool.ts';
 import { copyIn } from './copied-values.ts';
 import {
@@ -234,15 +234,6 @@ export const setLocally = (settings: Readonly<Record<string, string>>): string =
 
 /** After a crash of the server, versions continue with its clock, and confirmed rows that are in the list again are published again. */
 export const WITHOUT_SYNC = { synchronous_commit: 'off' };
-
-/** Texts of keys and values must not depend on the settings of a server. */
-export const TEXT_SETTINGS = {
-  timezone: 'UTC',
-  datestyle: 'ISO',
-  intervalstyle: 'postgres',
-  extra_float_digits: '1',
-  bytea_output: 'hex',
-};
 
 /**
  * For transactions that read or confirm pages. A list that grows quickly has

@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { StillReferencedError } from '../../db/errors.ts';
 import { rowsOf } from '../../db/pool.ts';

@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import type { TableKind } from '../../messages/kind.ts';
+import type { TableKind } from '../../messages/message-kind.ts';
 import { isDatabaseError } from '../../db/errors.ts';
 import { runTogether } from '../../db/together.ts';
 import { copyRows, FEWEST_COPIED } from '../../db/destination/sinks/copy-rows.ts';

@@ -1,4 +1,4 @@
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { Attempt } from '../../messages/message.ts';
 import { inTransaction, type Pool } from '../../db/pool.ts';
 import { findNeeds, type Need, type Spare } from './needs.ts';

@@ -1,6 +1,6 @@
 import pg from 'pg';
 import { fieldsOf } from '../../messages/body.ts';
-import type { AnyKind, Kinds, Row, TableKind } from '../../messages/kind.ts';
+import type { AnyKind, Kinds, Row, TableKind } from '../../messages/message-kind.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { RowLeftOutError } from '../../db/errors.ts';
 import { withoutOutdated } from '../../db/destination/messages/replaced-keys.ts';

@@ -1,5 +1,5 @@
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { KeptMessage } from '../../messages/message.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
 import { lookAgain } from '../../db/destination/scheduler/pending.ts';

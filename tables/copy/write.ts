@@ -1,13 +1,13 @@
 import { hash } from 'node:crypto';
 import type pg from 'pg';
-import type { Row, TableKind } from '../../messages/kind.ts';
+import { createSinks } from '../../db/destination/sinks/sinks.ts';
+import type { Row, TableKind } from '../../messages/message-kind.ts';
 import type { Attempt } from '../../messages/message.ts';
-import { CodedError } from '../../runtime/logger.ts';
 import { refusalOf, RowLeftOutError } from '../../db/errors.ts';
 import { hasRow, rowsOf } from '../../db/pool.ts';
 import { findFences, withoutOutdated } from '../../db/destination/messages/replaced-keys.ts';
 import type { Plan, PlanOptions, Sink } from '../../db/destination/sinks/sink.ts';
-import { findTableSteps, tableOf } from '../../db/destination/sinks/table.ts';
+import { tableOf } from '../../db/destination/sinks/table.ts';
 import { type Column, describeTables, findUnchanged, FIX_SETTINGS, type Table } from './catalog.ts';
 import { refuseCascades, withNaturalKeys } from './needs.ts';
 import { copyNewRows } from './new-rows.ts';
@@ -31,22 +31,16 @@ import {
 } from './parts.ts';
 
 /** Keeps a table equal to a table of a source. The values are the source's own texts, so they need no check. */
-export const copySink: Sink<TableKind> = {
+const copySink: Sink<TableKind> = {
   accept: (kind, row) => ({ state: 'stored', kind, row: row as Row }),
-  async migrations(client, kind, runFile) {
-    const steps = await findTableSteps(client, kind, runFile);
-    if (steps) return steps;
-    throw new CodedError(
-      'TABLE_MISSING',
-      `the destination database has no table ${tableOf(kind)}. Create it with the same columns as in the source, or set "schema" of copyOf to an SQL file that does`,
-    );
-  },
   statements: (_, { deletes }) => (deletes ? ['replace', 'delete'] : ['replace']),
   statementOf: (attempt) =>
     changesCopy(attempt) ? (attempt.outcome.state === 'deleted' ? 'delete' : 'replace') : undefined,
   probe: (client, kind, how) => probeCopy(client, kind, how === 'delete'),
   plan: planCopies,
 };
+
+export const ALL_SINKS = createSinks(copySink);
 
 /** The last description of each copy's table. Confirming it costs a fraction of reading it, and needs no round trip of its own. */
 const described = new WeakMap<TableKind, Table>();

@@ -6,7 +6,7 @@ import { planAttach } from '../capture/attach.ts';
 import { runPlan } from '../capture/steps.ts';
 import { createPool, withClient } from '../../db/pool.ts';
 import { createSourcePool } from '../capture/pool.ts';
-import { kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { copyOf, type SourceTables } from '../../messages/source-table.ts';
 import { configuredTablesOf, kindsOfPatterns } from '../../messages/table-patterns.ts';

@@ -1,4 +1,6 @@
+import type { Pool } from '../../db/pool.ts';
 import type { Batch, Inlet } from '../../messages/inlet.ts';
+import type { Lanes } from '../../messages/lanes.ts';
 import type { Outgoing } from '../../messages/outgoing.ts';
 import type { TableDescription } from '../../rabbitmq/descriptions.ts';
 import type { Logger } from '../../runtime/logger.ts';
@@ -66,4 +68,15 @@ export abstract class ServerUnavailableError extends Error {
   abstract readonly code: string;
   /** The server's name, as the subject of a sentence. */
   abstract readonly server: string;
+}
+
+export interface SourceContext {
+  system: string;
+  pool: Pool;
+  lanes: Lanes;
+  /** The most rows that are read together. */
+  pageSize: number;
+  /** Whether the source may change its own tables. */
+  migrates: boolean;
+  logger: Logger;
 }

@@ -1,6 +1,6 @@
 // Applies the option `map` of a copy. Its error messages reach the broker, so they never quote a value.
 import { fieldsOf } from '../../messages/body.ts';
-import type { TextRow } from '../../messages/kind.ts';
+import type { TextRow } from '../../messages/message-kind.ts';
 
 /** The JSON text of a mapped row, or why there is none, as the end of a sentence about the row. */
 export type Mapped = { json: string; fault?: undefined } | { json?: undefined; fault: string };

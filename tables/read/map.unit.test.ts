@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { TextRow } from '../../messages/kind.ts';
+import type { TextRow } from '../../messages/message-kind.ts';
 import { mapRow } from './map.ts';
 
 const SECRET = 'ana@example.com';

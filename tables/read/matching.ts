@@ -7,7 +7,7 @@ import { releaseTable } from '../capture/claims.ts';
 import { type ListedTable, listTables } from '../capture/listing.ts';
 import { isLocked } from '../capture/pages.ts';
 import type { Pool } from '../../db/pool.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { AttachedTable, ConfiguredTables } from '../../messages/source-table.ts';
 import { identityOf } from '../../messages/table-names.ts';
 import { learnKind, patternOf, tablesOf } from '../../messages/table-patterns.ts';

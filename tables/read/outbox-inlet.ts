@@ -1,7 +1,6 @@
 import { confirmOutbox, countOutbox, lastSent, readOutbox } from '../capture/outbox.ts';
-import type { SourceInlet } from './inlet.ts';
+import type { SourceContext, SourceInlet } from './inlet.ts';
 import { messageOfSent } from './outgoing.ts';
-import type { SourceContext } from '../../apis/source/source.ts';
 
 /** The messages that an application has sent with `ingestion.send`, oldest first. Confirming them deletes them. */
 export const outboxInlet = ({

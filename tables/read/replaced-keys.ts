@@ -18,7 +18,7 @@ import type { TableShape } from '../capture/table.ts';
 import { areUnrelated, isString, partsOf } from '../schema/types.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
 import type { DataType } from '../../messages/description.ts';
-import { hasTable } from '../../messages/kind.ts';
+import { hasTable } from '../../messages/message-kind.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { reasonOf } from '../../runtime/logger.ts';

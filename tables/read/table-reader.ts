@@ -6,8 +6,7 @@ import { findReruns } from '../capture/republish.ts';
 import { advanceSnapshot, continueSnapshot, endSnapshot, requestSnapshot } from '../capture/snapshots.ts';
 import type { Outgoing } from '../../messages/outgoing.ts';
 import { descriptionsOf } from './descriptions.ts';
-import type { SourceBatch, Batches, Reading } from './inlet.ts';
-import type { SourceContext } from '../../apis/source/source.ts';
+import type { Batches, Reading, SourceBatch, SourceContext } from './inlet.ts';
 import type { PublishedTable } from './tables.ts';
 import type { Target } from './targets.ts';
 

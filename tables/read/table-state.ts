@@ -1,5 +1,5 @@
 import Type, { type Static } from 'typebox';
-import { nullable } from '../../apis/http/nullable.ts';
+import { nullable } from '../../runtime/nullable.ts';
 
 /** How far a source has come with one of its tables. */
 export const TableState = Type.Object({

@@ -1,8 +1,9 @@
 import type pg from 'pg';
+import { TEXT_SETTINGS } from '../../db/exact-text.ts';
 import type { Description } from '../../messages/description.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
-import { setLocally, TEXT_SETTINGS } from '../capture/pages.ts';
+import { setLocally } from '../capture/pages.ts';
 import { dependentsOf, isDatabaseError, isTemporary } from '../../db/errors.ts';
 import { type Pool, transactionOn, withClient } from '../../db/pool.ts';
 import { readExisting } from './catalog.ts';

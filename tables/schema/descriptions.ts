@@ -1,7 +1,7 @@
 // The descriptions of copied tables that the destination keeps. They also tell every process which tables the patterns have matched.
 import type pg from 'pg';
 import type { Description } from '../../messages/description.ts';
-import { type AnyKind, hasTable, type Kinds, namesOf, type TableKind } from '../../messages/kind.ts';
+import { appearsLater, hasTable, type Kinds, namesOf, type TableKind } from '../../messages/message-kind.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
 import { learnKind } from '../../messages/table-patterns.ts';
 import { CodedError } from '../../runtime/logger.ts';
@@ -76,10 +76,6 @@ export const learnFrom = (kept: readonly KeptDescription[], kinds: Kinds): (Atta
     const target = learnKind(kinds, one);
     return typeof target === 'object' && one.isNewest ? { ...target, source: one.source } : [];
   });
-
-/** Whether the table of a kind may be missing at startup, because it only appears once its source has described it. */
-export const appearsLater = ({ copying, matched }: AnyKind): boolean =>
-  copying?.create === true || matched !== undefined;
 
 /** Whether a config has patterns, or copies with `create`. */
 export const followsSources = (kinds: Kinds): boolean =>

@@ -1,7 +1,7 @@
 // Finds where the tables of copies lag behind the descriptions of their sources. It only reads the destination.
 import type pg from 'pg';
 import type { DescribedColumn, Description } from '../../messages/description.ts';
-import { hasTable, type Kinds, type TableKind } from '../../messages/kind.ts';
+import { hasTable, type Kinds, type TableKind } from '../../messages/message-kind.ts';
 import { isTableError } from '../../db/errors.ts';
 import { type KeptDescription, learnFrom, readDescriptions, readHistory } from './descriptions.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';

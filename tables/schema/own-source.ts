@@ -1,5 +1,5 @@
 // A consumer does not know the URL of a source. But a source notes in its database where it runs, and a consumer of the same database finds that note.
-import { namesOf, type TableKind } from '../../messages/kind.ts';
+import { namesOf, type TableKind } from '../../messages/message-kind.ts';
 import { OWN_TRIGGERS } from '../capture/table.ts';
 import { isTableError } from '../../db/errors.ts';
 import { hasRow, type Pool } from '../../db/pool.ts';

@@ -12,10 +12,18 @@ import { tableOf } from '../../db/destination/sinks/table.ts';
 import { bypassFor } from '../../db/grants.ts';
 import { inTransaction, type Pool } from '../../db/pool.ts';
 import { FINDS_OPERATORS } from '../../db/search-path.ts';
-import { type AnyKind, hasTable, type Kinds, type TableKind } from '../../messages/kind.ts';
+import { type AnyKind, hasTable, type Kinds, type TableKind } from '../../messages/message-kind.ts';
 import { CodedError } from '../../runtime/logger.ts';
 import type { Evidence } from './judge.ts';
 import type { SourceSide, SourceTable } from './protocol.ts';
+
+/** @internal */
+declare module '../../messages/plugin.ts' {
+  interface PluginSource {
+    /** Loads the description of the source's messages that `verify` needs. */
+    format: () => Promise<OwnFormat>;
+  }
+}
 
 /** Describes the messages of a plugin's source, which do not name their row in the usual way. */
 export interface OwnFormat {

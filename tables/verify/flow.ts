@@ -3,7 +3,7 @@ import { creatorOf, listDescriptions } from '../schema/descriptions.ts';
 import { readLanes } from '../../db/destination/lanes.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
 import { countDead, countWaiting } from './verifications.ts';
-import { hasTable, type Kinds, namesOf } from '../../messages/kind.ts';
+import { hasTable, type Kinds, namesOf } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { pause } from '../../runtime/abort.ts';
 import { reasonOf } from '../../runtime/logger.ts';

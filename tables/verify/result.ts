@@ -1,5 +1,5 @@
 import Type, { type Static } from 'typebox';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import type { ConfiguredSource } from '../../messages/source-table.ts';
 
 /** The part of a config that `verify` and `republish` need. */

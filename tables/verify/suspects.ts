@@ -2,7 +2,7 @@
 import { type Compared, findDigests, hashRange, type Key, type KeyRange, listRange } from '../capture/compare.ts';
 import { type CountedMessage, listCountedMessages } from './verifications.ts';
 import { fieldsOf, parsedOf } from '../../messages/body.ts';
-import { hasTable, namesOf } from '../../messages/kind.ts';
+import { hasTable, namesOf } from '../../messages/message-kind.ts';
 import { inParts } from '../../runtime/parts.ts';
 import type { Comparison } from './comparison.ts';
 import { KEYS_AT_ONCE, LARGEST_RANGE } from './protocol.ts';

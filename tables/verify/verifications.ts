@@ -1,4 +1,5 @@
 // The destination's side of `verify`: what it knows of source rows, and the results of comparisons.
+import { IS_EDITED } from '../../db/destination/dead-letters/dead-letters.ts';
 import type { MessageState } from '../../messages/message.ts';
 import { type Compared, digestsOf, forKeys, type Key, lookupOf } from '../capture/compare.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
@@ -20,14 +21,6 @@ export interface DestinationRow {
   digest: string | null;
   columns: string[] | null;
 }
-
-/** An edit is current if operators have begun all cycles since, because a new version would have begun one, too. */
-export const IS_EDITED = `
-  m.operation is not null and exists (
-    select from (select a.cycle, o.act, count(*) over (order by a.cycle desc) as cycles
-                   from ingestion.acts a join ingestion.operations o on o.id = a.operation
-                  where a.message_id = m.message_id and o.act in ('edit', 'redrive')) begun
-     where act = 'edit' and cycle + cycles = m.cycle)`;
 
 const MESSAGE = `
   select json_build_object('state', m.state, 'version', m.version, 'content', replace(m.content::text, '-', ''), 'isEdited', ${IS_EDITED})

@@ -7,7 +7,7 @@ import { recordOf } from '../../messages/record.ts';
 import { MAX_BODY_BYTES, MOST_IN_LIST } from '../../messages/body.ts';
 import { eventOf, TOPIC } from '../../kafka-relay/relay.ts';
 import { defineKind } from '../../messages/define-kind.ts';
-import { kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import type { KeptMessage } from '../../messages/message.ts';
 import { MAX_PRODUCT_LENGTH, OrderMessage, readOrderMessage } from '../../plugins/orders/message.ts';
 import { HEADERS } from '../../rabbitmq/headers.ts';

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { runVerify, type VerifyOptions } from '../../apis/verify/command.ts';
 import { runRepublish } from '../../apis/verify/republish.ts';
 import type { Difference } from '../../tables/verify/result.ts';
-import { kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import { order } from '../../plugins/orders/kind.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
 import { createDatabase, queryOnce } from '../harness/databases.ts';

@@ -7,7 +7,7 @@ import { startEdit, startOperation, type Command } from '../../db/destination/de
 import { readOperation, readWorstError, type Operation } from '../../db/destination/dead-letters/operations.ts';
 import { createCountingPool } from '../../db/destination/pool.ts';
 import type { Pool } from '../../db/pool.ts';
-import { kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import { order as orderKind } from '../../plugins/orders/kind.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { eventually } from '../harness/eventually.ts';

@@ -7,7 +7,7 @@ import { createFeed } from '../../apis/web/feed/feed.ts';
 import { createFeedClients } from '../../apis/web/feed/socket.ts';
 import { createWebMetrics } from '../../apis/web/metrics.ts';
 import config from '../../ingestion.config.ts';
-import type { Kinds } from '../../messages/kind.ts';
+import type { Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
 import { ordersApi } from '../../plugins/orders/source/api.ts';
 import { createMetricsRegistry } from '../../runtime/meters.ts';

@@ -1,5 +1,5 @@
 import { pino } from 'pino';
-import type { AttemptContext } from '../../messages/kind.ts';
+import type { AttemptContext } from '../../messages/message-kind.ts';
 
 /** A context for handlers that do not use the destination. */
 export const attemptContext = (given: Partial<AttemptContext> = {}): AttemptContext => ({

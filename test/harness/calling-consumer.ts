@@ -1,7 +1,8 @@
 import { Type } from 'typebox';
 import { runConsumer } from '../../consumer/process.ts';
+import { defineKind } from '../../messages/define-kind.ts';
 import { RetryLater, Unavailable } from '../../messages/failure.ts';
-import { defineKind, kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 import type { Listener } from '../../messages/listener.ts';
 import type { Message } from '../../messages/message.ts';
 import { order } from '../../plugins/orders/kind.ts';

@@ -15,7 +15,7 @@ import { createTables } from '../../consumer/tables.ts';
 import { classifyDestinationError } from '../../db/errors.ts';
 import type { Pool } from '../../db/pool.ts';
 import { attemptKey, type AttemptRecord } from '../../messages/attempt-record.ts';
-import { kindsOf, type Kind, type Kinds } from '../../messages/kind.ts';
+import { kindsOf, type Kind, type Kinds } from '../../messages/message-kind.ts';
 import { type Lane, lanesOf, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { order } from '../../plugins/orders/kind.ts';
 import type { OrderMessage } from '../../plugins/orders/message.ts';

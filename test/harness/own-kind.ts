@@ -1,8 +1,9 @@
 import Type from 'typebox';
 import { runWeb } from '../../apis/web/process.ts';
 import { runConsumer } from '../../consumer/process.ts';
+import { defineKind } from '../../messages/define-kind.ts';
 import { InvalidMessageError } from '../../messages/failure.ts';
-import { defineKind, kindsOf } from '../../messages/kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 
 /** The only kind of message in the project of a user. Its destination has neither orders nor products. */
 const reading = defineKind({

@@ -1,7 +1,8 @@
 import Type from 'typebox';
 import { runWeb } from '../../apis/web/process.ts';
 import { runConsumer } from '../../consumer/process.ts';
-import { defineKind, kindsOf } from '../../messages/kind.ts';
+import { defineKind } from '../../messages/define-kind.ts';
+import { kindsOf } from '../../messages/message-kind.ts';
 
 /** Sensor readings, for which the user has a table. */
 const reading = defineKind({

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { type Attempt, type DeadLetterReason, type Message, newMessage, type Outcome } from '../../messages/message.ts';
-import { order, orderRow } from '../../plugins/orders/kind.ts';
+import { orderRow } from '../../plugins/orders/handler.ts';
+import { order } from '../../plugins/orders/kind.ts';
 import type { Order } from '../../plugins/orders/message.ts';
 import { orderMessage } from './deliveries.ts';
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { runConsumer } from '../../consumer/process.ts';
-import { kindsOf, type Kind, type Row } from '../../messages/kind.ts';
+import { kindsOf, type Kind, type Row } from '../../messages/message-kind.ts';
 import type { OrderMessage } from '../../plugins/orders/message.ts';
 import { order } from '../../plugins/orders/kind.ts';
 

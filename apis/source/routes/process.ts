@@ -1,7 +1,7 @@
 import Type from 'typebox';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { nullable } from '../../http/nullable.ts';
+import { nullable } from '../../../runtime/nullable.ts';
 import { Run } from '../publishing.ts';
 import type { SourceServices } from '../source.ts';
 import { Addition, TableState } from '../../../tables/read/table-state.ts';

@@ -3,7 +3,7 @@ import { createWebPool } from '../../../db/destination/pool.ts';
 import { addUser, USER_ROLES, type UserRole } from '../../../db/destination/access/users.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
 import config from '../../../ingestion.config.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { registerSignUp } from '../../../plugins/orders/web/shop-part.ts';
 import { createEndput, queryOnce } from '../../../test/harness/databases.ts';
 import { createBareServer } from '../../../test/harness/http-server.ts';

@@ -9,7 +9,7 @@ import { shareReading } from '../../../runtime/abort.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { type TableResult, unaccountedIn } from '../../../tables/verify/result.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { HTTP_SOURCE } from '../../../messages/outgoing.ts';
 import { shownKeyOf } from '../../../messages/table-patterns.ts';
 import type { Services } from '../services.ts';

@@ -6,10 +6,10 @@ import {
   findSuccessors,
   forgetSuccessors,
   type StaleRow,
-} from '../../../tables/verify/stale-rows.ts';
+} from '../../../db/destination/messages/stale-rows.ts';
 import { forgetContents, readVerifications } from '../../../tables/verify/verifications.ts';
 import { MAX_BODY_BYTES } from '../../../messages/body.ts';
-import { namesOf } from '../../../messages/kind.ts';
+import { namesOf } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import { laneQueue } from '../../../rabbitmq/topology.ts';
 import { backoffDelay, pause } from '../../../runtime/abort.ts';

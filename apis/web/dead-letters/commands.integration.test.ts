@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { receive } from '../../../db/destination/messages/receive.ts';
 import { arrivalOf, decodeJson } from '../../../messages/incoming.ts';
 import { defineKind } from '../../../messages/define-kind.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { installedBroker, messagesIn } from '../../../test/harness/vhosts.ts';
 import { ErrorAnswer } from '../../http/errors.ts';

@@ -21,7 +21,7 @@ import {
   parsedOfKept,
 } from '../../../messages/body.ts';
 import { type Hide, maskOf, restoreHidden } from '../../../messages/hide.ts';
-import type { AnyKind, Kinds } from '../../../messages/kind.ts';
+import type { AnyKind, Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { type Received, receivedOf } from '../../../messages/received.ts';

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { expect, onTestFinished, test } from 'vitest';
 import { startOperation } from '../../../db/destination/dead-letters/commands.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { order as orderKind } from '../../../plugins/orders/kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { installedBroker } from '../../../test/harness/vhosts.ts';

@@ -7,7 +7,7 @@ import {
   type DeadLetterRow,
   type LetterGroup as KnownGroup,
 } from '../../../db/destination/dead-letters/dead-letters.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { byKind, groupedBy, KindQuery, namesAsked, sumOf } from '../by-kind.ts';

@@ -11,7 +11,7 @@ import type { Pool } from '../../../db/pool.ts';
 import { parsedOfKept } from '../../../messages/body.ts';
 import { causeUnder } from '../../../messages/cause.ts';
 import { maskOfMessage } from '../../../messages/content.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';

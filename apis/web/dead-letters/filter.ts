@@ -2,7 +2,7 @@
 import Type, { type Static } from 'typebox';
 import type { DeadLetterFilter } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { isPlain } from '../../../messages/failure.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { invalidRequest } from '../../http/errors.ts';
 import { KindAsked, namesAsked } from '../by-kind.ts';
 import { RELEASED } from '../released/fields.ts';

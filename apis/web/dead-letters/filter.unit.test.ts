@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { order } from '../../../plugins/orders/kind.ts';
 import { readLetterFilter } from './filter.ts';
 

@@ -7,7 +7,7 @@ import { readMessages } from '../../../db/destination/messages/messages.ts';
 import { settle as settleAttempts } from '../../../db/destination/messages/settle.ts';
 import { createWebPool } from '../../../db/destination/pool.ts';
 import { causeKey } from '../../../messages/cause.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import { order } from '../../../plugins/orders/kind.ts';
 import type { OrderMessage } from '../../../plugins/orders/message.ts';

@@ -9,7 +9,7 @@ import {
   type Operation as KnownOperation,
   type StateChange,
 } from '../../../db/destination/dead-letters/operations.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { retentionHint } from '../../../messages/retention.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';

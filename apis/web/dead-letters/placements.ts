@@ -1,7 +1,7 @@
 // Finds the line and the group in which a dead letter continues. Its body or the config may have changed since it was accepted.
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { contentOf } from '../../../messages/content.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { NO_GROUP, usesLine } from '../../../messages/placement.ts';
 import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import type { Services } from '../services.ts';

@@ -11,7 +11,7 @@ import {
 import { findExisting, possibleIdsOf } from '../../../db/destination/messages/keys.ts';
 import { readMessages, withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { contentOf } from '../../../messages/content.ts';
-import { namesFor } from '../../../messages/kind.ts';
+import { namesFor } from '../../../messages/message-kind.ts';
 import { hasRetention } from '../../../messages/retention.ts';
 import { reasonOf } from '../../../runtime/logger.ts';
 import { inParts } from '../../../runtime/parts.ts';

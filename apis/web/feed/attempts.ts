@@ -1,7 +1,7 @@
 import type { ConsumeMessage } from 'amqplib';
 import { endedEarly, stepRecordOf, type AttemptRecord } from '../../../messages/attempt-record.ts';
 import { claimedSource } from '../../../messages/body.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { readRecords, readTally, type Tally } from '../../../rabbitmq/attempt-records.ts';
 import { type BrokerAccess, openConnection } from '../../../rabbitmq/connection.ts';
 import { declareTopology } from '../../../rabbitmq/declare.ts';

@@ -4,7 +4,7 @@ import { Registry } from 'prom-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { WebSocket } from 'ws';
 import type { AttemptRecord } from '../../../messages/attempt-record.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { order } from '../../../plugins/orders/kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { createBareServer, portOf } from '../../../test/harness/http-server.ts';

@@ -3,7 +3,7 @@ import { Registry } from 'prom-client';
 import { Compile } from 'typebox/compile';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { bestSellers, type Product } from '../../../plugins/orders/web/products.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { order } from '../../../plugins/orders/kind.ts';
 import { createWebMetrics } from '../metrics.ts';
 import type { AttemptEvent, Totals } from '../schemas.ts';

@@ -6,7 +6,7 @@ import type { Pool } from '../../../db/pool.ts';
 import { fieldsOf, limitOfKept, MAX_BODY_BYTES, parsedOf, parsedOfKept } from '../../../messages/body.ts';
 import { hideInBody } from '../../../messages/hide.ts';
 import { inheritLongNumbers, writeJson } from '../../../messages/json.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { fullTypeOf, type Received, receivedOf } from '../../../messages/received.ts';
 import { hideOf, mayHide } from '../../../messages/table-patterns.ts';

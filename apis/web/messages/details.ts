@@ -7,7 +7,7 @@ import { AttemptOutcome, StepRecord, stepRecordOf, type AttemptRecord } from '..
 import { isRecorded, outcomeOf, recordedOf, recordsOnlyFailures } from '../../../messages/record.ts';
 import { parsedOf } from '../../../messages/body.ts';
 import { titleOf } from '../../../messages/content.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { retentionHint, shortestRetentionOf } from '../../../messages/retention.ts';
 import { maxAttemptsOf } from '../../../messages/retries.ts';

@@ -1,7 +1,7 @@
 import { Compile } from 'typebox/compile';
 import { expect, test } from 'vitest';
 import type { AttemptRecord } from '../../../messages/attempt-record.ts';
-import { KindsByName, kindsOf } from '../../../messages/kind.ts';
+import { KindsByName, kindsOf } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { copyOf } from '../../../messages/source-table.ts';
 import { order } from '../../../plugins/orders/kind.ts';

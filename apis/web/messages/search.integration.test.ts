@@ -8,7 +8,7 @@ import { settle } from '../../../db/destination/messages/settle.ts';
 import { arrivalOf } from '../../../messages/incoming.ts';
 import { contentOf } from '../../../messages/content.ts';
 import { defineKind } from '../../../messages/define-kind.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { type Message, newMessage, type Outcome } from '../../../messages/message.ts';
 import { envelopeOf, HTTP_SOURCE, idOfKey, idOfRequest } from '../../../messages/outgoing.ts';
 import { copyOf } from '../../../messages/source-table.ts';

@@ -1,7 +1,7 @@
 import Type, { type Static } from 'typebox';
 import { findInGroups, type Found, readFound, searchMessages } from '../../../db/destination/messages/search.ts';
 import { titleOf } from '../../../messages/content.ts';
-import { type Kinds, namesOf } from '../../../messages/kind.ts';
+import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { isMessageId, onDestination, plainText, readCursor, writeCursor } from '../requests.ts';
 import { After, named, nullable, strict, Time } from '../schemas.ts';

@@ -8,7 +8,7 @@ import {
 } from '../../../db/destination/notifications/outbox.ts';
 import { findExample } from '../../../db/destination/notifications/problems.ts';
 import type { Pool } from '../../../db/pool.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { backoffDelay, inTime } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';

@@ -8,7 +8,7 @@ import { type Channel, configureChannels, slack, webhook } from '../../../messag
 import { leaseNotification, readChannels } from '../../../db/destination/notifications/outbox.ts';
 import { createCountingPool } from '../../../db/destination/pool.ts';
 import { type Pool, type PoolClient, rowsOf, withClient } from '../../../db/pool.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { order } from '../../../plugins/orders/kind.ts';
 import { addressOf } from '../../../runtime/lifecycle.ts';
 import { createMetricsRegistry } from '../../../runtime/meters.ts';

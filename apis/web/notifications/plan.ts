@@ -9,7 +9,7 @@ import {
   readTracked,
 } from '../../../db/destination/notifications/problems.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
-import { type Kinds, namesOf } from '../../../messages/kind.ts';
+import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
 import { decide, type Observation, OTHER_CAUSES, type Timing, type Tracked } from './decide.ts';
 import type { Survey } from './survey.ts';
 import type { Absence, Trouble } from './trouble.ts';

@@ -2,7 +2,7 @@
 import { readLanes } from '../../../db/destination/lanes.ts';
 import { readVerifications } from '../../../tables/verify/verifications.ts';
 import type { Pool } from '../../../db/pool.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
 import type { ConfiguredSource } from '../../../messages/source-table.ts';
 import { identityOf } from '../../../messages/table-names.ts';

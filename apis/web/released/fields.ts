@@ -2,7 +2,7 @@ import Type, { type TSchema } from 'typebox';
 import type { AttemptRecord } from '../../../messages/attempt-record.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import { DOCUMENTED_WITH } from '../../http/documentation.ts';
-import { nullable } from '../../http/nullable.ts';
+import { nullable } from '../../../runtime/nullable.ts';
 
 /**
  * Releases up to 1.2.0 described every message as an order. Clients may rely on those fields, so every project still returns them, but only

@@ -3,7 +3,7 @@ import { type Backlog, readBacklogs } from '../../../db/destination/scheduler/ba
 import { type BlockedCount, countBlocked } from '../../../db/destination/scheduler/blocked.ts';
 import { countScheduled, type ScheduledCount } from '../../../db/destination/scheduler/scheduled.ts';
 import type { Pool } from '../../../db/pool.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
 import { usesLine } from '../../../messages/placement.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';

@@ -5,7 +5,7 @@ import type { ListedMessage } from '../../../db/destination/scheduler/listed.ts'
 import { parsedOf } from '../../../messages/body.ts';
 import { titleOf } from '../../../messages/content.ts';
 import { HIDDEN } from '../../../messages/hide.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { NO_GROUP } from '../../../messages/placement.ts';
 import type { Placement } from '../../../messages/message.ts';
 import { readCursor } from '../requests.ts';

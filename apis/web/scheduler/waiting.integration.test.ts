@@ -9,7 +9,7 @@ import { readTotals } from '../../../db/destination/totals.ts';
 import { countWaiting } from '../../../tables/verify/verifications.ts';
 import { defineKind } from '../../../messages/define-kind.ts';
 import type { GroupHold } from '../../../messages/group-hold.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import { createMetricsRegistry } from '../../../runtime/meters.ts';
 import { eventually } from '../../../test/harness/eventually.ts';

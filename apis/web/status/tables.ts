@@ -2,7 +2,7 @@
 import type { StateCount } from '../../../db/destination/by-kind.ts';
 import type { Drift } from '../../../tables/schema/drift.ts';
 import type { Verification } from '../../../tables/verify/verifications.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { identityOf } from '../../../messages/table-names.ts';
 import { isConclusive, type TableResult, unaccountedIn } from '../../../tables/verify/result.ts';
 import type { SourceAnswer } from '../balance/source-apis.ts';

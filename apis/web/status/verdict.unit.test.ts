@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { emptyResult } from '../../../tables/verify/result.ts';
 import type { SourceAnswer } from '../balance/source-apis.ts';
 import type { LaneOverview } from './schema.ts';

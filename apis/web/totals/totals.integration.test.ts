@@ -2,7 +2,7 @@ import { pino } from 'pino';
 import { Registry } from 'prom-client';
 import { expect, onTestFinished, test } from 'vitest';
 import { createWebPool } from '../../../db/destination/pool.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { order } from '../../../plugins/orders/kind.ts';
 import { createDatabase } from '../../../test/harness/databases.ts';
 import { eventually } from '../../../test/harness/eventually.ts';

@@ -1,7 +1,7 @@
 import { prepareDestination } from '../../../db/destination/prepare.ts';
 import { foldTotals, pluginTotalsOf, readNextDue, readTotals, type Total } from '../../../db/destination/totals.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { type Kinds, namesOf } from '../../../messages/kind.ts';
+import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
 import { pause } from '../../../runtime/abort.ts';
 import { keepRunning } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';

@@ -297,3 +297,11 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
   }
   return { ...message, title, causeKey, errorStack, firstSeenAt, bodyBytes, events };
 }
+
+/** An edit is current if operators have begun all cycles since, because a new version would have begun one, too. */
+export const IS_EDITED = `
+  m.operation is not null and exists (
+    select from (select a.cycle, o.act, count(*) over (order by a.cycle desc) as cycles
+                   from ingestion.acts a join ingestion.operations o on o.id = a.operation
+                  where a.message_id = m.message_id and o.act in ('edit', 'redrive')) begun
+     where act = 'edit' and cycle + cycles = m.cycle)`;

@@ -1,6 +1,6 @@
 // Finds messages by their keys. The ID of a message is derived from its key, so this needs no index besides the primary key.
 import { timeOrderedId } from '../../../messages/body.ts';
-import { type Kinds, namesFor } from '../../../messages/kind.ts';
+import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { HTTP_SOURCE, idOfKey, idOfReceived, idOfRequest, numberOfRow } from '../../../messages/outgoing.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';

@@ -3,7 +3,7 @@ import Type from 'typebox';
 import { expect, test } from 'vitest';
 import { arrivalOf, decodeJson, type Incoming, placedArrivalOf } from '../../../messages/incoming.ts';
 import { defineKind } from '../../../messages/define-kind.ts';
-import { kindsOf } from '../../../messages/kind.ts';
+import { kindsOf } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import { openEndput } from '../../../test/harness/databases.ts';
 import { readLetterGroups } from '../dead-letters/dead-letters.ts';

@@ -6,6 +6,7 @@ import { bulkOf, type Columns, columnsVia } from '../../bulk.ts';
 import { isDatabaseError } from '../../errors.ts';
 import { commitAfter, type Pool, type PoolClient, rowsOf, withClient } from '../../pool.ts';
 import { runTogether, type Statement } from '../../together.ts';
+import { createSinks, type Sinks } from '../sinks/sinks.ts';
 import { copyBodies, dropBodies, keepBodies, keepProgress, replaceBodies } from './bodies.ts';
 import { eraseDeletedRows, isFollowedDeletion } from '../erasure/history.ts';
 import { failureLineOf, withFailure } from './failures.ts';
@@ -13,18 +14,16 @@ import { acceptFollowUps } from './follow-ups.ts';
 import { ARRIVED, byMessageId, REPLACES_ARRIVED } from './messages.ts';
 import { keepForRepeats } from './repeats.ts';
 import type { PlanOptions } from '../sinks/sink.ts';
-import { planWrites } from '../sinks/sinks.ts';
-import { noteSuccessors } from '../../../tables/verify/stale-rows.ts';
+import { noteSuccessors } from './stale-rows.ts';
+
+type SettleOptions = PlanOptions & { sinks: Sinks };
+const WITHOUT_COPIES: SettleOptions = { kinds: new Map(), sinks: createSinks() };
 
 /**
  * Settles attempts of different messages in one transaction. Resolves with the attempts whose messages it moved. Another process had already
  * moved the others. If it rejects, nothing is settled, unless the connection was lost during the commit.
  */
-export async function settle(
-  pool: Pool,
-  attempts: readonly Attempt[],
-  options: PlanOptions = { kinds: new Map() },
-): Promise<Attempt[]> {
+export async function settle(pool: Pool, attempts: readonly Attempt[], options = WITHOUT_COPIES): Promise<Attempt[]> {
   const settleBy = (way: Way) => {
     const began = Date.now();
     return withClient(pool, (client, keep) =>
@@ -42,7 +41,7 @@ export async function settle(
 
 /** Like `settle` for attempts that have succeeded, in a transaction that the caller has begun and has to end. No savepoint may be open. */
 export const settleSuccesses = (client: PoolClient, attempts: readonly Attempt[]): Promise<Attempt[]> =>
-  write(client, attempts, { kinds: new Map(), way: 'insert', began: Date.now(), hasBegun: true });
+  write(client, attempts, { ...WITHOUT_COPIES, way: 'insert', began: Date.now(), hasBegun: true });
 
 /** How new messages are written. COPY is faster, but fails with a unique violation if one of them exists. */
 type Way = 'copy' | 'insert';
@@ -54,9 +53,9 @@ type Way = 'copy' | 'insert';
 async function write(
   client: PoolClient,
   given: readonly Attempt[],
-  options: PlanOptions & { way: Way; began: number; hasBegun?: true },
+  options: SettleOptions & { way: Way; began: number; hasBegun?: true },
 ): Promise<Attempt[]> {
-  const { way, began } = options;
+  const { way, began, sinks } = options;
   const sorted = given.toSorted((a, b) => byMessageId(a.message, b.message));
   // To avoid deadlocks, every process writes new messages first.
   const first = sorted.filter(isFirst);
@@ -74,7 +73,7 @@ async function write(
   if (newer.length > 0) moves.push(replaceMessages(newer, began));
   if (others.length > 0) moves.push(updateMessages(others, began));
   const bodies = way === 'copy' && unfinished.length > 0 ? [copyBodies(unfinished)] : [];
-  const plan = planWrites(given, { ...options, mayCopy: way === 'copy' });
+  const plan = sinks.plan(given, { ...options, mayCopy: way === 'copy' });
   const begin = now === undefined && !options.hasBegun ? [{ text: 'begin' }] : [];
   const counts = (await runTogether(client, [...begin, ...moves, ...plan.checks, ...bodies])).slice(begin.length);
 
@@ -89,7 +88,7 @@ async function write(
   else {
     const kept = new Set(settled);
     const rest = given.filter((attempt) => kept.has(attempt));
-    await planWrites(rest, options).write(client, []);
+    await sinks.plan(rest, options).write(client, []);
   }
   await acceptFollowUps(client, settled);
   return settled;

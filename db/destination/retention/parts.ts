@@ -1,9 +1,9 @@
 // The statements of retention. They read ranges of pages, because an index on the time of a message would slow down every insert.
 import { PRIMARY_LANE } from '../../../messages/lanes.ts';
 import { type PoolClient, rowsOf } from '../../pool.ts';
+import { IS_EDITED } from '../dead-letters/dead-letters.ts';
 import { RELINK_FOLLOW_UPS } from '../erasure/lineage.ts';
 import { TOTALS_NOW } from '../totals.ts';
-import { IS_EDITED } from '../../../tables/verify/verifications.ts';
 import { HORIZON } from './horizons.ts';
 
 /** All times are in milliseconds, and null means forever. */

@@ -1,6 +1,6 @@
 // Compares the order of lanes in a config with the stored one, for consumers and for `doctor`.
 import type pg from 'pg';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lane, Lanes } from '../../../messages/lanes.ts';
 import type { Pool } from '../../pool.ts';
 import { hasUnfinished, type StoredRules } from './rules.ts';

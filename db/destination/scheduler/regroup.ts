@@ -5,7 +5,7 @@ import type pg from 'pg';
 import { MAX_BODY_BYTES, MAX_KEPT_BYTES } from '../../../messages/body.ts';
 import { contentOf } from '../../../messages/content.ts';
 import { escapeUnicode } from '../../../messages/failure.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
 import { NO_GROUP, placeInLine } from '../../../messages/placement.ts';
 import type { KeptMessage, Message, Placement } from '../../../messages/message.ts';

@@ -1,5 +1,5 @@
 import pg from 'pg';
-import type { Row } from '../../../messages/kind.ts';
+import type { Row } from '../../../messages/message-kind.ts';
 import type { Statement } from '../../together.ts';
 import { type NewRow, textOfScalar, unquoted } from './row-json.ts';
 

@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type pg from 'pg';
-import type { Row } from '../../../messages/kind.ts';
+import type { Row } from '../../../messages/message-kind.ts';
 import { RowLeftOutError } from '../../errors.ts';
 import { rowsOf } from '../../pool.ts';
 

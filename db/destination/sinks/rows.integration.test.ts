@@ -1,13 +1,13 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { copyOf } from '../../../messages/source-table.ts';
-import type { TableKind } from '../../../messages/kind.ts';
+import type { TableKind } from '../../../messages/message-kind.ts';
 import type { Attempt } from '../../../messages/message.ts';
 import { checkRow } from '../../../messages/row.ts';
 import { openEndput } from '../../../test/harness/databases.ts';
 import { inTransaction } from '../../pool.ts';
 import { runTogether } from '../../together.ts';
 import { FEWEST_COPIED } from './copy-rows.ts';
-import { planWrites } from './sinks.ts';
+import { createSinks } from './sinks.ts';
 
 const { pool } = await openEndput();
 const ID = '0190a5b4-6a0e-4c3e-9d1f-2b7c3f1e4a55';
@@ -20,7 +20,7 @@ const deleted = (kind: TableKind, key: Record<string, string>) =>
   attemptOf(key, { state: 'deleted', kind, deletion: { isFollowed: true, key } });
 const store = (...attempts: Attempt[]) =>
   inTransaction(pool, async (client) => {
-    const plan = planWrites(attempts, { kinds: new Map() });
+    const plan = createSinks().plan(attempts, { kinds: new Map() });
     await plan.write(client, await runTogether(client, plan.checks));
   });
 

@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import pg from 'pg';
-import { hasTable, type TableKind } from '../../../messages/kind.ts';
+import { hasTable, type TableKind } from '../../../messages/message-kind.ts';
 import type { Attempt } from '../../../messages/message.ts';
 import { checkRow } from '../../../messages/row.ts';
 import { RowLeftOutError } from '../../errors.ts';
@@ -10,12 +10,11 @@ import { byMessageId } from '../messages/messages.ts';
 import { copyRows, FEWEST_COPIED, findPlainTable, type NewRows } from './copy-rows.ts';
 import { areSimple, describeColumns, jsonOf, type NewRow, simpleJsonOf } from './row-json.ts';
 import type { How, Plan, Sink } from './sink.ts';
-import { findTableSteps, tableOf } from './table.ts';
+import { tableOf } from './table.ts';
 
 /** Writes the row that a handler has returned to the table of its kind, and deletes it with its source row if the source asks for that. */
 export const rowSink: Sink<TableKind> = {
   accept: (kind, result) => ({ state: 'stored', kind, row: checkRow(result, kind) }),
-  migrations: async (client, kind, runFile) => (await findTableSteps(client, kind, runFile)) ?? [],
   statements: ({ key, hasNoMessageId }, { changes, deletes }) => [
     ...(key ? [] : (['insert'] as const)),
     ...(key || (changes && !hasNoMessageId) ? (['replace'] as const) : []),

@@ -1,8 +1,7 @@
 import type pg from 'pg';
 import { refuseError } from '../../../messages/failure.ts';
-import type { AnyKind, Kinds } from '../../../messages/kind.ts';
+import type { AnyKind, Kinds } from '../../../messages/message-kind.ts';
 import type { Attempt, Outcome } from '../../../messages/message.ts';
-import type { Step } from '../../migrate.ts';
 import type { Statement } from '../../together.ts';
 
 /** The way in which a statement changes the table of a kind. */
@@ -12,8 +11,6 @@ export type How = 'insert' | 'replace' | 'delete';
 export interface Sink<Kind extends AnyKind = AnyKind> {
   /** Checks the result of a handler. Throws an `InvalidResultError` if it cannot be written. */
   accept(kind: Kind, result: unknown): Outcome;
-  /** The steps that create what the kind writes to, if it is missing. `runFile` runs an SQL file of the kind. */
-  migrations(client: pg.Client, kind: Kind, runFile: (file: URL) => Promise<void>): Promise<Step[]>;
   /** The statements that a kind needs. Every message needs the first one, and changed or deleted source rows need the others. */
   statements(kind: Kind, source: { changes: boolean; deletes: boolean }): How[];
   /** The statement that an attempt of one of its kinds needs, if any. */
@@ -46,7 +43,6 @@ export const noSink: Sink = {
     refuseError(result, 'the handler');
     return { state: 'stored', kind, row: {} };
   },
-  migrations: () => Promise.resolve([]),
   statements: () => [],
   statementOf: () => undefined,
   probe: () => Promise.resolve(),

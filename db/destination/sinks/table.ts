@@ -1,5 +1,5 @@
 import pg from 'pg';
-import type { TableKind } from '../../../messages/kind.ts';
+import { type AnyKind, appearsLater, hasTable, sinkNameOf, type TableKind } from '../../../messages/message-kind.ts';
 import { CodedError } from '../../../runtime/logger.ts';
 import type { Step } from '../../migrate.ts';
 import { hasRow, rowsOf } from '../../pool.ts';
@@ -11,17 +11,24 @@ export const tableOf = ({ table }: Pick<TableKind, 'table'>): string =>
 export const tableExists = (client: pg.ClientBase, table: string): Promise<boolean> =>
   hasRow(client, 'select where to_regclass($1) is not null', [table]);
 
-/** The step that creates the table of a kind from its `schema`, if the table is missing. Undefined if it is missing and there is no `schema`. */
+/** The step that creates the table of a kind from its `schema`, if the table is missing. */
 export async function findTableSteps(
   client: pg.Client,
-  kind: TableKind,
+  kind: AnyKind,
   runFile: (file: URL) => Promise<void>,
-): Promise<Step[] | undefined> {
+): Promise<Step[]> {
+  const sink = sinkNameOf(kind);
+  if (!hasTable(kind) || appearsLater(kind) || (sink !== 'row' && sink !== 'copy')) return [];
   const { name, schema } = kind;
   const table = tableOf(kind);
   if (await tableExists(client, table)) return [];
   await refuseElsewhere(client, kind);
-  if (!schema) return undefined;
+  if (!schema && sink === 'copy')
+    throw new CodedError(
+      'TABLE_MISSING',
+      `the destination database has no table ${table}. Create it with the same columns as in the source, or set "schema" of copyOf to an SQL file that does`,
+    );
+  if (!schema) return [];
   const run = async () => {
     // Several kinds can share a file.
     if (!(await tableExists(client, table))) await runFile(schema);

@@ -4,7 +4,7 @@ import { isDatabaseError } from '../../../db/errors.ts';
 import { LAST_ID, type Pool, rowsOf } from '../../../db/pool.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import { parseJson } from '../../../messages/json.ts';
-import type { TableKind } from '../../../messages/kind.ts';
+import type { TableKind } from '../../../messages/message-kind.ts';
 import type { Progress } from '../../../messages/steps.ts';
 
 /** A message that a customer has sent while logged in. */

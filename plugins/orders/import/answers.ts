@@ -1,5 +1,5 @@
 import Type, { type Static } from 'typebox';
-import { nullable } from '../../../apis/http/nullable.ts';
+import { nullable } from '../../../runtime/nullable.ts';
 import { parameterOf, ROLES } from './columns.ts';
 import type { Understood } from './understand.ts';
 

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
+import { brokenRule } from '../handler.ts';
 import type { NewOrder } from '../source/table.ts';
-import { brokenRule } from '../kind.ts';
 import { parseAmount, toDecimal } from './amounts.ts';
 import { fitCells, type RejectedRow, type Row, shown, textOf } from './rows.ts';
 import { createTotalCheck } from './totals.ts';

@@ -1,4 +1,4 @@
-import { brokenRule } from '../kind.ts';
+import { brokenRule } from '../handler.ts';
 import { type Amount, parseAmount, toDecimal } from './amounts.ts';
 import { parameterOf, requireColumns } from './columns.ts';
 import { type StoredFile, UnreadableFileError } from './file.ts';

@@ -1,5 +1,5 @@
 import Type from 'typebox';
-import { nullable } from '../../../apis/http/nullable.ts';
+import { nullable } from '../../../runtime/nullable.ts';
 import { registerPages } from '../../../apis/pages/files.ts';
 import type { OwnApi } from '../../../apis/source/source.ts';
 import { ImportProgress } from '../import/answers.ts';

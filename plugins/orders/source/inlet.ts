@@ -1,7 +1,6 @@
 import { ApiError } from '../../../apis/http/errors.ts';
-import type { SourceInlet } from '../../../tables/read/inlet.ts';
+import type { SourceContext, SourceInlet } from '../../../tables/read/inlet.ts';
 import { messageOfRow, type RowStamp } from '../../../tables/read/outgoing.ts';
-import type { SourceContext } from '../../../apis/source/source.ts';
 import { tablesInlet } from '../../../tables/read/tables-inlet.ts';
 import { type OpenedTables, openTable, sortOut } from '../../../tables/read/tables.ts';
 import type { Target } from '../../../tables/read/targets.ts';

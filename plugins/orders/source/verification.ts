@@ -3,12 +3,12 @@ import type { Key } from '../../../tables/capture/compare.ts';
 import { tableOf } from '../../../db/destination/sinks/table.ts';
 import { rowsOf } from '../../../db/pool.ts';
 import { fieldsOf } from '../../../messages/body.ts';
-import { order } from '../kind.ts';
+import { handleOrder } from '../handler.ts';
 
 /** An order has the key of its source row, `id` and `created_at`, in its row in the destination or else in its body. */
 export const ORDER_FORMAT: OwnFormat = {
   // Only a handler of the user knows what it has stored.
-  storesColumns: (kind) => kind.handle === order.handle,
+  storesColumns: (kind) => kind.handle === handleOrder,
   rowIn: (body) => fieldsOf(body).order,
   async readKeys(pool, kind, messageIds) {
     const text = `

@@ -9,7 +9,7 @@ import { prepareDestination } from '../../../db/destination/prepare.ts';
 import { writeAudit } from '../../../db/destination/access/users.ts';
 import { type Arrival, arrivalOf, type Incoming } from '../../../messages/incoming.ts';
 import { fieldsOf, idOfBytes, parsedOfKept } from '../../../messages/body.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import type { Arrived } from '../../../messages/message.ts';
 import { receivedOf } from '../../../messages/received.ts';

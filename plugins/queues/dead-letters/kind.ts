@@ -1,7 +1,7 @@
 // The kind for the dead letters of another program. A file of kinds loads this, so it imports no driver.
 import { BodyError, fieldsOf } from '../../../messages/body.ts';
 import { LONGEST_DELAY } from '../../../messages/failure.ts';
-import type { AnyKind, Kind } from '../../../messages/kind.ts';
+import type { AnyKind, Kind } from '../../../messages/message-kind.ts';
 import type { Plugin } from '../../../messages/plugin.ts';
 import { receivedOf } from '../../../messages/received.ts';
 import { parseDuration } from '../../../runtime/configuration.ts';

@@ -1,5 +1,5 @@
 // Finds the kind and the queue of an import.
-import type { AnyKind, Kinds } from '../../../messages/kind.ts';
+import type { AnyKind, Kinds } from '../../../messages/message-kind.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { brokerOf } from '../../../rabbitmq/declare.ts';
 import { readQueue } from '../../../rabbitmq/management.ts';

@@ -1,6 +1,6 @@
 // The public types of `deadLettersOf` and of imports.
 import type { ReturnTo } from '../../../messages/from.ts';
-import type { AnyKind } from '../../../messages/kind.ts';
+import type { AnyKind } from '../../../messages/message-kind.ts';
 
 export interface DeadLettersOptions {
   /** The name of the kind and of its lane. By default, the name of the queue. */

@@ -4,7 +4,7 @@ import { fieldsOf } from '../../../messages/body.ts';
 import { causeOf } from '../../../messages/cause.ts';
 import { storableError } from '../../../messages/failure.ts';
 import { maskOfBody } from '../../../messages/hide.ts';
-import type { Kinds } from '../../../messages/kind.ts';
+import type { Kinds } from '../../../messages/message-kind.ts';
 import { type BrokerConnection, onChannel } from '../../../rabbitmq/connection.ts';
 import type { Management } from '../../../rabbitmq/management.ts';
 import { pause } from '../../../runtime/abort.ts';

@@ -2,7 +2,7 @@
 import type { ConsumerConfiguration } from '../../../consumer/configuration.ts';
 import { noteSending } from '../../../db/destination/dead-letters/sent-back.ts';
 import { InvalidMessageError, TransientError } from '../../../messages/failure.ts';
-import type { AnyKind } from '../../../messages/kind.ts';
+import type { AnyKind } from '../../../messages/message-kind.ts';
 import { retentionOf } from '../../../messages/retention.ts';
 import { type HandlerContext, StepDone } from '../../../messages/steps.ts';
 import { resetRetries } from './dramatiq.ts';

@@ -8,7 +8,7 @@ import {
   settleDeaths,
 } from '../../../db/destination/dead-letters/sent-back.ts';
 import { type Arrival, arrivalOf, type Incoming } from '../../../messages/incoming.ts';
-import { namesOf } from '../../../messages/kind.ts';
+import { namesOf } from '../../../messages/message-kind.ts';
 import { type KeptMessage, messageAfter } from '../../../messages/message.ts';
 import { recordLastAttempts } from '../../../messages/record.ts';
 import { recordInQueue } from '../../../rabbitmq/attempt-records.ts';

@@ -7,7 +7,7 @@ import { createSourcePool } from '../../capture/pool.ts';
 import { runPlan } from '../../capture/steps.ts';
 import { type Pool, withClient } from '../../../db/pool.ts';
 import { defineKind } from '../../../messages/define-kind.ts';
-import type { TextRow } from '../../../messages/kind.ts';
+import type { TextRow } from '../../../messages/message-kind.ts';
 import { copyOf, type Decisions, type SourceTables } from '../../../messages/source-table.ts';
 import { configuredTablesOf } from '../../../messages/table-patterns.ts';
 import { createDatabase, queryOnce } from '../../../test/harness/databases.ts';

@@ -1,6 +1,6 @@
 // Finds the messages of rows that their source has to publish again, although it has noticed no change.
-import type { Attempt } from '../../messages/message.ts';
-import { type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
+import type { Attempt } from '../../../messages/message.ts';
+import { type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 
 /** The message of a row, with the names and values of its key. */
 export interface StaleRow {
