@@ -1,5 +1,5 @@
 import { Command, InvalidArgumentError, Option } from 'commander';
-import type { Act, ChangeOptions, EditOptions } from './desk/changes.ts';
+import type { Action, ChangeOptions, EditOptions } from './desk/changes.ts';
 import type { ShowOptions } from './desk/letters.ts';
 import type { FilterOptions } from './desk/selection.ts';
 import {
@@ -54,7 +54,7 @@ const selecting = (usage: string, description: string): Command =>
 const reading = (usage: string, description: string): Command =>
   selecting(usage, description).option('--discarded', 'discarded letters instead of dead ones');
 
-const changing = (act: Act, description: string): Command =>
+const changing = (act: Action, description: string): Command =>
   withWait(selecting(`${act} [ids...]`, description))
     .option('--all', 'all letters. Without IDs or a filter, this is required')
     .option('--dry-run', 'only counts the letters by kind, source and cause')

@@ -7,7 +7,7 @@ import { openProject } from './project.ts';
 type Flags = Omit<ImportOptions, 'queue'> & { urlVariable?: string; dryRun?: true };
 
 const EXIT_INTERRUPTED = 130;
-const MOST_CAUSES = 20;
+const MAX_CAUSES = 20;
 
 export const importQueue = new Command('import-queue')
   .description('moves the messages of a queue to the desk, or has them processed')
@@ -85,11 +85,11 @@ function describePreview(preview: ImportPreview, { queue, kind, as }: ImportOpti
       'Their causes were not read: the queue may have a delivery limit, at which it would drop them. --read-quorum reads them all the same.',
     read > 0 && (read < found ? `Causes of the first ${read}:` : 'Causes:'),
     ...causes
-      .slice(0, MOST_CAUSES)
+      .slice(0, MAX_CAUSES)
       .map(
         ({ count, cause, queue: diedIn }) => `${String(count).padStart(7)}  ${cause}  (queue: ${diedIn ?? 'unknown'})`,
       ),
-    causes.length > MOST_CAUSES && `         and ${causes.length - MOST_CAUSES} other causes`,
+    causes.length > MAX_CAUSES && `         and ${causes.length - MAX_CAUSES} other causes`,
     undecodable > 0 && `Messages that cannot be decoded, and would be kept with their bytes: ${undecodable}`,
   ];
 }

@@ -7,7 +7,7 @@ import { deadLetter } from '../rabbitmq/publications.ts';
 import type { Publication, Publish } from '../rabbitmq/publisher.ts';
 import { ticketsFor, type RetryTransport } from '../rabbitmq/tickets.ts';
 import type { Trust } from './deliveries.ts';
-import { bellsFor } from './scheduler/wake-ups.ts';
+import { wakeUpsFor } from './scheduler/wake-ups.ts';
 
 export interface PublishContext extends RecordContext {
   lanes: Lanes;
@@ -35,13 +35,13 @@ export function recordAttempts(settled: readonly Attempt[], context: PublishCont
   const knownAt = Math.max(...attempts.map(({ endedAt }) => endedAt.getTime()));
   const publications = publicationsAfter(() => context.record(records), after, context, knownAt);
   return settled.some(({ outcome }) => outcome.followUps)
-    ? withBells(publications, bellsFor(settled.flatMap(followUpsOf), context.trust.user))
+    ? withWakeUps(publications, wakeUpsFor(settled.flatMap(followUpsOf), context.trust.user))
     : publications;
 }
 
 /** A closure in `recordAttempts` would keep its attempts in memory. */
-const withBells = (publications: Promise<Publication[]>, bells: readonly Publication[]) =>
-  publications.then((others) => [...others, ...bells]);
+const withWakeUps = (publications: Promise<Publication[]>, wakeUps: readonly Publication[]) =>
+  publications.then((others) => [...others, ...wakeUps]);
 
 /** Publishes again what follows from the last attempts of messages. The process that ran them may have crashed before. */
 export const finishMessages = (messages: readonly KeptMessage[], context: PublishContext): Promise<void> =>

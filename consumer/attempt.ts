@@ -10,7 +10,7 @@ import { createHandlers, type End, type HandlerOptions } from './handlers.ts';
 import type { Named } from './in-flight.ts';
 import { isOfCopy, judge, type Verdicts } from './judge.ts';
 import { checkRedeliveries, checkUnsettled, isMirrored, noteStart } from './late-attempts.ts';
-import { type AcceptContext, createAccept, isForLine } from './scheduler/accept.ts';
+import { type AcceptContext, createAccept, isForScheduler } from './scheduler/accept.ts';
 import type { Leases } from './scheduler/leases.ts';
 import type { Events } from './observers/events.ts';
 import { createOtherKinds } from './other-kinds.ts';
@@ -136,7 +136,7 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
       for (const { messageId, members } of messages)
         if (rows.get(messageId)?.reason === 'canceled') await replaceIfNewer(members, context, otherKinds);
       await checkRedeliveries(messages, rows, context);
-      const verdicts = judge(messages, rows, (message) => isForLine(message, kinds, lanes), isClaimed);
+      const verdicts = judge(messages, rows, (message) => isForScheduler(message, kinds, lanes), isClaimed);
       if (verdicts.unrecorded.length > 0) await recordLastAttempts(verdicts.unrecorded, context);
       const passedOn = await passOn(verdicts, messages);
       await hold(() => tables.prepare(verdicts.run));

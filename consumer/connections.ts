@@ -1,12 +1,12 @@
 import { once, setMaxListeners } from 'node:events';
 import type { ConsumeMessage } from 'amqplib';
-import { MOST_IN_LIST } from '../messages/body.ts';
+import { MAX_IN_LIST } from '../messages/body.ts';
 import { hasTotal, type Lane, laneOf } from '../messages/lanes.ts';
 import { type BrokerConnection, BrokerUnavailableError, openConnection } from '../rabbitmq/connection.ts';
 import { adviseOnTimeout } from '../rabbitmq/consumer-timeout.ts';
 import { HEADERS, readCount } from '../rabbitmq/headers.ts';
 import { createSubscription, type Subscription } from '../rabbitmq/subscription.ts';
-import { MOST_NAMED } from '../rabbitmq/tickets.ts';
+import { MAX_NAMED } from '../rabbitmq/tickets.ts';
 import { laneQueue, PRIMARY_QUEUE, realName } from '../rabbitmq/topology.ts';
 import { follow } from '../runtime/abort.ts';
 import { type Closers, createClosers } from '../runtime/lifecycle.ts';
@@ -147,11 +147,11 @@ async function subscribe(
 /** Returns how many messages a delivery names. Any publisher can set the header, so its value is capped. */
 export function messagesOf({ content, properties }: ConsumeMessage): number {
   const isList = content[0] === '['.charCodeAt(0);
-  return Math.min(MOST_NAMED, readCount(properties.headers, HEADERS.members) || (isList ? MOST_IN_LIST : 1));
+  return Math.min(MAX_NAMED, readCount(properties.headers, HEADERS.members) || (isList ? MAX_IN_LIST : 1));
 }
 
 /** A source fills its lists, so a shorter one ends the changes that it has found. */
 function endsChanges({ properties: { headers } }: ConsumeMessage): boolean {
   const members = readCount(headers, HEADERS.members);
-  return members > 1 && members < MOST_IN_LIST && readCount(headers, HEADERS.version) > 0;
+  return members > 1 && members < MAX_IN_LIST && readCount(headers, HEADERS.version) > 0;
 }

@@ -5,7 +5,7 @@ import {
   fieldsOf,
   idOfBytes,
   limitOfKept,
-  MOST_IN_LIST,
+  MAX_IN_LIST,
   parseBody,
 } from '../messages/body.ts';
 import { digestOf, FILTERED, mayNeedOtherKind, readContent } from '../messages/content.ts';
@@ -144,14 +144,12 @@ function readMembers(
     const list = parsed as unknown[];
     // If one entry has no ID, the whole list is stored as a single unreadable message.
     const ids = list.map(claimedMessageId);
-    if (list.length > 0 && list.length <= MOST_IN_LIST && !ids.includes(undefined)) {
+    if (list.length > 0 && list.length <= MAX_IN_LIST && !ids.includes(undefined)) {
       return list.map((one, n) =>
         readMember(ids[n], kind, one, () => Buffer.from(writeJson(one)), traceparent, kinds, version, isPassedOn),
       );
     }
-    return [
-      unreadable(kind, undefined, body, `a list must have 1 to ${MOST_IN_LIST} messages, each with a message_id`),
-    ];
+    return [unreadable(kind, undefined, body, `a list must have 1 to ${MAX_IN_LIST} messages, each with a message_id`)];
   }
   const claimed = claimedMessageId(parsed);
   if (claimed !== undefined && messageId !== undefined && messageId !== claimed)

@@ -4,7 +4,7 @@ import Type from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
 import { readFollowUps, readParent } from '../db/destination/messages/follow-ups.ts';
 import { takeStep } from '../db/destination/retention/step.ts';
-import { readReceivedBooks } from '../db/destination/totals.ts';
+import { readReceivedBalance } from '../db/destination/totals.ts';
 import { rowsOf } from '../db/pool.ts';
 import { defineKind } from '../messages/define-kind.ts';
 import { FOLLOW_UP_SOURCE, sendingOf } from '../messages/follow-ups.ts';
@@ -99,7 +99,7 @@ test('the order of the calls holds across attempts, a key counts once, and the b
   const settled = await settle((await runAll(0, 1, 2)).reverse());
   await settle(await runAll(3));
   expect(await accepted()).toEqual(['a0', 'a1', 'a2', 'b0', 'key 0', 'b1', 'b2', 'a3', 'b3']);
-  const [books] = await readReceivedBooks(pool, []);
+  const [books] = await readReceivedBalance(pool, []);
   expect(books).toMatchObject({ source: FOLLOW_UP_SOURCE, received: books?.waiting, duplicates: 3 });
 
   const publications = await recordAttempts(settled, {

@@ -23,7 +23,7 @@ export interface Verdicts {
   /** Messages that would run now, but belong in the line. */
   accept: Message[];
   /** Messages in the line whose deliveries only ask for a turn. */
-  bells: KeptMessage[];
+  wakeUps: KeptMessage[];
   /** IDs of messages whose deliveries are duplicates and need no action. */
   stale: string[];
   /** IDs from tickets whose rows have been deleted from the destination database. */
@@ -39,13 +39,13 @@ const EARLY = 50;
  * Decides what to do with each message, once for all deliveries that name it. A newer version of a source row supersedes the known one first, and an
  * older one is ignored. A message runs if it is due and waits at exactly the position that a delivery continues. If it is not due yet, it gets
  * another ticket. Otherwise, a redelivery finishes it: its last record, ticket or dead letter is published again. A first delivery changes
- * nothing. The result does not depend on a counter of the broker. A message in the line runs only under a lease, and `isForLine` says which
+ * nothing. The result does not depend on a counter of the broker. A message in the line runs only under a lease, and `isForScheduler` says which
  * of the others belong there.
  */
 export function judge(
   messages: readonly Named[],
   rows: ReadonlyMap<string, KeptMessage>,
-  isForLine: (message: Message) => boolean = () => false,
+  isForScheduler: (message: Message) => boolean = () => false,
   isClaimed?: (message: Message) => boolean,
 ): Verdicts {
   const verdicts: Verdicts = {
@@ -55,7 +55,7 @@ export function judge(
     early: [],
     newer: [],
     accept: [],
-    bells: [],
+    wakeUps: [],
     stale: [],
     unknown: [],
     unrecorded: [],
@@ -63,7 +63,7 @@ export function judge(
   const runOrAccept = (message: Message, named: Named) =>
     isClaimed?.(message)
       ? verdicts.claimed.push(named)
-      : (isForLine(message) ? verdicts.accept : verdicts.run).push(message);
+      : (isForScheduler(message) ? verdicts.accept : verdicts.run).push(message);
   for (const named of messages) {
     const { messageId, redelivered } = named;
     const row = rows.get(messageId);
@@ -76,7 +76,7 @@ export function judge(
     let { members } = named;
     if (arrived?.version) {
       if (!row.version || arrived.version.number > row.version.number) {
-        if (!redelivered && replacesAtOnce(row, arrived) && !row.placement && !isForLine(arrived))
+        if (!redelivered && replacesAtOnce(row, arrived) && !row.placement && !isForScheduler(arrived))
           verdicts.run.push(newVersion(arrived, row));
         else verdicts.newer.push({ named, row, arrived });
         continue;
@@ -95,13 +95,13 @@ export function judge(
       } else if (redelivered && members.length > 0) verdicts.finish.push(row);
       // A lease often finishes a message before its bell arrives, so only a copy of the message counts as a duplicate.
       else if (named.members.some(({ message }) => message)) verdicts.stale.push(messageId);
-      else verdicts.bells.push(row);
+      else verdicts.wakeUps.push(row);
       continue;
     }
     const continued = members.find(({ cycle, attempt }) => cycle === row.cycle && attempt === row.attempt);
     if (row.state === 'waiting' && continued && (isDue || !redelivered)) {
       if (isDue) runOrAccept(row, named);
-      else if (row.attempt === 0 && isForLine(row)) verdicts.accept.push(row);
+      else if (row.attempt === 0 && isForScheduler(row)) verdicts.accept.push(row);
       else verdicts.early.push(row);
       if (continued.isForeign && row.attempt > 0) verdicts.unrecorded.push(row);
     } else if (redelivered && members.length > 0) verdicts.finish.push(withBody(row, arrived));

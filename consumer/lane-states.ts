@@ -5,8 +5,8 @@ import type { Message } from '../messages/message.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
 import { inTime, pause } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
-import type { Gate, Hold } from './limiter.ts';
-import type { Bells } from './scheduler/wake-ups.ts';
+import type { Limiter, Hold } from './limiter.ts';
+import type { WakeUps } from './scheduler/wake-ups.ts';
 import { type LeaseKeeper, POLL_INTERVAL } from './scheduler/keeper.ts';
 import type { ConsumerMetrics } from './observers/metrics.ts';
 import type { Tables } from './tables.ts';
@@ -27,7 +27,7 @@ interface LaneStatesContext {
   consumerId: string;
   pool: Pool;
   tables: Pick<Tables, 'holds'>;
-  bells: Bells;
+  wakeUps: WakeUps;
   keeper: LeaseKeeper;
   metrics: ConsumerMetrics;
   logger: Logger;
@@ -39,9 +39,9 @@ interface LaneStatesContext {
  */
 export async function openLaneStates(
   served: readonly string[],
-  { consumerId, pool, tables, bells, keeper, metrics, logger }: LaneStatesContext,
+  { consumerId, pool, tables, wakeUps, keeper, metrics, logger }: LaneStatesContext,
 ) {
-  const gates = new Map<string, Gate<Message>>();
+  const limiters = new Map<string, Limiter<Message>>();
   const holds = new Map<string, Hold>();
   const paused = new Set<string>();
   // The previous session of this consumer may have reported holds.
@@ -94,19 +94,19 @@ export async function openLaneStates(
     }
     const states = await keeper.watch(() => readLanes(pool));
     for (const lane of served) {
-      const gate = gates.get(lane);
-      metrics.laneRunning.set({ lane }, gate?.running() ?? 0);
+      const limiter = limiters.get(lane);
+      metrics.laneRunning.set({ lane }, limiter?.running() ?? 0);
       const isPaused = states.some(({ name, pausedAt }) => name === lane && pausedAt !== null);
       metrics.lanePaused.set({ lane }, isPaused ? 1 : 0);
       if (isPaused === paused.has(lane)) continue;
       if (isPaused) paused.add(lane);
       else paused.delete(lane);
       logger.info({ lane }, isPaused ? 'the lane was paused at the desk' : 'the lane was resumed at the desk');
-      gate?.pause(isPaused);
+      limiter?.pause(isPaused);
     }
     withWork = states.flatMap(({ name, hasWork }) => (hasWork ? name : []));
-    for (const lane of withWork) bells.ring(lane);
-    const full = served.filter((lane) => (gates.get(lane)?.fullFor() ?? 0) > BACKLOG);
+    for (const lane of withWork) wakeUps.wakeUp(lane);
+    const full = served.filter((lane) => (limiters.get(lane)?.fullFor() ?? 0) > BACKLOG);
     if (full.length > 0) await reportBacklogs(pool, full);
     for (const state of states) await followCheckpoint(state);
   };
@@ -117,10 +117,10 @@ export async function openLaneStates(
   return {
     onSubscription: (lane: string, subscription: Checkpoint['subscription']): void =>
       void checkpoints.set(lane, { subscription }),
-    onGate: (lane: string, gate: Gate<Message>): void => {
-      gates.set(lane, gate);
-      gate.pause(paused.has(lane));
-      if (withWork.includes(lane)) bells.ring(lane);
+    onLimiter: (lane: string, limiter: Limiter<Message>): void => {
+      limiters.set(lane, limiter);
+      limiter.pause(paused.has(lane));
+      if (withWork.includes(lane)) wakeUps.wakeUp(lane);
     },
     onHold(lane: string, hold: Hold | undefined): void {
       hasChanged = true;

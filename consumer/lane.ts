@@ -9,7 +9,7 @@ import type { Claims } from './claims.ts';
 import type { ConsumerSetup } from './configuration.ts';
 import type { PublishContext } from './after-settling.ts';
 import type { Strays } from './late-attempts.ts';
-import type { Bells } from './scheduler/wake-ups.ts';
+import type { WakeUps } from './scheduler/wake-ups.ts';
 import type { LeaseKeeper } from './scheduler/keeper.ts';
 import type { Events } from './observers/events.ts';
 import { createTally } from './observers/tally.ts';
@@ -26,7 +26,7 @@ export interface SharedContext extends Omit<ConsumerSetup, 'listeners'> {
   tables: Tables;
   strays: Strays;
   claims: Claims;
-  bells: Bells;
+  wakeUps: WakeUps;
   keeper: LeaseKeeper;
   events: Events;
   tracing?: Tracing | undefined;
@@ -61,7 +61,7 @@ export function openLane(
   { name, concurrency, hold }: { name: string; concurrency: number; hold: OutageHold },
   closers: Closers,
 ): Omit<AttemptsContext, 'lane'> & Pick<SharedContext, 'keeper'> {
-  const { configuration, pool, tables, strays, bells, keeper, events, decide, logger, cutOff } = shared;
+  const { configuration, pool, tables, strays, wakeUps, keeper, events, decide, logger, cutOff } = shared;
   const { destinationUrl, storeTimeout, handlerTimeout, attemptLogTtl } = configuration;
   const sending = sendingOf(shared.kinds, shared.lanes.of, shared.tracing && spanOfAttempt(shared.tracing));
   const common = { pool, hold, decide, sending, logger, cutOff };
@@ -77,7 +77,7 @@ export function openLane(
     tables,
     strays,
     claims: shared.claims,
-    bells,
+    wakeUps,
     keeper,
     events,
     timeout: handlerTimeout,

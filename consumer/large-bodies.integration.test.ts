@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { receive } from '../db/destination/messages/receive.ts';
 import { rowsOf } from '../db/pool.ts';
-import { arrivalOf, decodeJson } from '../messages/incoming.ts';
+import { receivedMessageOf, decodeJson } from '../messages/incoming.ts';
 import { defineKind } from '../messages/define-kind.ts';
 import { InvalidMessageError } from '../messages/failure.ts';
 import { deliveryOf } from '../test/harness/deliveries.ts';
@@ -16,7 +16,7 @@ const kind = defineKind({ name: 'note', on: { '*': () => undefined } });
 async function start(sizes: Record<string, number>, options: Parameters<typeof startPipeline>[0]) {
   const arrivals = Object.entries(sizes).map(([text, size]) => {
     const bytes = Buffer.from(JSON.stringify({ text, padding: 'x'.repeat(size) }));
-    return arrivalOf({ kind, source: 'hooks', bytes, payload: decodeJson(bytes), metadata: { type: 'noted' } });
+    return receivedMessageOf({ kind, source: 'hooks', bytes, payload: decodeJson(bytes), metadata: { type: 'noted' } });
   });
   await receive(pool, arrivals);
   const pipeline = startPipeline({ isConfirming: true, ...options });
@@ -42,7 +42,7 @@ test('a lane reads no more large bodies than fit into its memory, and the others
     },
   );
   await eventually(() => expect(pipeline.did).toEqual(['run first']));
-  expect(pipeline.gate()?.waiting()).toHaveLength(1);
+  expect(pipeline.limiter()?.waiting()).toHaveLength(1);
   finish();
   await eventually(() => expect(pipeline.did).toHaveLength(3));
   expect(await rowsOf(pool, 'select text from notes order by 1')).toEqual([

@@ -7,7 +7,7 @@ import type { Pool } from '../db/pool.ts';
 import type { Kinds } from '../messages/message-kind.ts';
 import type { KeptMessage, Message } from '../messages/message.ts';
 import { heartbeatIntervalOf, retentionOf } from '../messages/retention.ts';
-import { MOST_NAMED, ticketsNow } from '../rabbitmq/tickets.ts';
+import { MAX_NAMED, ticketsNow } from '../rabbitmq/tickets.ts';
 import { pause } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { Member } from './deliveries.ts';
@@ -163,7 +163,7 @@ export function createStrays() {
     async run(context: Omit<RepeatContext, 'hold'> & { stop: AbortSignal }): Promise<void> {
       const { stop, logger } = context;
       while (!stop.aborted) {
-        const some = ended.splice(0, MOST_NAMED);
+        const some = ended.splice(0, MAX_NAMED);
         try {
           await report(context);
           if (some.length > 0) await checkUnsettled(some, { ...context, hold: (operation) => operation() });

@@ -10,7 +10,7 @@ const RECOVERED = 1_000;
 /** Milliseconds for which a lane starts handlers in one turn of the event loop. Handlers that use the CPU would otherwise stall all lanes. */
 const TIME_SLICE = 20;
 /** The bytes that started items may take, unless a single one is larger. */
-const MOST_BYTES = 32 * 1024 * 1024;
+const MAX_BYTES = 32 * 1024 * 1024;
 
 /** Why a lane starts no handlers. */
 export interface Hold {
@@ -27,7 +27,7 @@ interface Held<Item> {
   probe: Item | undefined;
   timer: NodeJS.Timeout | undefined;
   /** True if items that need the service wait in the line, and not in the gate. */
-  isForLine: boolean;
+  isForScheduler: boolean;
 }
 
 /**
@@ -35,7 +35,7 @@ interface Held<Item> {
  * unavailable, all messages are held, and one at a time probes the service at growing intervals. Once one gets through, the others follow
  * gradually. `start` is called with each item. The caller then has to call `ended`, `unavailable` or `dropped` with it.
  */
-export function createGate<Item>(options: {
+export function createLimiter<Item>(options: {
   lane: Pick<Lane, 'concurrency' | 'rate'>;
   start: (item: Item) => void;
   /** Names the code that an item runs, such as a step of a kind. Only code that has found a service unavailable shows that it is back. */
@@ -71,7 +71,7 @@ export function createGate<Item>(options: {
   /** The items that have found a service unavailable, and are still waiting or running. */
   const refusedItems = new Set<Item>();
 
-  const fits = (item: Item) => bytesOf(item) === 0 || bytes + bytesOf(item) <= MOST_BYTES;
+  const fits = (item: Item) => bytesOf(item) === 0 || bytes + bytesOf(item) <= MAX_BYTES;
   const mayStart = (): boolean => {
     if (isPaused || isSuspended || isClosed || waiting.length === 0) return false;
     if (held ? !held.isDue : running >= allowed) return false;
@@ -169,7 +169,7 @@ export function createGate<Item>(options: {
     ended(item: Item): void {
       running -= 1;
       refusedItems.delete(item);
-      if (held?.probe === item && !needsService(item) && (held.isForLine || waiting.some(needsService))) {
+      if (held?.probe === item && !needsService(item) && (held.isForScheduler || waiting.some(needsService))) {
         // It has not called the service, so the next message probes it.
         [held.probe, held.isDue] = [undefined, true];
       } else if (held?.probe === item) endHold();
@@ -192,10 +192,10 @@ export function createGate<Item>(options: {
       }
       refusedHandlers.add(handlerOf(item));
       if (!held) {
-        held = { failures: 0, isDue: false, probe: item, timer: undefined, isForLine: false };
+        held = { failures: 0, isDue: false, probe: item, timer: undefined, isForScheduler: false };
         options.onHold({ service, since: new Date() });
       }
-      held.isForLine ||= isLeased(item);
+      held.isForScheduler ||= isLeased(item);
       if (held.probe === item) probeLater(held);
       return isReleased ? 'released' : 'kept';
     },
@@ -241,7 +241,7 @@ export function createGate<Item>(options: {
     fullFor: (): number => (fullSince === undefined ? 0 : performance.now() - fullSince),
   };
 }
-export type Gate<Item> = ReturnType<typeof createGate<Item>>;
+export type Limiter<Item> = ReturnType<typeof createLimiter<Item>>;
 
 /** Remembers the latest starts, to keep them within a rate. */
 function createRate({ starts, milliseconds }: Rate) {

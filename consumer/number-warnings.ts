@@ -7,9 +7,9 @@ import { replaceNumbers } from '../messages/numbers.ts';
 import type { Logger } from '../runtime/logger.ts';
 
 /** Senders choose the names of fields, so only this many are checked for each kind. */
-const MOST_FIELDS = 100;
+const MAX_FIELDS = 100;
 /** Each check validates the message again. */
-const MOST_PER_MESSAGE = 20;
+const MAX_PER_MESSAGE = 20;
 /** Other keys are probably values, such as the IDs or addresses in a record. */
 const NAME = /^(?!.*\d{4})[\p{L}_$][\p{L}\d_$ -]{0,62}$/u;
 
@@ -19,7 +19,7 @@ export function createNumberWarnings(logger: Logger) {
   return (kind: AnyKind, body: unknown): void => {
     const checked = checkedByKind.get(kind.name) ?? new Set();
     checkedByKind.set(kind.name, checked);
-    const limit = Math.min(MOST_FIELDS, checked.size + MOST_PER_MESSAGE);
+    const limit = Math.min(MAX_FIELDS, checked.size + MAX_PER_MESSAGE);
     const shown = kind.hide && hideFields(kind.hide, fieldsOf(body).data);
     for (const number of longNumbersIn(body, 'data')) {
       if (checked.size >= limit) return;

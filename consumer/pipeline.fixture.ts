@@ -16,8 +16,8 @@ import { openEndput } from '../test/harness/databases.ts';
 import { TRUST } from '../test/harness/fake-broker.ts';
 import { NO_STORES } from '../test/harness/settlements.ts';
 import { createBatchSize, type BatchSize } from './batch-size.ts';
-import type { Gate } from './limiter.ts';
-import { createBells } from './scheduler/wake-ups.ts';
+import type { Limiter } from './limiter.ts';
+import { createWakeUps } from './scheduler/wake-ups.ts';
 import { createLeaseKeeper } from './scheduler/keeper.ts';
 import { createEvents } from './observers/events.ts';
 import { createConsumerMetrics, metricsListener } from './observers/metrics.ts';
@@ -116,7 +116,7 @@ function startPipeline(
   let settledGroups = 0;
   /** Number of attempts in each commit. */
   const settled: number[] = [];
-  let gate: Gate<Message> | undefined;
+  let limiter: Limiter<Message> | undefined;
   const recording: { records: unknown; confirm: () => void; refuse: (error: Error) => void }[] = [];
   const kinds = kindsOf(noted, ...others);
   const lanes = lanesOf(kinds);
@@ -140,10 +140,10 @@ function startPipeline(
     timeout: 60_000,
     batchWait: 1,
     cutOff: never,
-    bells: createBells(),
+    wakeUps: createWakeUps(),
     keeper: createLeaseKeeper({ leaseTime: 600_000, handlerTimeout: 60_000, outageHold: 60_000 }),
     onQuarantined: () => undefined,
-    onGate: (opened) => (gate = opened),
+    onLimiter: (opened) => (limiter = opened),
     onHold: (hold) => did.push(hold ? `hold for ${hold.service}` : 'go on'),
     onSettled: () => (settledGroups += 1),
     ...{ trust: TRUST, ttl: 3_600_000 },
@@ -152,7 +152,7 @@ function startPipeline(
   return {
     ...{ did, taken, settled, recording, published, tables, ended: running },
     settledGroups: () => settledGroups,
-    gate: () => gate,
+    limiter: () => limiter,
     deliver(...deliveries: ConsumeMessage[]) {
       waiting.push(...deliveries);
       wake?.();

@@ -239,7 +239,7 @@ test('a service that is unavailable holds the lane and spends no attempt', async
   await eventually(() => expect(pipeline.did.slice(0, 2)).toEqual(['run a', 'hold for the provider']));
   pipeline.deliver(named('b'), named('c'));
   await eventually(() => {
-    expect(pipeline.gate()?.waiting()).toHaveLength(2);
+    expect(pipeline.limiter()?.waiting()).toHaveLength(2);
     expect(pipeline.did.slice(2)).toEqual(['run a']);
   });
   recover();
@@ -259,7 +259,7 @@ test('messages that find their service unavailable twice make room for those in 
   pipeline.deliver(deliveryOf(message), named('b'));
   const did = ['run a', 'run b', 'hold for the provider', 'run a', 'acknowledge a', 'run b'];
   await eventually(() => expect(pipeline.did).toEqual(did));
-  expect(pipeline.gate()?.waiting()).toHaveLength(1);
+  expect(pipeline.limiter()?.waiting()).toHaveLength(1);
   const tickets = pipeline.published.map(({ body }) => JSON.parse(body.toString()) as unknown);
   expect(tickets).toEqual([[{ id: message.message_id, cycle: 0, attempt: 0 }]]);
   await pool.query('delete from messages where message_id = $1', [message.message_id]);
@@ -274,8 +274,8 @@ test('a message that returns to its queue keeps its newer version, although anot
   const row = noteMessage('row');
   const properties = { userId: TRUST.user, headers: { version: 2 } };
   pipeline.deliver(named('slow'), deliveryOf(row, properties));
-  await eventually(() => expect(pipeline.gate()?.waiting()).toHaveLength(1));
-  const [waiting] = pipeline.gate()?.waiting() ?? [];
+  await eventually(() => expect(pipeline.limiter()?.waiting()).toHaveLength(1));
+  const [waiting] = pipeline.limiter()?.waiting() ?? [];
   if (!waiting?.version) throw new Error('the message has no version');
   await insertAllWaiting(pool, [{ ...waiting, version: { ...waiting.version, number: 1, digest: randomUUID() } }]);
   vi.advanceTimersByTime(2 * LONGEST_WAIT);

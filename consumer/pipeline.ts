@@ -14,7 +14,7 @@ import { createCommits } from './commits.ts';
 import { LONGEST_WAIT } from './configuration.ts';
 import { readDelivery } from './deliveries.ts';
 import { finishMessages, ticketsOf } from './after-settling.ts';
-import { createGate, type Gate, type Hold } from './limiter.ts';
+import { createLimiter, type Limiter, type Hold } from './limiter.ts';
 import type { End } from './handlers.ts';
 import { createInFlight, type Named } from './in-flight.ts';
 import type { Held } from './scheduler/leases.ts';
@@ -31,7 +31,7 @@ export interface PipelineContext extends AttemptsContext, PumpContext {
   /** How long an incomplete batch of deliveries waits for more, in milliseconds. */
   batchWait: number;
   /** Receives the gate of the lane, through which it can be paused. */
-  onGate: (gate: Gate<Message>) => void;
+  onLimiter: (limiter: Limiter<Message>) => void;
   onHold: (hold: Hold | undefined) => void;
   /** Receives a function that counts the backlog of each delivery in progress. */
   onBacklog?: (count: () => ReadonlyMap<unknown, number>) => void;
@@ -65,16 +65,16 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     subscription.acknowledge(finished.filter((one) => 'fields' in one));
     pump.release(finished.filter((one) => 'lapses' in one));
   });
-  const onChange = () => pump.onGateChange();
-  const gate = createGate<Message>({ lane, start, handlerOf, bytesOf, isLeased, onChange, onHold: given.onHold });
+  const onChange = () => pump.onLimiterChange();
+  const limiter = createLimiter<Message>({ lane, start, handlerOf, bytesOf, isLeased, onChange, onHold: given.onHold });
   const pump = createPump(context, {
-    gate,
+    limiter,
     activities,
     receive: (leased) => judgeAndStart(inFlight.take(leased)),
     done,
   });
   const attempts = createAttempts(context, pump.leases);
-  given.onGate(gate);
+  given.onLimiter(limiter);
   given.onBacklog?.(inFlight.countWithoutRows);
   /** Batches are processed one at a time while the load ramps up, and while the broker cannot take their records and tickets. */
   const isCareful = () => isBlocked() || batchSize.isRising();
@@ -89,7 +89,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   });
 
   link?.onLost(() => {
-    done(gate.takeBack(new Set(gate.waiting().filter(({ messageId }) => isReturned(messageId)))).map(idOf));
+    done(limiter.takeBack(new Set(limiter.waiting().filter(({ messageId }) => isReturned(messageId)))).map(idOf));
     commits.schedule();
   });
   const stopClaiming = given.claims?.add(inFlight.running);
@@ -111,7 +111,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   }
 
   async function judgeAndStart(messages: readonly Named[]): Promise<void> {
-    const { run, claimed, finish, early, newer, accept, bells, stale, unknown, passedOn } =
+    const { run, claimed, finish, early, newer, accept, wakeUps, stale, unknown, passedOn } =
       await attempts.examine(messages);
     deferred.push(...claimed.filter(({ messageId }) => !isReturned(messageId)));
     done(claimed.map(idOf).filter(isReturned));
@@ -134,15 +134,15 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
       given.logger.warn(some, 'ignoring tickets for messages that the destination database does not have');
       done(unknown);
     }
-    for (const { placement } of [...bells, ...finish]) if (placement) given.bells.ring(placement.lane);
+    for (const { placement } of [...wakeUps, ...finish]) if (placement) given.wakeUps.wakeUp(placement.lane);
     if (passedOn.some((one) => isLeased(one) && attempts.otherKinds.get(one.kind)?.isServed)) pump.yieldToOthers();
-    done([...bells, ...passedOn].map(idOf));
+    done([...wakeUps, ...passedOn].map(idOf));
     if (here.length > 0) events.received(here);
-    gate.add(here);
-    if (accept.length > 0) await acceptIntoLine(accept);
+    limiter.add(here);
+    if (accept.length > 0) await acceptIntoScheduler(accept);
   }
 
-  async function acceptIntoLine(messages: readonly Message[]): Promise<void> {
+  async function acceptIntoScheduler(messages: readonly Message[]): Promise<void> {
     const missed = await attempts.accept(messages);
     done(messages.map(idOf).filter((id) => !missed.includes(id)));
     if (missed.length > 0) await judgeAndStart(inFlight.again(missed));
@@ -179,7 +179,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   function start(message: Message): void {
     if (isReturned(message.messageId)) {
-      gate.dropped(message);
+      limiter.dropped(message);
       done([message.messageId]);
       return;
     }
@@ -194,17 +194,17 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
       if (!isLeased(message)) return;
       if (end) done([message.messageId]);
       else pump.giveBack([message]);
-      gate.dropped(message);
+      limiter.dropped(message);
       return;
     }
     if ('unavailable' in end) {
       inFlight.noteRunning(message.messageId, undefined);
-      if (gate.unavailable(message, end.unavailable) === 'released') activities.run(sendAgain([message]));
+      if (limiter.unavailable(message, end.unavailable) === 'released') activities.run(sendAgain([message]));
       return;
     }
     // The gate may run the next handler at once, and its attempt has to come after this one.
     commits.add(end);
-    gate.ended(message);
+    limiter.ended(message);
     commits.schedule();
   }
 
@@ -213,7 +213,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     const endBatch = batchSize.begin();
     const bytes = batch.reduce((sum, { message }) => sum + bytesOf(message), 0);
     return attempts.conclude(batch, inTurn, inFlight.forget).then(async ({ settled, others }) => {
-      if (bytes > 0) gate.free(bytes);
+      if (bytes > 0) limiter.free(bytes);
       done(settled);
       if (others.length > 0) await judgeAndStart(inFlight.again(others));
       endTimer();
@@ -224,20 +224,20 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   /** Leases and deferred messages do not count toward the prefetch limit, and neither do running handlers while the lane allows more of them. */
   const inProgress = () =>
-    inFlight.size() - pump.size() - deferred.length - (gate.running() < lane.concurrency ? gate.running() : 0);
+    inFlight.size() - pump.size() - deferred.length - (limiter.running() < lane.concurrency ? limiter.running() : 0);
 
   let waitedBefore: ReadonlySet<Message> = new Set();
   const returning = setInterval(() => {
-    const old = gate.takeBack(waitedBefore);
-    waitedBefore = new Set(gate.waiting());
+    const old = limiter.takeBack(waitedBefore);
+    waitedBefore = new Set(limiter.waiting());
     if (old.length > 0) activities.run(sendAgain(old));
   }, LONGEST_WAIT);
   const rejudging = setInterval(() => {
     if (deferred.length > 0) activities.run(judgeAndStart(deferred.splice(0)));
   }, CLAIM_INTERVAL);
   const removeNeighbor = addNeighbor({
-    suspend: gate.suspend,
-    isQuiet: () => gate.running() === 0 && commits.isIdle(),
+    suspend: limiter.suspend,
+    isQuiet: () => limiter.running() === 0 && commits.isIdle(),
   });
 
   try {
@@ -247,11 +247,11 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
       if (raw.length === 0) break;
       await receive(raw);
     }
-    gate.close();
+    limiter.close();
     pump.stop();
     await activities.until(() => activities.isIdle() && commits.isIdle());
   } finally {
-    gate.close();
+    limiter.close();
     pump.stop();
     clearInterval(returning);
     clearInterval(rejudging);

@@ -24,7 +24,7 @@ export interface PartContext extends Pick<ConsumerSetup, 'configuration' | 'kind
   /** True while the destination is migrated and the lanes are being consumed. */
   isConsuming: () => boolean;
   /** Reports why the consumer is not ready, or undefined. The consumer counts as starting until the first call. */
-  onState: (trouble: string | undefined) => void;
+  onState: (problem: string | undefined) => void;
   /** Aborted when the process has to stop. Work in flight may be finished until `cutOff` is aborted. */
   stop: AbortSignal;
   cutOff: AbortSignal;

@@ -146,8 +146,8 @@ export function consumerService(
       run({
         ...{ ...setup, pool, logger, registry, stop: stop.signal, cutOff: cutOff.signal },
         isConsuming: () => ofLanes.outage === undefined,
-        onState: (trouble) => {
-          ofParts.set(index, trouble);
+        onState: (problem) => {
+          ofParts.set(index, problem);
           report();
         },
       }),

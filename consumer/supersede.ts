@@ -2,7 +2,7 @@ import { beginVersions, raiseVersions } from '../db/destination/messages/version
 import type { Pool } from '../db/pool.ts';
 import { contentOf } from '../messages/content.ts';
 import type { Lanes } from '../messages/lanes.ts';
-import { placeInLine } from '../messages/placement.ts';
+import { placeInScheduler } from '../messages/placement.ts';
 import type { KeptMessage } from '../messages/message.ts';
 import { recordLastAttempts } from '../messages/record.ts';
 import { recordInQueue } from '../rabbitmq/attempt-records.ts';
@@ -30,7 +30,7 @@ export async function supersede(
   const withPlacement = ({ row, arrived }: NewerVersion) => ({
     row,
     arrived: row.placement
-      ? { ...arrived, placement: placeInLine(arrived.kind, contentOf(arrived, kinds), lanes) }
+      ? { ...arrived, placement: placeInScheduler(arrived.kind, contentOf(arrived, kinds), lanes) }
       : arrived,
   });
   const changed = newer.filter(({ row, arrived }) => !isSameVersion(row, arrived));

@@ -102,7 +102,7 @@ test('a database that accepts the connection and then stops responding does not 
   const proxy = await startTcpProxy(Number(new URL(url).port));
   onTestFinished(() => proxy.close());
   proxy.loseAnswersTo('server_version_num');
-  const running = runSteps(through(proxy, url), destinationStore(noKinds), { logger, patience: 500 });
+  const running = runSteps(through(proxy, url), destinationStore(noKinds), { logger, timeout: 500 });
   await expect(running).rejects.toThrow('the database did not respond for 0.5 s');
 });
 
@@ -113,6 +113,6 @@ test('a step may take longer than other statements', async () => {
     return noteTimeout().then(() => [[{ name: 'slow', run: noteTimeout }]]);
   };
   const store = { ...destinationStore(noKinds), findSteps };
-  expect(await runSteps(await newDatabase(), store, { logger, patience: 40_000 })).toEqual(['slow']);
+  expect(await runSteps(await newDatabase(), store, { logger, timeout: 40_000 })).toEqual(['slow']);
   expect([timeouts[0], timeouts.at(-1)]).toEqual([40_000, 0]);
 });

@@ -50,11 +50,11 @@ export interface MigrationOptions {
   /** False with `MIGRATE=off`: rejects with a `CodedError` that names the missing steps instead of running them. */
   migrates?: boolean;
   /** Milliseconds that the database may take for an answer, except during a step. */
-  patience?: number;
+  timeout?: number;
 }
 
 /** Longer than the wait for a lock. */
-const PATIENCE = 35_000;
+const TIMEOUT = 35_000;
 
 const MIGRATE_IS_OFF =
   'The database is not up to date, and MIGRATE is off. Run order-ingestion migrate, and this process continues automatically. Missing: ';
@@ -63,9 +63,9 @@ const MIGRATE_IS_OFF =
 export const runSteps = (
   url: string,
   { findSteps, schemaFile }: Store,
-  { logger, onStep = (name) => logger.info(name), migrates = true, patience = PATIENCE }: MigrationOptions,
+  { logger, onStep = (name) => logger.info(name), migrates = true, timeout = TIMEOUT }: MigrationOptions,
 ): Promise<string[]> =>
-  withMigrationClient(url, { logger, patience }, async (client) => {
+  withMigrationClient(url, { logger, timeout }, async (client) => {
     let steps = await findSteps(client);
     if (steps.length > 0) {
       if (!migrates) throw new CodedError('MIGRATIONS_PENDING', MIGRATE_IS_OFF + namesOf(steps).join(', '));
@@ -80,7 +80,7 @@ export const runSteps = (
       if (isConcurrent) await client.query(`select pg_advisory_unlock(${RELEASED_LOCK})`);
       // A step may rewrite a large table.
       socketOf(client).setTimeout(0);
-      await runAsOne(client, together, onStep).finally(() => socketOf(client).setTimeout(patience));
+      await runAsOne(client, together, onStep).finally(() => socketOf(client).setTimeout(timeout));
       done.push(...together);
       if (isConcurrent) {
         await waitForLock(client, RELEASED_LOCK);
@@ -103,7 +103,7 @@ function splitAtConcurrent(steps: readonly Step[]): Steps {
 /** Runs `use` on a connection for schema changes, and closes it afterwards. Rejects if the database stops responding. */
 export async function withMigrationClient<T>(
   url: string,
-  { logger, patience = PATIENCE }: Pick<MigrationOptions, 'logger' | 'patience'>,
+  { logger, timeout = TIMEOUT }: Pick<MigrationOptions, 'logger' | 'timeout'>,
   use: (client: pg.Client) => Promise<T>,
 ): Promise<T> {
   const client = new Client({
@@ -117,7 +117,7 @@ export async function withMigrationClient<T>(
   client.on('error', (error) => logger.warn({ err: error }, 'the connection that runs migrations was lost'));
   await client.connect();
   const socket = socketOf(client);
-  socket.setTimeout(patience, () => socket.destroy(new Error(`the database did not respond for ${patience / 1000} s`)));
+  socket.setTimeout(timeout, () => socket.destroy(new Error(`the database did not respond for ${timeout / 1000} s`)));
   try {
     await requireSession(client, url);
     // Statements fail with SQLSTATE 55P03 instead of waiting forever for a process that hangs while it holds a lock.

@@ -35,7 +35,7 @@ import { checkPolicies } from './policies.ts';
 const OLDEST = [3, 10] as const;
 
 /** Milliseconds that the broker may take to confirm two messages. */
-const ALARM_PATIENCE = 8_000;
+const ALARM_TIMEOUT = 8_000;
 
 type Settings = Pick<ConsumerConfiguration, 'rabbitmq' | 'retryTransport' | 'handlerTimeout' | 'outageHold'> & {
   delays: readonly number[];
@@ -298,7 +298,7 @@ async function checkAlarm(
   const publisher = await createPublisher(connection);
   try {
     // The broker notices the alarm at the first message, and does not confirm the second one.
-    for (const probe of [PROBE, PROBE]) await publisher.publishAll([probe], ALARM_PATIENCE);
+    for (const probe of [PROBE, PROBE]) await publisher.publishAll([probe], ALARM_TIMEOUT);
     report.ok('alarms', 'the broker accepts messages');
   } catch (error) {
     const reason = reasonOfBlock() ?? reasonOf(error);

@@ -22,7 +22,7 @@ const BATCH_WAIT = 10;
 const REQUEST_BYTES = 512 * 1024;
 const EVENT_BYTES = 1_000_000;
 /** Milliseconds that Kafka may take to respond. Its client does not report outages itself. */
-const KAFKA_PATIENCE = 10_000;
+const KAFKA_TIMEOUT = 10_000;
 
 export interface RelayOptions {
   rabbitmq: BrokerSettings;
@@ -57,7 +57,7 @@ async function runSession(options: RelayOptions, works: () => void): Promise<nev
     await declareTopology(connection, kafkaRelayTopology(connection), logger, rabbitmq.replication);
 
     const kafka = createProducer(options.kafkaUrl);
-    closers.push('Kafka', () => inTime(kafka.close(), KAFKA_PATIENCE).catch(() => undefined));
+    closers.push('Kafka', () => inTime(kafka.close(), KAFKA_TIMEOUT).catch(() => undefined));
     // Creates the topic if it is missing and the broker allows it.
     await answered(kafka.metadata({ topics: [TOPIC], autocreateTopics: true }));
     const subscription = await createSubscription(connection, KAFKA_QUEUE, PREFETCH);
@@ -90,8 +90,8 @@ export const createProducer = (kafkaUrl: string) =>
   });
 
 async function answered(request: Promise<object>): Promise<void> {
-  const answer = await inTime(request, KAFKA_PATIENCE);
-  if (answer === undefined) throw new Error(`Kafka did not respond within ${KAFKA_PATIENCE} ms`);
+  const answer = await inTime(request, KAFKA_TIMEOUT);
+  if (answer === undefined) throw new Error(`Kafka did not respond within ${KAFKA_TIMEOUT} ms`);
 }
 
 /** An attempt as a CloudEvent 1.0 (https://github.com/cloudevents/spec). `source` and `id` together identify it permanently. */

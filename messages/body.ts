@@ -16,7 +16,7 @@ export const MAX_ROW_BYTES = 8 * 1024 * 1024 + MAX_BODY_BYTES;
 /** The limit for a row as JSON, which takes six bytes for a control character. */
 export const MAX_ROW_JSON = 50 * 1024 * 1024;
 /** The largest number of messages that a source may publish in one body. */
-export const MOST_IN_LIST = 50;
+export const MAX_IN_LIST = 50;
 
 export const UUID_TEXT = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}';
 const UUID = new RegExp(`^${UUID_TEXT}$`);

@@ -64,7 +64,7 @@ const ID_IN_NAME =
 /** Unicode reserves these 32 code points for internal use. Each one stands in for a name while values are removed. */
 const PLACEHOLDERS = /[\ufdd0-\ufdef]/g;
 const FIRST_PLACEHOLDER = 0xfdd0;
-const MOST_NAMES = 32;
+const MAX_NAMES = 32;
 
 /** The names in the errors of Prisma, MySQL, Python and Java. */
 const LIBRARY_NAMES = [
@@ -163,7 +163,7 @@ export const outlineOf = (errorMessage: string): string => tidied(keepingNames(e
 function keepingNames(errorMessage: string, names: RegExp, withoutParameters = (text: string) => text): string {
   const kept: string[] = [];
   const keep = (text: string) =>
-    kept.length < MOST_NAMES ? String.fromCharCode(FIRST_PLACEHOLDER + kept.push(text) - 1) : text;
+    kept.length < MAX_NAMES ? String.fromCharCode(FIRST_PLACEHOLDER + kept.push(text) - 1) : text;
   const marked = errorMessage
     .replace(PLACEHOLDERS, '')
     .replace(VALUES_OF_ROW, '…')

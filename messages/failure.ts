@@ -130,7 +130,7 @@ export function parseRetryAfter(text: string, now = Date.now()): number | undefi
 /** In characters. */
 export const LONGEST_MESSAGE = 1000;
 export const LONGEST_STACK = 4000;
-const MOST_CAUSES = 10;
+const MAX_CAUSES = 10;
 export const CAUSED_BY = '\nCaused by: ';
 
 /** Compares the code, because a kind may come from another copy of this package. */
@@ -184,7 +184,7 @@ export function textOf(thrown: unknown): string {
 /** A thrown value and its causes. Errors of `fetch` nest the interesting one. */
 function chainOf(thrown: unknown): unknown[] {
   const chain = [thrown];
-  while (chain.length <= MOST_CAUSES) {
+  while (chain.length <= MAX_CAUSES) {
     const { cause, errors } = partsOf(chain.at(-1));
     const next: unknown = cause ?? (chain.at(-1) instanceof AggregateError ? (errors as unknown[])[0] : undefined);
     if (next === undefined || next === null || chain.includes(next)) break;

@@ -16,7 +16,7 @@ type Rewrite = readonly [pattern: RegExp, convert: (part: string) => string];
 export const SHORT = 4;
 /** This many characters give a value away, even if the rest differs. */
 const TELLING = 16;
-const MOST_LAYERS = 5;
+const MAX_LAYERS = 5;
 const WORD = /[\p{L}\p{N}]/u;
 /** Errors are shortened, by us and by others, so a value may end early, even inside an escape. */
 const CUT = /^\ufffd?(?:[%\\&][#\w]{0,6})?(?:$|\n|\.\.\.|…)/;
@@ -54,7 +54,7 @@ export function createFinder(values: Iterable<string>): (text: string) => Span[]
     // Short values occur in any bytes by chance.
     return here.concat(below(ESCAPES), isBinary ? [] : below(BINARY).filter(({ length }) => length >= SHORT));
   };
-  return (text) => (exact.length === 0 ? [] : find(text, MOST_LAYERS, false));
+  return (text) => (exact.length === 0 ? [] : find(text, MAX_LAYERS, false));
 }
 
 /** Searches a rewritten text, and returns the positions in the original. */
@@ -154,7 +154,7 @@ const ESCAPES: Rewrite = [
   },
 ];
 
-function layersOf(text: string, layers = MOST_LAYERS): string[] {
+function layersOf(text: string, layers = MAX_LAYERS): string[] {
   const decoded = layers === 0 ? text : text.replace(...ESCAPES);
   return decoded === text ? [text] : [text, ...layersOf(decoded, layers - 1)];
 }

@@ -38,8 +38,8 @@ export const sendingOf = (kinds: Kinds, laneOf = lanesOf(kinds).of, spanOf = tra
 });
 
 /** The limits of one attempt. Its follow-ups stay in memory until the commit, together with those of its whole batch. */
-export const MOST_FOLLOW_UPS = 1_000;
-const MOST_MEBIBYTES = 4;
+export const MAX_FOLLOW_UPS = 1_000;
+const MAX_MEBIBYTES = 4;
 
 const NONE: readonly FollowUp[] = [];
 
@@ -66,9 +66,9 @@ export function collectFollowUps(parent: Message, sending: Sending, earlier = NO
     const at = timeOf(options);
     const messageId = idOf(parent, followUps.length, kind, options.key);
     const body = writeBody(kind, envelopeOf({ id: messageId, source: FOLLOW_UP_SOURCE, data }));
-    if (followUps.length >= MOST_FOLLOW_UPS || bytes + body.length > MOST_MEBIBYTES * 1024 * 1024)
+    if (followUps.length >= MAX_FOLLOW_UPS || bytes + body.length > MAX_MEBIBYTES * 1024 * 1024)
       throw new BodyError(
-        `an attempt can send at most ${MOST_FOLLOW_UPS} messages, with ${MOST_MEBIBYTES} MiB in total. Send a few messages that each send a part`,
+        `an attempt can send at most ${MAX_FOLLOW_UPS} messages, with ${MAX_MEBIBYTES} MiB in total. Send a few messages that each send a part`,
       );
     const parsed = parseBody(body);
     const group = kind.group ? groupOf(kind, kind.read(parsed)) : NO_GROUP;

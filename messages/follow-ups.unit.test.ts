@@ -2,7 +2,7 @@ import Type from 'typebox';
 import { expect, test } from 'vitest';
 import { defineKind } from './define-kind.ts';
 import { InvalidMessageError } from './failure.ts';
-import { collectFollowUps, MOST_FOLLOW_UPS, sendingOf } from './follow-ups.ts';
+import { collectFollowUps, MAX_FOLLOW_UPS, sendingOf } from './follow-ups.ts';
 import type { FollowUpOptions } from './send.ts';
 import { kindsOf } from './message-kind.ts';
 import { type Message, newMessage } from './message.ts';
@@ -56,7 +56,7 @@ test.each<[string, object, object, RegExp]>([
 });
 
 test.each([
-  [MOST_FOLLOW_UPS, ''],
+  [MAX_FOLLOW_UPS, ''],
   [16, 'x'.repeat(250_000)],
 ])('the handler and store of an attempt together can send %i messages of a size', (most, text) => {
   const { send, followUps } = collect();

@@ -18,7 +18,7 @@ import { exactNumber, parseJson, writeJson } from './json.ts';
 import { type AnyKind, namesOf } from './message-kind.ts';
 import type { Lanes } from './lanes.ts';
 import { timeOf } from './later.ts';
-import { placementOf, usesLine } from './placement.ts';
+import { placementOf, usesScheduler } from './placement.ts';
 import { type Arrived, type Dead, newMessage } from './message.ts';
 import { idOfReceived, writeEnvelope } from './outgoing.ts';
 import type { Metadata, Received } from './received.ts';
@@ -49,7 +49,7 @@ export interface Incoming {
 }
 
 /** A message that is ready to be stored. Storing the same arrival again, for example after an outage, does not double it. */
-export interface Arrival extends Arrived {
+export interface ReceivedMessage extends Arrived {
   /** The IDs that its key had under the aliases of its kind. */
   formerIds: readonly string[];
   /** Its kind has no handler for its type, so it is only counted. */
@@ -84,7 +84,7 @@ export function decodeJson(bytes: Buffer | string): { json: string; data: unknow
 }
 
 /** Does not validate the data. A consumer does, so that an invalid message becomes a dead letter like any other. */
-export function arrivalOf(incoming: Incoming): Arrival {
+export function receivedMessageOf(incoming: Incoming): ReceivedMessage {
   const { kind, source, key, id, payload, metadata, traceparent, redelivered = false, dead } = incoming;
   const [messageId = timeOrderedId(Date.now(), randomUUID()), ...formerIds] =
     id !== undefined ? [id] : key === undefined ? [] : namesOf(kind).map((name) => idOfReceived(name, key));
@@ -112,13 +112,13 @@ export function arrivalOf(incoming: Incoming): Arrival {
 }
 
 /**
- * Like `arrivalOf`, and places the message in the line if its kind asks for that. Only then is its data validated here. An invalid message
+ * Like `receivedMessageOf`, and places the message in the line if its kind asks for that. Only then is its data validated here. An invalid message
  * gets no place, so it blocks nothing.
  */
-export function placedArrivalOf(incoming: Incoming, lanes: Lanes): Arrival {
+export function placedMessageOf(incoming: Incoming, lanes: Lanes): ReceivedMessage {
   const { kind } = incoming;
-  const arrival = arrivalOf(incoming);
-  if (arrival.isIgnored || arrival.dead || !(kind.later !== undefined || usesLine(kind, lanes))) return arrival;
+  const arrival = receivedMessageOf(incoming);
+  if (arrival.isIgnored || arrival.dead || !(kind.later !== undefined || usesScheduler(kind, lanes))) return arrival;
   const content = contentOf(newMessage(arrival), new Map([[kind.name, kind]]));
   if (!('message' in content)) return arrival;
   try {

@@ -19,7 +19,7 @@ const NAME = /^[\w.-]{1,100}$/;
 const LIMITS = ['concurrency', 'rate'] as const;
 const SHARED = ['total', 'perGroup'] as const;
 /** The destination keeps shared limits as 32-bit integers. */
-const MOST_SHARED = 1_000_000;
+const MAX_SHARED = 1_000_000;
 
 export const optionsOfLane = ({ lane }: Pick<AnyKind, 'lane'>): LaneOptions =>
   typeof lane === 'string' ? { name: lane } : (lane ?? {});
@@ -60,8 +60,8 @@ function faultOfLane(kind: AnyKind): string | undefined {
 
 function faultOfShared(path: string, given: LimitOptions | undefined): string | undefined {
   const fault = faultOfOptions(path, given, LIMITS) ?? faultOfLimits(path, given ?? {});
-  if (fault !== undefined || (given?.concurrency ?? 0) <= MOST_SHARED) return fault;
-  return `${path}.concurrency must be at most ${MOST_SHARED}. Leave it out if you want no limit`;
+  if (fault !== undefined || (given?.concurrency ?? 0) <= MAX_SHARED) return fault;
+  return `${path}.concurrency must be at most ${MAX_SHARED}. Leave it out if you want no limit`;
 }
 
 function faultOfLimits(path: string, { concurrency, rate }: LimitOptions): string | undefined {

@@ -60,23 +60,23 @@ export function roundFractions(body: unknown, { accepts, refusalsOf, acceptsUpgr
 const keyOf = (path: Path): string => path.join('/');
 
 /** These limits keep a message from being validated thousands of times. */
-const MOST_COMBINED = 4;
-const MOST_RESTORED = 16;
+const MAX_COMBINED = 4;
+const MAX_RESTORED = 16;
 
 /** Searches for a selection that fits, and then drops the numbers that it does not need. The items of a long list are selected together. */
 function fewestOf(numbers: readonly LongNumber[], fits: (chosen: LongNumber[]) => boolean): LongNumber[] | undefined {
   const byField = new Map<string, LongNumber[]>();
   for (const number of numbers) {
-    const key = keyOf(number.path.filter((part) => numbers.length <= MOST_COMBINED || typeof part === 'string'));
+    const key = keyOf(number.path.filter((part) => numbers.length <= MAX_COMBINED || typeof part === 'string'));
     const field = byField.get(key) ?? [];
     field.push(number);
     byField.set(key, field);
   }
   const fields = [...byField.values()];
-  for (let omitted = 0; omitted < 2 ** Math.min(fields.length, MOST_COMBINED); omitted++) {
-    let chosen = fields.filter((_, n) => n >= MOST_COMBINED || (omitted & (1 << n)) === 0);
+  for (let omitted = 0; omitted < 2 ** Math.min(fields.length, MAX_COMBINED); omitted++) {
+    let chosen = fields.filter((_, n) => n >= MAX_COMBINED || (omitted & (1 << n)) === 0);
     if (!fits(chosen.flat())) continue;
-    for (const field of chosen.slice(0, MOST_RESTORED)) {
+    for (const field of chosen.slice(0, MAX_RESTORED)) {
       const fewer = chosen.filter((other) => other !== field);
       if (fits(fewer.flat())) chosen = fewer;
     }

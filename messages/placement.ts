@@ -44,20 +44,20 @@ function nameOf(key: unknown): string {
 }
 
 /** Places a message in the line, whether its kind asks for that or not. A deletion and an unreadable message have no group. */
-export const placeInLine = (kind: string, content: Content, lanes: Lanes, at?: Date): Placement => ({
+export const placeInScheduler = (kind: string, content: Content, lanes: Lanes, at?: Date): Placement => ({
   lane: lanes.of(kind),
   group: ('message' in content ? content.group : undefined) ?? NO_GROUP,
   ...(at && { at }),
 });
 
 /** Whether all readable messages of a kind use the line. */
-export function usesLine(kind: AnyKind, lanes: Lanes): boolean {
+export function usesScheduler(kind: AnyKind, lanes: Lanes): boolean {
   const lane = lanes.all.get(lanes.of(kind.name));
   return kind.group !== undefined || (lane !== undefined && hasTotal(lane));
 }
 
 /** Returns undefined if the broker delivers the message. It always does if the message is unreadable, since no handler will run. */
 export const placementOf = (content: Content, lanes: Lanes, at?: Date): Placement | undefined =>
-  'kind' in content && (at !== undefined || usesLine(content.kind, lanes))
-    ? placeInLine(content.kind.name, content, lanes, at)
+  'kind' in content && (at !== undefined || usesScheduler(content.kind, lanes))
+    ? placeInScheduler(content.kind.name, content, lanes, at)
     : undefined;

@@ -1,7 +1,7 @@
 import Type from 'typebox';
 import { describe, expect, expectTypeOf, test } from 'vitest';
 import { tryKind } from '../testing/try-kind.ts';
-import { arrivalOf, decodeJson, type Incoming } from './incoming.ts';
+import { receivedMessageOf, decodeJson, type Incoming } from './incoming.ts';
 import { MAX_BODY_BYTES } from './body.ts';
 import { contentOf } from './content.ts';
 import { defineKind } from './define-kind.ts';
@@ -12,7 +12,7 @@ import { receivedOf } from './received.ts';
 const anything = defineKind({ name: 'event', on: { '*': (data) => data } });
 
 const arrive = (bytes: Buffer, more: Partial<Incoming> = {}) =>
-  arrivalOf({ kind: anything, source: 'hooks', bytes, payload: decodeJson(bytes), metadata: {}, ...more });
+  receivedMessageOf({ kind: anything, source: 'hooks', bytes, payload: decodeJson(bytes), metadata: {}, ...more });
 const read = (arrival: ReturnType<typeof arrive>, kind: AnyKind = anything) =>
   contentOf(newMessage(arrival), kindsOf(kind));
 

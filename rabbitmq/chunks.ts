@@ -1,5 +1,5 @@
 // A row that does not fit into a delivery travels in chunks, so that no broker needs a higher `max_message_size`.
-import { claimedMessageId, fieldsOf, MAX_KEPT_BYTES, MOST_IN_LIST, parsedOf } from '../messages/body.ts';
+import { claimedMessageId, fieldsOf, MAX_KEPT_BYTES, MAX_IN_LIST, parsedOf } from '../messages/body.ts';
 import type { Chunk } from '../messages/message.ts';
 import { HEADERS } from './headers.ts';
 import type { Publication } from './publisher.ts';
@@ -11,7 +11,7 @@ const CHUNK_BYTES = 250_000;
 export function inChunks(whole: Publication): Publication[] {
   const { messageId, type: kind, body } = whole;
   // A chunk takes as much of a consumer's prefetch limit as a list of the same size.
-  const headers = { ...whole.headers, [HEADERS.members]: MOST_IN_LIST };
+  const headers = { ...whole.headers, [HEADERS.members]: MAX_IN_LIST };
   return Array.from({ length: Math.ceil(body.length / CHUNK_BYTES) }, (_, n) => {
     const start = n * CHUNK_BYTES;
     const line = Buffer.from(`${JSON.stringify({ message_id: messageId, kind, start, size: body.length })}\n`);

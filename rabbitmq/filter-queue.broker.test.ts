@@ -4,7 +4,7 @@ import { eventually } from '../test/harness/eventually.ts';
 import { createVhost, drain, eachBroker, withChannel } from '../test/harness/vhosts.ts';
 import { openConnection } from './connection.ts';
 import { readQueue } from './management.ts';
-import { sieveQueue } from './filter-queue.ts';
+import { filterQueue } from './filter-queue.ts';
 
 const never = new AbortController().signal;
 /** The last batch has to be large, because a broker may forget a burst of acknowledgments when its channel closes. */
@@ -40,7 +40,7 @@ for (const { title, broker } of eachBroker()) {
 
     test('the other messages keep their order and their properties, however often a queue is sieved', async () => {
       const { url, connection } = await fill();
-      for (let round = 0; round < 3; round += 1) await sieveQueue(connection, 'letters', withoutTens, never);
+      for (let round = 0; round < 3; round += 1) await filterQueue(connection, 'letters', withoutTens, never);
       const left = await drain(url, 'letters');
       expect(left.map(numberOf)).toEqual(others);
       expect(left[0]).toMatchObject({
@@ -56,11 +56,11 @@ for (const { title, broker } of eachBroker()) {
         if (numberOf(message) === 225) void doomed.close();
         return withoutTens(message);
       };
-      await expect(sieveQueue(doomed, 'letters', crashing, never)).rejects.toThrow();
+      await expect(filterQueue(doomed, 'letters', crashing, never)).rejects.toThrow();
       await eventually(async () =>
         expect((await readQueue(connection, 'letters')).ready).toBeGreaterThanOrEqual(others.length),
       );
-      await sieveQueue(connection, 'letters', withoutTens, never);
+      await filterQueue(connection, 'letters', withoutTens, never);
       expect(new Set((await drain(url, 'letters')).map(numberOf))).toEqual(new Set(others));
     });
   });

@@ -12,7 +12,7 @@ const CONFIRM_TIMEOUT = 30_000;
 const CHECK_INTERVAL = 250;
 
 /** Returns the body with which a message stays in its queue, or undefined to remove it. */
-export type Sieve = (message: ConsumeMessage) => Buffer | undefined;
+export type QueueFilter = (message: ConsumeMessage) => Buffer | undefined;
 
 /**
  * Takes each message that is ready in a queue, and appends those that stay to its end, so they keep their order. A message is acknowledged only
@@ -20,10 +20,10 @@ export type Sieve = (message: ConsumeMessage) => Buffer | undefined;
  * the broker's memory meanwhile. Other consumers get each message once, before or after it was moved, but those that they have not
  * acknowledged are out of reach. Ends early if `stop` is aborted, and rejects with a `BrokerUnavailableError`.
  */
-export async function sieveQueue(
+export async function filterQueue(
   connection: BrokerConnection,
   name: Name,
-  sieve: Sieve,
+  queueFilter: QueueFilter,
   stop: AbortSignal,
 ): Promise<void> {
   const queue = realName(connection, name);
@@ -36,7 +36,7 @@ export async function sieveQueue(
       if (connection.isBlocked()) throw new BrokerUnavailableError('the broker has a memory or disk alarm');
       const wanted = Math.min(BATCH, left);
       const batch = await take(channel, queue, wanted);
-      await putBack(channel, queue, batch, sieve);
+      await putBack(channel, queue, batch, queueFilter);
       left = batch.length < wanted ? 0 : left - wanted;
     }
     // The answer shows that the broker has the acknowledgments.
@@ -68,10 +68,15 @@ async function take(channel: Channel, queue: string, wanted: number): Promise<Co
   return batch;
 }
 
-async function putBack(channel: ConfirmChannel, queue: string, batch: ConsumeMessage[], sieve: Sieve): Promise<void> {
+async function putBack(
+  channel: ConfirmChannel,
+  queue: string,
+  batch: ConsumeMessage[],
+  queueFilter: QueueFilter,
+): Promise<void> {
   const safe: ConsumeMessage[] = [];
   const moves = batch.map(async (message) => {
-    const body = sieve(message);
+    const body = queueFilter(message);
     const isSafe =
       body === undefined ||
       (await new Promise<boolean>((resolve) =>

@@ -116,14 +116,12 @@ export async function createPublisher(connection: BrokerConnection) {
       if (publications.length === 0) return Promise.resolve();
       return new Promise((resolve, reject) => {
         let missing = publications.length;
-        const patience = cutOff?.aborted === true ? Math.min(timeout, LAST_WORDS) : timeout;
+        const limit = cutOff?.aborted === true ? Math.min(timeout, LAST_WORDS) : timeout;
         let failure: BrokerUnavailableError | undefined;
         const timer = setTimeout(() => {
           const why = connection.isBlocked() ? ' because of a memory or disk alarm' : '';
-          finish(
-            new BrokerUnavailableError(`the broker did not confirm ${missing} messages within ${patience} ms${why}`),
-          );
-        }, patience);
+          finish(new BrokerUnavailableError(`the broker did not confirm ${missing} messages within ${limit} ms${why}`));
+        }, limit);
         const finish = (error?: Error) => {
           clearTimeout(timer);
           cutOff?.removeEventListener('abort', onCutOff);

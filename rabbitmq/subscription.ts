@@ -187,14 +187,14 @@ export async function createSubscription(
 
   return {
     /**
-     * Returns at least one delivery, and up to about `limit` messages. Resolves as soon as there are that many, or `patience`
+     * Returns at least one delivery, and up to about `limit` messages. Resolves as soon as there are that many, or `timeout`
      * ms after the first one. Returns fewer if their bodies are large, and an empty list once the subscription is closed.
      * Rejects with a `BrokerUnavailableError` if its channel closed.
      *
      * `inProgress` returns how many of the messages that were taken count toward `most`. One slow message keeps its whole delivery unacknowledged, so a
      * few of them can use up the prefetch limit. In that case, more deliveries are fetched.
      */
-    async next(limit: number, patience: number, inProgress = () => most): Promise<ConsumeMessage[]> {
+    async next(limit: number, timeout: number, inProgress = () => most): Promise<ConsumeMessage[]> {
       const isEmpty = () => waiting.length === 0;
       while (isEmpty() && !isClosed && !isDrained && !ended) {
         await until(() => !isEmpty(), unacknowledged.length > 0 ? STALL : undefined);
@@ -204,7 +204,7 @@ export async function createSubscription(
         const last = waiting.at(-1);
         return ready.messages >= limit || ready.bytes > BATCH_BYTES || (last !== undefined && isLast?.(last) === true);
       };
-      if (!isFull()) await until(isFull, patience);
+      if (!isFull()) await until(isFull, timeout);
       if (isClosed) return [];
       if (ended) throw ended;
       let [count, messages, size] = [0, 0, 0];
@@ -302,8 +302,8 @@ export async function subscribeInOrder(connection: BrokerConnection, name: Name,
 export type OrderedSubscription = Awaited<ReturnType<typeof subscribeInOrder>>;
 
 /** Limits of a listener's queue. Beyond them, the broker drops the oldest messages. A message has up to 256 KiB. */
-const MOST_MESSAGES = 200;
-const MOST_BYTES = 16 * 1024 * 1024;
+const MAX_MESSAGES = 200;
+const MAX_BYTES = 16 * 1024 * 1024;
 const PREFETCH = 10;
 
 /**
@@ -311,7 +311,7 @@ const PREFETCH = 10;
  * records and does not delay other subscribers. The exchange must exist. Rejects with the broker's error.
  */
 export async function subscribeToAttempts(connection: BrokerConnection): Promise<Subscription> {
-  const limits = { 'x-max-length': MOST_MESSAGES, 'x-max-length-bytes': MOST_BYTES, 'x-overflow': 'drop-head' };
+  const limits = { 'x-max-length': MAX_MESSAGES, 'x-max-length-bytes': MAX_BYTES, 'x-overflow': 'drop-head' };
   const queue = await onChannel(connection, async (channel) => {
     const shape = { exclusive: true, durable: false, arguments: { 'x-queue-type': 'classic', ...limits } };
     // A name that the broker generates would lack the prefix, to which the permissions of the user may be limited.

@@ -11,7 +11,7 @@ import { DELAYED_EXCHANGE, laneKey, ORDERS_EXCHANGE, RETRIES_EXCHANGE, waitHeade
 /** The AMQP `type` property of a ticket. */
 export const TICKET_TYPE = 'ticket';
 /** Most messages that one ticket can name. */
-export const MOST_NAMED = 200;
+export const MAX_NAMED = 200;
 
 /** A message that is due, and the position of its last finished attempt, which the ticket continues. */
 const Named = Type.Object({
@@ -21,13 +21,13 @@ const Named = Type.Object({
 });
 export type Named = Static<typeof Named>;
 
-const validator = Compile(Type.Array(Named, { minItems: 1, maxItems: MOST_NAMED }));
+const validator = Compile(Type.Array(Named, { minItems: 1, maxItems: MAX_NAMED }));
 
 /** Checks the parsed body of a ticket. Throws a `BodyError`. */
 export function readTicket(body: unknown): Named[] {
   if (validator.Check(body)) return body;
   throw new BodyError(
-    `the ticket is invalid: it must be a list of 1 to ${MOST_NAMED} objects with id, cycle and attempt`,
+    `the ticket is invalid: it must be a list of 1 to ${MAX_NAMED} objects with id, cycle and attempt`,
   );
 }
 
@@ -175,7 +175,7 @@ const routeNow = (lane: string, redelivered = false): Route => ({
 });
 
 const ticketsNaming = (named: readonly Named[], route: Route): Publication[] =>
-  inParts(named, MOST_NAMED).map((some) => {
+  inParts(named, MAX_NAMED).map((some) => {
     const headers = { ...route.headers, [HEADERS.members]: some.length };
     return { ...route, headers, type: TICKET_TYPE, body: Buffer.from(JSON.stringify(some)) };
   });

@@ -186,14 +186,14 @@ export function deskTopology(broker: Broker, lanes: readonly string[] = [PRIMARY
  * Most bytes of attempts that wait for Kafka. This is about a million attempts, or 20 minutes at 1,000 per second. Without a
  * limit, a long outage of Kafka would fill the disk, and RabbitMQ would block all publishers.
  */
-const MOST_BYTES_FOR_KAFKA = 1024 ** 3;
+const MAX_BYTES_FOR_KAFKA = 1024 ** 3;
 
 /** For the Kafka relay. After its first start, the queue keeps attempts while the relay or Kafka is unavailable. */
 export const kafkaRelayTopology = (broker: Broker): Topology => ({
   exchanges: [attemptsExchange(broker)],
   queues: [
     quorumQueue(broker, KAFKA_QUEUE, {
-      'x-max-length-bytes': MOST_BYTES_FOR_KAFKA,
+      'x-max-length-bytes': MAX_BYTES_FOR_KAFKA,
       // Publishers are notified of messages that do not fit, and count them.
       'x-overflow': 'reject-publish',
       // Only one relay is active at a time, which preserves the order of attempts. Another one takes over when it stops.

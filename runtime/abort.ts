@@ -38,11 +38,11 @@ export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): P
   }
 }
 
-/** Resolves or rejects like `work`, or resolves with undefined after `patience` milliseconds. */
-export async function inTime<T>(work: Promise<T>, patience: number): Promise<T | undefined> {
+/** Resolves or rejects like `work`, or resolves with undefined after `timeout` milliseconds. */
+export async function inTime<T>(work: Promise<T>, timeout: number): Promise<T | undefined> {
   let timer: NodeJS.Timeout | undefined;
   const tooLate = new Promise<undefined>((resolve) => {
-    timer = setTimeout(() => resolve(undefined), patience);
+    timer = setTimeout(() => resolve(undefined), timeout);
   });
   try {
     return await Promise.race([work, tooLate]);

@@ -40,14 +40,14 @@ export const isSynchronous = (given: unknown): boolean =>
   typeof given === 'function' && given.constructor.name !== 'AsyncFunction';
 
 /** Limits the memory and the log if the names come from outside. */
-const MOST_WARNINGS = 20;
+const MAX_WARNINGS = 20;
 
 /** Returns a function that warns once about each unknown option. It is for calls that cannot refuse them, because earlier releases did not. */
 export function warnOfIgnored(options: readonly string[], warn: (warning: string) => void): (given: object) => void {
   const warned = new Set<string>();
   return (given) => {
     for (const [name, value] of Object.entries(given)) {
-      if (value === undefined || options.includes(name) || warned.has(name) || warned.size >= MOST_WARNINGS) continue;
+      if (value === undefined || options.includes(name) || warned.has(name) || warned.size >= MAX_WARNINGS) continue;
       warned.add(name);
       for (const warning of ignoredOptions({ [name.slice(0, 100)]: true }, options)) warn(warning);
     }

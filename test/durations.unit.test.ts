@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { readDuration } from '../cli/web-command.ts';
-import { createGate } from '../consumer/limiter.ts';
+import { createLimiter } from '../consumer/limiter.ts';
 import { limitsOf as storedLimitsOf } from '../db/destination/scheduler/rules.ts';
 import { RetryLater } from '../messages/failure.ts';
 import { formatRate, limitsOf } from '../messages/lane-options.ts';
@@ -73,7 +73,7 @@ test.each([
   vi.useFakeTimers();
   const times: number[] = [];
   const began = Date.now();
-  const gate = createGate({ lane, start: () => times.push(Date.now() - began), onHold: () => undefined });
+  const gate = createLimiter({ lane, start: () => times.push(Date.now() - began), onHold: () => undefined });
   gate.add(Array.from({ length: starts + 1 }, (_, n) => n));
   vi.runAllTimers();
   expect(times.slice(-2)).toEqual([0, milliseconds]);

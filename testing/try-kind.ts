@@ -4,7 +4,7 @@ import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import { createHandlers } from '../consumer/handlers.ts';
 import { createDecide } from '../consumer/outcome.ts';
 import { needsStore } from '../consumer/stores.ts';
-import { arrivalOf } from '../messages/incoming.ts';
+import { receivedMessageOf } from '../messages/incoming.ts';
 import { BodyError, fieldsOf, parseBody } from '../messages/body.ts';
 import { writeBody } from '../messages/content.ts';
 import { ANY_DATA } from '../messages/data.ts';
@@ -210,7 +210,7 @@ function messageOf(kind: AnyKind, data: unknown, options: TryOptions): Message {
 function bodyOf(kind: AnyKind, id: string, data: unknown, metadata: Metadata): Buffer | undefined {
   if (Object.keys(metadata).length === 0)
     return writeBody({ read: (parsed) => parsed }, envelopeOf({ id, source: SOURCE, data }));
-  return arrivalOf({ kind, id, source: SOURCE, payload: { data }, bytes: Buffer.alloc(0), metadata }).body();
+  return receivedMessageOf({ kind, id, source: SOURCE, payload: { data }, bytes: Buffer.alloc(0), metadata }).body();
 }
 
 function endingOf(outcome: Outcome): Ending<never> {

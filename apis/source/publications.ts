@@ -1,4 +1,4 @@
-import { MAX_BODY_BYTES, MOST_IN_LIST, traceparentOf } from '../../messages/body.ts';
+import { MAX_BODY_BYTES, MAX_IN_LIST, traceparentOf } from '../../messages/body.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { type Outgoing, writeEnvelope } from '../../messages/outgoing.ts';
 import { inChunks } from '../../rabbitmq/chunks.ts';
@@ -81,5 +81,5 @@ export function toPublications(
     const middle = some.length >> 1;
     return [...listsOf(some.slice(0, middle)), ...listsOf(some.slice(middle))];
   };
-  return inParts(messages, MOST_IN_LIST).flatMap(listsOf);
+  return inParts(messages, MAX_IN_LIST).flatMap(listsOf);
 }

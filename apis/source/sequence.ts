@@ -1,5 +1,5 @@
 // Publishes the messages of the outbox so that those for intake queues keep their order.
-import { MAX_BODY_BYTES, MOST_IN_LIST } from '../../messages/body.ts';
+import { MAX_BODY_BYTES, MAX_IN_LIST } from '../../messages/body.ts';
 import { type Lanes, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { type Outgoing, writeEnvelope } from '../../messages/outgoing.ts';
 import { commandPublication } from '../../rabbitmq/commands.ts';
@@ -84,7 +84,7 @@ function fits(list: List, next: List): boolean {
   const isSameQueue = list.lane === undefined ? list.routingKey === next.routingKey : list.lane === next.lane;
   const all = [...list.messages, ...next.messages];
   if (all.some(({ command }) => command)) return false;
-  if (!isSameQueue || all.length > MOST_IN_LIST || list.bytes + next.bytes >= MAX_BODY_BYTES) return false;
+  if (!isSameQueue || all.length > MAX_IN_LIST || list.bytes + next.bytes >= MAX_BODY_BYTES) return false;
   return !isMixed(all) || Buffer.byteLength(typesOf(all)) <= LONGEST_TYPES;
 }
 

@@ -32,7 +32,7 @@ const ROUND = 15_000;
 const REST = 3;
 const LONGEST_REST = 2_000;
 /** Milliseconds for which a comparison waits for a lane. */
-const PATIENCE = 120_000;
+const TIMEOUT = 120_000;
 
 /** Milliseconds from the end of one comparison to the next. Repeated ones keep the databases busy for a tenth of the time at most. */
 export function pauseAfter(
@@ -52,7 +52,7 @@ export async function verifyInBackground(options: BackgroundOptions): Promise<vo
   let workedSince = performance.now();
   const verifier = createVerifier({
     ...options,
-    patience: PATIENCE,
+    timeout: TIMEOUT,
     onStep: async () => {
       await pause(Math.min(LONGEST_REST, REST * (performance.now() - workedSince)), stop);
       workedSince = performance.now();

@@ -42,7 +42,7 @@ export interface VerifyReport {
 }
 
 /** Milliseconds without progress after which the command stops waiting for a source or a lane. */
-const PATIENCE = 20_000;
+const TIMEOUT = 20_000;
 /** A repair can uncover other differences, for example through triggers in the destination. */
 const REPAIRS = 3;
 
@@ -51,7 +51,7 @@ export function runVerify(
   env: NodeJS.ProcessEnv,
   config: Project,
   options: VerifyOptions = {},
-  patience = PATIENCE,
+  timeout = TIMEOUT,
 ): Promise<VerifyReport> {
   return withSources(env, config, async (opened) => {
     const destination = await openDestination(env, config, opened);
@@ -72,7 +72,7 @@ export function runVerify(
     let isRepairing = false;
     const verifier = createVerifier({
       ...destination,
-      patience,
+      timeout,
       onStep: (target, { rows }) =>
         options.onProgress?.({ ...nameOf(target), rows, of: Math.max(rows, target.table.rows), isRepairing }),
     });

@@ -66,7 +66,7 @@ export async function openDestination(
   env: NodeJS.ProcessEnv,
   { kinds }: Project,
   { closers, logger, stop }: Opened,
-): Promise<Omit<FlowOptions, 'patience'>> {
+): Promise<Omit<FlowOptions, 'timeout'>> {
   const settings = readConfiguration({ ...databaseSettings, ...destinationSettings, ...rabbitmqSettings }, env);
   await prepareDestination(settings.DESTINATION_DATABASE_URL, new Map(), logger, settings.MIGRATE === 'on');
   const pool = createVerifyPool(settings.DESTINATION_DATABASE_URL, { name: 'verify', logger });

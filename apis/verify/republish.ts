@@ -41,19 +41,19 @@ export interface RepublishReport {
 }
 
 /** Milliseconds without progress after which the command stops waiting. The source counts a table after its snapshot, which can take long. */
-const PATIENCE = 60_000;
+const TIMEOUT = 60_000;
 
 /** Requests that a source publishes a table again. The request is stored in the source database, so the source need not be running. */
 export function runRepublish(
   env: NodeJS.ProcessEnv,
   project: Project,
   options: RepublishOptions,
-  patience = PATIENCE,
+  timeout = TIMEOUT,
 ): Promise<RepublishReport> {
   const { kind, from = [], to = [], rerun = false, wait = false } = options;
   return withSources(env, project, async (opened) => {
     // Nothing is requested if the command cannot wait for it.
-    const flow = wait && createFlow({ ...(await openDestination(env, project, opened)), patience });
+    const flow = wait && createFlow({ ...(await openDestination(env, project, opened)), timeout });
     const targets = await chooseTargets(opened.sources, project, options);
     const [target] = targets;
     const { table } = target.table;

@@ -13,14 +13,14 @@ const common = { data: Type.Object({ id: Type.String() }), handle: () => undefin
 const kinds = kindsOf(
   defineKind({ ...common, name: 'mail', http: { path: '/mail' } }),
   defineKind({ ...common, name: 'ping', http: { path: '/ping' }, keep: { stored: '1d' } }),
-  defineKind({ ...common, name: 'door', http: { path: '/door' }, group: ({ id }) => id, ordered: true }),
+  defineKind({ ...common, name: 'authenticator', http: { path: '/door' }, group: ({ id }) => id, ordered: true }),
 );
 
 async function openIntake() {
-  const [bells, warnings]: [string[], string[]] = [[], []];
+  const [wakeUps, warnings]: [string[], string[]] = [[], []];
   const services = {
     ...{ kinds, lanes: lanesOf(kinds), pool, guard: openGuard, repeats: { bodyTtl: 3_600_000, keyTtl: 3_600_000 } },
-    tickets: { send: (messageId: string) => void bells.push(messageId) },
+    tickets: { send: (messageId: string) => void wakeUps.push(messageId) },
     logger: { warn: (text: string) => void warnings.push(text) },
     metrics: { accepted: { inc: () => undefined } },
   };
@@ -34,23 +34,23 @@ async function openIntake() {
     });
     return { status: answer.statusCode, ...answer.json<{ message_id: string; message: string; due_at?: string }>() };
   };
-  return { post, bells, warnings };
+  return { post, wakeUps, warnings };
 }
 
 test('equal requests for an ordered kind are separate events, which join their group in order', async () => {
-  const { post, bells } = await openIntake();
+  const { post, wakeUps } = await openIntake();
   const sent = [await post('/door', 'a'), await post('/door', 'b', 'k'), await post('/door', 'a')];
   await post('/door', 'b', 'k');
   const { rows } = await pool.query(
-    `select message_id, group_key from ingestion.arrivals a join ingestion.messages using (message_id) where a.lane = 'door' order by n`,
+    `select message_id, group_key from ingestion.arrivals a join ingestion.messages using (message_id) where a.lane = 'authenticator' order by n`,
   );
   expect(rows).toEqual(['a', 'b', 'a'].map((key, n) => ({ message_id: sent[n]?.message_id, group_key: key })));
-  expect(bells).toEqual(sent.map(({ message_id }) => message_id));
+  expect(wakeUps).toEqual(sent.map(({ message_id }) => message_id));
   expect(await post('/door', '')).toMatchObject({ status: 400, message: expect.stringContaining('group') as string });
 });
 
 test('a request can name a time, which a repetition has to name too', async () => {
-  const { post, bells } = await openIntake();
+  const { post, wakeUps } = await openIntake();
   const day = new Date(Date.now() + 5 * 86_400_000).toISOString().slice(0, 10);
   const first = await post(`/mail?at=${day}T09:00:00+02:00`, 'a', 'k');
   expect(first).toMatchObject({ status: 202, due_at: `${day}T07:00:00.000Z` });
@@ -70,7 +70,7 @@ test('a request can name a time, which a repetition has to name too', async () =
     await post('/mail?delay=2h', 'b'),
   ];
   expect(new Set(withoutKey.map(({ message_id }) => message_id)).size).toBe(2);
-  expect(bells).toEqual([]);
+  expect(wakeUps).toEqual([]);
   expect(await post('/mail?delay=soon', 'c')).toMatchObject({
     status: 400,
     message: expect.stringContaining('delay must be') as string,

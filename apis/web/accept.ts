@@ -7,7 +7,7 @@ import { readContent, titleOf } from '../../messages/content.ts';
 import { type AnyKind, DEFAULT_ANSWER, type HttpRoute, namesOf, type Query } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { timeOf, type When } from '../../messages/later.ts';
-import { isScheduled, placementOf, usesLine } from '../../messages/placement.ts';
+import { isScheduled, placementOf, usesScheduler } from '../../messages/placement.ts';
 import { roundFractions } from '../../messages/numbers.ts';
 import { envelopeOf, HTTP_SOURCE, idOfRequest } from '../../messages/outgoing.ts';
 import { ordinaryRouteOf } from '../../messages/plugin.ts';
@@ -79,7 +79,7 @@ function createAccept(services: Services): Accept {
     requested(requestId);
     const data = (await complete?.()) ?? given;
     const content = () => readContent(kind.name, parseBody(bodyWith(data)(requestId)), kinds);
-    const placement = at !== undefined || usesLine(kind, lanes) ? placementOf(content(), lanes, at) : undefined;
+    const placement = at !== undefined || usesScheduler(kind, lanes) ? placementOf(content(), lanes, at) : undefined;
     const hasFailed = kind.http?.hasFailed;
     const span = traceRequest(request, reply, kind, services);
     const accepted = await onDestination(() =>

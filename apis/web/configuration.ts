@@ -14,7 +14,7 @@ import {
   webSettings,
 } from '../../runtime/settings.ts';
 import { splitLogin } from '../../runtime/url-login.ts';
-import { createSsoDoor, faultOfSso } from './access/sso.ts';
+import { createSsoAuthenticator, faultOfSso } from './access/sso.ts';
 
 /** Reads the settings of a web process; durations become milliseconds. Throws a `ConfigurationError` with all faults. */
 export function readWebConfiguration(env: NodeJS.ProcessEnv) {
@@ -72,7 +72,7 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
       reading: settings.DESK_READING,
       sessionTtl: parseDuration(settings.DESK_SESSION_TTL),
       loginsPerMinute: settings.DESK_LOGINS_PER_MINUTE,
-      outside: createSsoDoor(settings),
+      outside: createSsoAuthenticator(settings),
     },
     secretsFolder: resolve(deskFolder(env)),
     signingSecret: settings.DESK_SIGNING_SECRET || undefined,

@@ -12,7 +12,7 @@ import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { withoutBase } from '../http/base-path.ts';
 import { ApiError, errorAnswer } from '../http/errors.ts';
 import { routeUpgrades } from '../http/upgrades.ts';
-import { actorVia, BadCredentials, type Door, ROLES } from './access/actor.ts';
+import { actorVia, BadCredentials, type Authenticator, ROLES } from './access/actor.ts';
 import { webService } from './process.ts';
 
 export interface MountOptions {
@@ -36,7 +36,7 @@ export function mountWeb(host: FastifyInstance, { env, config, authorize }: Moun
   const requests = new WeakMap<IncomingMessage, FastifyRequest>();
   let desk: Pick<FastifyInstance, 'server' | 'routing'> | undefined;
   const service = webService(env, config.kinds, config, {
-    door: doorOf(authorize, requests),
+    authenticator: authenticatorOf(authorize, requests),
     serve: (app) => void (desk = app),
   });
   const abort = new AbortController();
@@ -119,7 +119,10 @@ const BODY_READ = new ApiError(
 const refuse = (reply: FastifyReply, error: ApiError) => reply.code(error.statusCode).send(errorAnswer(error));
 
 /** It never returns undefined, so that a password cannot take the place of the host's login. */
-function doorOf(authorize: MountOptions['authorize'], requests: WeakMap<IncomingMessage, FastifyRequest>): Door {
+function authenticatorOf(
+  authorize: MountOptions['authorize'],
+  requests: WeakMap<IncomingMessage, FastifyRequest>,
+): Authenticator {
   return async ({ raw }) => {
     const request = requests.get(raw);
     let user: unknown;

@@ -33,14 +33,14 @@ import { createIntakeServer } from '../http/intake.ts';
 import { verifyInBackground } from '../verify/background.ts';
 import { createTickets } from './accept.ts';
 import { createApp } from './app.ts';
-import { checkSurplus } from './balance/extra-rows.ts';
+import { checkExtraRows } from './balance/extra-rows.ts';
 import { readWebConfiguration } from './configuration.ts';
 import { cleanAfterErasures } from './erasure/cleaner.ts';
 import { keepFeedClean } from './erasure/feed.ts';
 import { listenToAttempts } from './feed/attempts.ts';
 import { createFeed } from './feed/feed.ts';
 import { createFeedClients, startPulse } from './feed/socket.ts';
-import type { Door } from './access/actor.ts';
+import type { Authenticator } from './access/actor.ts';
 import { ensureFirstOperator, readSigningSecret } from './access/first-operator.ts';
 import { createPasswords } from './access/passwords.ts';
 import { createWebMetrics } from './metrics.ts';
@@ -48,7 +48,7 @@ import { checkChannels, NO_DESK_URL, startNotifier } from './notifications/notif
 import { createQueueDepths } from './queue-depths.ts';
 import { createDeskBroker, startWorker } from './dead-letters/worker.ts';
 import { refreshTotals } from './totals/totals.ts';
-import { createLineCounter } from './scheduler/counts.ts';
+import { createSchedulerCounter } from './scheduler/counts.ts';
 
 /** Milliseconds for a statement that a request waits for. */
 const STATEMENT_TIMEOUT = 5_000;
@@ -77,7 +77,7 @@ type Addresses = Address & { intake?: Address };
 /** How the web process runs inside a host application, instead of listening on a port. */
 interface Mount {
   /** Recognizes the users of the host, who take the place of ours. */
-  door: Door;
+  authenticator: Authenticator;
   /** Gets the server once it can answer requests. */
   serve: (app: HttpServer) => void;
 }
@@ -91,7 +91,10 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
   checkChannels(channels);
   checkForBroker(kinds, configuration.rabbitmq);
   const lanes = lanesOf(kinds);
-  const login = { ...configuration.login, ...(mount && ({ reading: 'private', outside: mount.door } as const)) };
+  const login = {
+    ...configuration.login,
+    ...(mount && ({ reading: 'private', outside: mount.authenticator } as const)),
+  };
   const { stopTimeout, destinationUrl, attemptLogUrl, attemptLogTtl, maxAttempts, rabbitmq, secretsFolder } =
     configuration;
 
@@ -129,7 +132,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const feed = createFeed({ copyId: randomUUID(), maxAttempts, now: Date.now() });
     const clients = createFeedClients({ metrics, logger });
     const queues = createQueueDepths(rabbitmq, pool);
-    const readLines = createLineCounter(pool, deskPool);
+    const readLines = createSchedulerCounter(pool, deskPool);
     const broker = createDeskBroker(rabbitmq, lanes, logger);
     const tickets = createTickets(broker, lanes, logger);
     closers.push('the broker', async () => {
@@ -205,7 +208,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       });
       closers.push('notifications', () => notifier.stop(stopTimeout / 8));
     }
-    const comparing = checkSurplus({
+    const comparing = checkExtraRows({
       ...shared,
       pool: verifyPool,
       readQueue: (queue) => queues.readQueue(queue),

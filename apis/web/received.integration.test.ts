@@ -2,7 +2,7 @@ import Type from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
 import { createWebPool } from '../../db/destination/pool.ts';
 import { receive } from '../../db/destination/messages/receive.ts';
-import { arrivalOf, decodeJson, type Incoming } from '../../messages/incoming.ts';
+import { receivedMessageOf, decodeJson, type Incoming } from '../../messages/incoming.ts';
 import { defineKind } from '../../messages/define-kind.ts';
 import { kindsOf } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
@@ -28,7 +28,14 @@ async function setUp() {
   const pool = createWebPool(database.url, { name: 'test: received', logger: silent });
   onTestFinished(() => pool.end().then(() => database.drop()));
   const deliver = async (bytes: Buffer, more: Partial<Incoming> = {}) => {
-    const arrival = arrivalOf({ kind, source, bytes, payload: decodeJson(bytes), metadata: { type: 'paid' }, ...more });
+    const arrival = receivedMessageOf({
+      kind,
+      source,
+      bytes,
+      payload: decodeJson(bytes),
+      metadata: { type: 'paid' },
+      ...more,
+    });
     await receive(pool, [arrival]);
     return arrival.messageId;
   };

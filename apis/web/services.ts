@@ -11,7 +11,7 @@ import type { SourceApi } from './configuration.ts';
 import type { Guard } from './access/guard.ts';
 import type { WebMetrics } from './metrics.ts';
 import type { QueueDepths } from './queue-depths.ts';
-import type { LineCounts } from './scheduler/counts.ts';
+import type { SchedulerCounts } from './scheduler/counts.ts';
 
 /** The services that the routes and the worker of the web process use. */
 export interface Services {
@@ -32,7 +32,7 @@ export interface Services {
   tracing?: Tracing | undefined;
   queues: Omit<QueueDepths, 'onConnection'>;
   /** Counts the messages in the lines. The result is shared, and may be some seconds old if they have many. */
-  readLines: () => Promise<LineCounts>;
+  readLines: () => Promise<SchedulerCounts>;
   /** Makes attempt records durable. */
   record: RecordContext['record'];
   /** Publishes tickets for new messages of a kind in the background. */

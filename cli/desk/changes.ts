@@ -23,11 +23,11 @@ export interface ChangeOptions extends FilterOptions, WaitOptions {
   again?: boolean;
 }
 
-export type Act = 'redrive' | 'discard' | 'restore';
+export type Action = 'redrive' | 'discard' | 'restore';
 
 export async function changeLetters(
   terminal: Terminal,
-  act: Act,
+  act: Action,
   given: readonly string[],
   options: ChangeOptions,
 ): Promise<number> {
@@ -61,7 +61,7 @@ export async function changeLetters(
   return missing > 0 && code === EXIT.ok ? EXIT.wrong : code;
 }
 
-function printDryRun({ print, width }: Terminal, act: Act, answer: Static<typeof DryRunAnswer>): number {
+function printDryRun({ print, width }: Terminal, act: Action, answer: Static<typeof DryRunAnswer>): number {
   const { count, kinds, sources, causes, refusals = [], unchecked = 0 } = answer;
   const refused = refusals.reduce((sum, refusal) => sum + refusal.count, 0);
   const letters = { title: 'letters', of: (row: { count: number }) => row.count };

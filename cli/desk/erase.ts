@@ -29,7 +29,7 @@ interface Report extends Erasure {
   log_entries: number;
 }
 
-const MOST_LISTED = 50;
+const MAX_LISTED = 50;
 
 /** Resolves with the exit code. `logs` is the folder of the log files that `start` writes. */
 export async function runErase(
@@ -97,7 +97,7 @@ async function waitForStores({ web, watch, progress }: Terminal, id: number): Pr
 }
 
 const listOf = (ids: readonly string[]): string =>
-  ids.slice(0, MOST_LISTED).join(', ') + (ids.length > MOST_LISTED ? ' and more (see --json)' : '');
+  ids.slice(0, MAX_LISTED).join(', ') + (ids.length > MAX_LISTED ? ' and more (see --json)' : '');
 
 const COLUMNS: Column<Erasure['messages'][number]>[] = [
   { title: 'MESSAGE', of: (one) => one.message_id },
@@ -129,8 +129,8 @@ function linesOf(report: Report, width: number): string[] {
     ...(report.log_entries > 0
       ? [`Blanked ${report.log_entries.toLocaleString('en-US')} of the entries in the log files.`]
       : []),
-    ...(messages.length > 0 ? ['', ...table(COLUMNS, messages.slice(0, MOST_LISTED), width)] : []),
-    ...(messages.length > MOST_LISTED ? ['--json lists all of them.'] : []),
+    ...(messages.length > 0 ? ['', ...table(COLUMNS, messages.slice(0, MAX_LISTED), width)] : []),
+    ...(messages.length > MAX_LISTED ? ['--json lists all of them.'] : []),
     ...paragraph(
       messages.some((one) => one.row_exists),
       'The source still has the row, as far as the destination knows. So its key is kept, and its next change is processed as usual. To remove ' +

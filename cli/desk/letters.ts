@@ -7,7 +7,7 @@ import type * as schemas from '../../apis/web/dead-letters/letter.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
 import { list, mistake, type Page, printList } from './lists.ts';
-import { attemptLines, relativeLines, stackLines, standingOf } from './messages.ts';
+import { attemptLines, relativeLines, stackLines, queuePositionOf } from './messages.ts';
 import {
   CAUSE_COLUMNS,
   type Filter,
@@ -93,7 +93,7 @@ export async function showLetter(terminal: Terminal, given: string | undefined, 
         ['source', letter.source],
         ['title', letter.title],
         ['state', letter.state],
-        ['line', standingOf(letter.line)],
+        ['line', queuePositionOf(letter.line)],
         ['died', died && `${moment(died)} (${ago(died)})`],
         ['reason', letter.reason],
         ['cause', cause && shortId(cause)],

@@ -5,7 +5,7 @@ import type { MessageDetails, TimelineAttempt } from '../../apis/web/messages/de
 import type { Relative, Relatives } from '../../apis/web/messages/relatives.ts';
 import type { FoundMessage, FoundPage } from '../../apis/web/messages/search.ts';
 import type { ScheduledPage, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
-import type { Standing } from '../../apis/web/scheduler/standing.ts';
+import type { QueuePosition } from '../../apis/web/scheduler/standing.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
 import { list, printList, readId, readList } from './lists.ts';
@@ -55,7 +55,7 @@ export async function showMessage({ web, print, command, width }: Terminal, id: 
         ['source', message.source],
         ['title', message.title],
         ['state', state],
-        ['line', standingOf(message.line)],
+        ['line', queuePositionOf(message.line)],
         ['changed', settled && `${moment(settled)} (${ago(settled)})`],
         ['due', due && moment(due)],
         ['reason', message.reason],
@@ -92,7 +92,7 @@ export const listScheduled = (terminal: Terminal, { kind, limit }: FindOptions):
   });
 
 /** Says where a message stands in the line of its lane. */
-export function standingOf(standing: Standing | undefined): string | undefined {
+export function queuePositionOf(standing: QueuePosition | undefined): string | undefined {
   if (!standing) return undefined;
   const { lane, group, status, behind, waiting, service } = standing;
   return [

@@ -21,7 +21,7 @@ export type Filter = Record<string, string | undefined>;
 export type Cause = Static<typeof LetterGroup>;
 
 /** The number of causes among which `--cause` searches, and that an error lists. */
-const MOST_CAUSES = { searched: 5_000, listed: 10 };
+const MAX_CAUSES = { searched: 5_000, listed: 10 };
 
 export const shortId = (causeKey: string): string => causeKey.slice(0, 8);
 
@@ -51,14 +51,14 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
   const state = discarded ? 'discarded' : 'dead';
   const filter = { state, kind, source, reason, title, died_from: since, died_before: until };
   if (cause === undefined || isId(cause)) return { ...filter, cause_key: cause };
-  const { rows: causes, more } = await readCauses(terminal, filter, MOST_CAUSES.searched);
+  const { rows: causes, more } = await readCauses(terminal, filter, MAX_CAUSES.searched);
   const matching = matchingCauses(causes, cause);
   const [found] = matching;
   // A text might also be part of a cause that was not read.
   if (found && matching.length === 1 && (!more || found.cause_key.startsWith(cause)))
     return { ...filter, cause_key: found.cause_key };
 
-  const listed = (some: Cause[]) => table(CAUSE_COLUMNS, some.slice(0, MOST_CAUSES.listed), terminal.width).join('\n');
+  const listed = (some: Cause[]) => table(CAUSE_COLUMNS, some.slice(0, MAX_CAUSES.listed), terminal.width).join('\n');
   if (matching.length > 1)
     throw mistake(`--cause "${cause}" matches ${matching.length} causes. Give the ID of one:\n${listed(matching)}`);
   if (more)

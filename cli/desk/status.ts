@@ -12,7 +12,7 @@ import type { Terminal } from './terminal.ts';
 import { type Column, duration, fields, section, table, wrap } from './text.ts';
 
 /** The number of causes and blocked groups that are shown, and of the latest operations among which open ones are sought. */
-const MOST = { causes: 10, groups: 5, operations: 50 };
+const MAX = { causes: 10, groups: 5, operations: 50 };
 
 const kindColumns = (now: number): Column<KindOverview>[] => [
   { title: 'kind', of: ({ kind }) => kind },
@@ -71,13 +71,13 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   const overview = narrowed(await web.get<Overview>('/v0/overview'), kind);
   const [all, causes, blocked, latest, books] = await Promise.all([
     web.get<{ lanes: Lane[] }>('/v0/lanes'),
-    readCauses(terminal, { state: 'dead', kind }, MOST.causes),
-    readList<BlockedGroup>(terminal, { path: '/v0/blocked-groups', field: 'groups', limit: MOST.groups }),
+    readCauses(terminal, { state: 'dead', kind }, MAX.causes),
+    readList<BlockedGroup>(terminal, { path: '/v0/blocked-groups', field: 'groups', limit: MAX.groups }),
     readList<Operation>(terminal, {
       path: '/v0/operations',
       field: 'operations',
       query: { kind },
-      limit: MOST.operations,
+      limit: MAX.operations,
     }),
     readBooks(terminal),
   ]);

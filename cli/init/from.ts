@@ -10,7 +10,7 @@ import {
   findPublished,
   readTextColumns,
   restartStep,
-  surveyDatabase,
+  discoverDatabase,
 } from '../../tables/capture/discover.ts';
 import { PARTIAL_DUMPS, warnOfPublications, warnOfSetup } from '../../tables/capture/warnings.ts';
 import { requireSession } from '../../db/pooler.ts';
@@ -160,7 +160,7 @@ async function makePlan(
 /** Resolves with the name of the database. */
 async function examineSource(client: pg.Client, url: string): Promise<string> {
   await requireSession(client, url);
-  const { database, version, isStandby, mayCreate, grant } = await surveyDatabase(client);
+  const { database, version, isStandby, mayCreate, grant } = await discoverDatabase(client);
   if (version < OLDEST.source)
     throw new ConfigurationError(`The source has PostgreSQL ${version}, but needs ${OLDEST.source} or newer`);
   if (isStandby) throw new ConfigurationError('The source is a standby, which cannot get triggers. Use its primary');
@@ -180,7 +180,7 @@ async function examineDestination(client: pg.Client, source: pg.Client, tables: 
     throw new ConfigurationError(
       'The destination is the source itself, so its tables would be copied onto themselves. Name another database with --to',
     );
-  const { database, version, isStandby, mayCreate, grant } = await surveyDatabase(client);
+  const { database, version, isStandby, mayCreate, grant } = await discoverDatabase(client);
   if (version < OLDEST.destination)
     throw new ConfigurationError(`The destination has PostgreSQL ${version}, but needs ${OLDEST.destination} or newer`);
   if (isStandby) throw new ConfigurationError('The destination is a standby, which accepts no writes. Use its primary');

@@ -6,7 +6,7 @@ import { keepRunning } from '../../runtime/keep-running.ts';
 import { explainFailure, isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
 import { createClaims } from '../claims.ts';
 import { createStrays } from '../late-attempts.ts';
-import { createBells } from '../scheduler/wake-ups.ts';
+import { createWakeUps } from '../scheduler/wake-ups.ts';
 import { createLeaseKeeper } from '../scheduler/keeper.ts';
 import { createRuleKeeper } from '../scheduler/rules.ts';
 import { runSession, type SessionContext } from '../session.ts';
@@ -16,7 +16,7 @@ import { createTables } from '../tables.ts';
 const FIRST_BATCH = 300;
 
 /** The parts of a session's context that the outage gate adds. */
-type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 'bells' | 'keeper' | 'claims';
+type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 'wakeUps' | 'keeper' | 'claims';
 
 /**
  * The outage gate. It opens a session only while the destination database accepts writes and the broker responds. Nothing is
@@ -39,7 +39,7 @@ export function consumeWhilePossible(
     ({ name }) => configuration.lanes.length === 0 || configuration.lanes.includes(lanes.of(name)),
   );
   const strays = createStrays();
-  const bells = createBells();
+  const wakeUps = createWakeUps();
   const keeper = createLeaseKeeper(configuration);
   const rules = createRuleKeeper(context);
   // The rules are also confirmed between sessions, so that an outage of the broker does not let another config loosen them.
@@ -75,7 +75,7 @@ export function consumeWhilePossible(
         ...context,
         tables,
         strays,
-        bells,
+        wakeUps,
         keeper,
         claims,
         firstBatch,

@@ -12,7 +12,7 @@ import { createClaims } from '../claims.ts';
 import type { ConsumerSetup } from '../configuration.ts';
 import { publishContextOf } from '../lane.ts';
 import { createStrays } from '../late-attempts.ts';
-import { createBells } from '../scheduler/wake-ups.ts';
+import { createWakeUps } from '../scheduler/wake-ups.ts';
 import { createLeaseKeeper } from '../scheduler/keeper.ts';
 import { createEvents } from '../observers/events.ts';
 import { createAttemptsLog } from '../observers/log.ts';
@@ -69,7 +69,7 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
       tables: createTables({ ...setup, pool, logger, migrates: configuration.migrates, served: [lane] }),
       strays: createStrays(),
       claims: createClaims({ configuration, pool, logger }),
-      bells: createBells(),
+      wakeUps: createWakeUps(),
       keeper: createLeaseKeeper(configuration),
       stop: stop.signal,
       cutOff: stop.signal,

@@ -5,28 +5,28 @@ import type { Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
-import { NO_GROUP, placeInLine, placementOf, usesLine } from '../../messages/placement.ts';
+import { NO_GROUP, placeInScheduler, placementOf, usesScheduler } from '../../messages/placement.ts';
 import type { Message, Placement } from '../../messages/message.ts';
 import { ticketsNow } from '../../rabbitmq/tickets.ts';
 import { orderedKey } from '../../rabbitmq/topology.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { PublishContext } from '../after-settling.ts';
 import type { OutageHold } from '../outage/hold.ts';
-import type { Bells } from './wake-ups.ts';
+import type { WakeUps } from './wake-ups.ts';
 import { createWarningLimit } from './warnings.ts';
 
 export interface AcceptContext extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'publish'> {
   lane: { name: string };
   pool: Pool;
   hold: OutageHold;
-  bells: Bells;
+  wakeUps: WakeUps;
   logger: Logger;
   /** Called for each message of an ordered kind that has joined its group without a defined order. */
   onUnordered?: (kind: string) => void;
 }
 
 /** Whether a message that is not in the line has to join it before it runs. */
-export function isForLine(message: Message, kinds: Kinds, lanes: Lanes): boolean {
+export function isForScheduler(message: Message, kinds: Kinds, lanes: Lanes): boolean {
   if (message.state === 'new') {
     const content = contentOf(message, kinds);
     return placementOf(content, lanes, sendTimeOf(content)) !== undefined;
@@ -34,7 +34,7 @@ export function isForLine(message: Message, kinds: Kinds, lanes: Lanes): boolean
   const kind = kinds.get(message.kind);
   if (!kind) return false;
   // A consumer that lacks the kind stores a scheduled message outside the line.
-  if (!usesLine(kind, lanes))
+  if (!usesScheduler(kind, lanes))
     return isBeforeFirstAttempt(message) && sendTimeOf(contentOf(message, kinds)) !== undefined;
   return message.largeBytes !== undefined || 'kind' in contentOf(message, kinds);
 }
@@ -48,7 +48,7 @@ const sendTimeOf = (content: ReturnType<typeof contentOf>) => ('message' in cont
  * used the line. It resolves with the IDs of those that another process has inserted or moved meanwhile, which have to be judged again.
  */
 export function createAccept(context: AcceptContext) {
-  const { pool, hold, kinds, lanes, bells, logger } = context;
+  const { pool, hold, kinds, lanes, wakeUps, logger } = context;
   const mayWarn = createWarningLimit();
 
   async function place(message: Message): Promise<Message & { placement: Placement }> {
@@ -56,7 +56,7 @@ export function createAccept(context: AcceptContext) {
     const whole = message.largeBytes === undefined ? message : await hold(() => withLargeBody(pool, message));
     const content = contentOf(whole, kinds);
     const at = message.attempt === 0 ? sendTimeOf(content) : undefined;
-    return { ...message, placement: placeInLine(message.kind, content, lanes, at) };
+    return { ...message, placement: placeInScheduler(message.kind, content, lanes, at) };
   }
 
   function reportUnordered({ kind, messageId, state }: Message): void {
@@ -89,7 +89,7 @@ export function createAccept(context: AcceptContext) {
       // A scheduled message has no order until it is due.
       if (kinds.get(message.kind)?.ordered && group !== NO_GROUP && !at) reportUnordered(message);
     }
-    for (const lane of firsts.keys()) bells.ring(lane);
+    for (const lane of firsts.keys()) wakeUps.wakeUp(lane);
     firsts.delete(context.lane.name);
     const due = [...firsts].map(([lane, { messageId: id, cycle, attempt }]) => ({ id, cycle, attempt, lane }));
     await context.publish(ticketsNow(due, context.trust.user));

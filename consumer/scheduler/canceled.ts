@@ -5,7 +5,7 @@ import type { Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
-import { placeInLine } from '../../messages/placement.ts';
+import { placeInScheduler } from '../../messages/placement.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Member } from '../deliveries.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
@@ -33,7 +33,7 @@ export async function replaceIfNewer(
     const content = message && !message.version ? contentOf(message, kinds) : undefined;
     if (!message || !content || !('message' in content || others.has(message.kind))) continue;
     const placement =
-      'message' in content ? placeInLine(message.kind, content, lanes, content.sendAt) : placeUnread(message);
+      'message' in content ? placeInScheduler(message.kind, content, lanes, content.sendAt) : placeUnread(message);
     const isReplaced = await hold(() => replaceCanceled(pool, message, issued, placement));
     if (isReplaced && others.has(message.kind)) {
       // Its row may have begun another cycle.

@@ -4,7 +4,7 @@ import { insertAllWaiting } from '../../db/destination/messages/messages.ts';
 import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
 import { refusalOf } from '../../db/errors.ts';
 import { isolateRefused } from '../../db/pool.ts';
-import { MOST_IN_LIST, parsedOf } from '../../messages/body.ts';
+import { MAX_IN_LIST, parsedOf } from '../../messages/body.ts';
 import { contentOf } from '../../messages/content.ts';
 import { writeJson } from '../../messages/json.ts';
 import { laneOf } from '../../messages/lanes.ts';
@@ -16,7 +16,7 @@ import type { Publish } from '../../rabbitmq/publisher.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { readDelivery } from '../deliveries.ts';
 import type { SharedContext } from '../lane.ts';
-import { bellsFor } from './wake-ups.ts';
+import { wakeUpsFor } from './wake-ups.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
 import type { OutageHold } from '../outage/hold.ts';
 import { copyInLane } from '../quarantine/suspects.ts';
@@ -60,7 +60,7 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
   );
   const inLine = [...accepted].filter(({ kind }) => !otherKinds.has(kind));
   // A lost bell costs a second, so nothing waits for these. During a memory alarm, the intake queue has to keep shrinking.
-  publish(bellsFor(inLine, trust.user)).catch(() => undefined);
+  publish(wakeUpsFor(inLine, trust.user)).catch(() => undefined);
 }
 
 /** Splits a list whose messages have different kinds into a delivery for each. */
@@ -68,7 +68,7 @@ export function partsOf(raw: ConsumeMessage): ConsumeMessage[] {
   const header: unknown = raw.properties.headers?.[HEADERS.types];
   if (typeof header !== 'string') return [raw];
   const [types, list] = [parsedOf(Buffer.from(header)), parsedOf(raw.content)];
-  const isList = Array.isArray(list) && list.length > 0 && list.length <= MOST_IN_LIST;
+  const isList = Array.isArray(list) && list.length > 0 && list.length <= MAX_IN_LIST;
   if (!isList || !Array.isArray(types) || types.length !== list.length || !types.every(isType)) return [raw];
   const headers = { ...raw.properties.headers, [HEADERS.types]: undefined, [HEADERS.members]: undefined };
   return types.map((type, n) => ({

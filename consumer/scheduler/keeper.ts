@@ -1,4 +1,4 @@
-import type { Lease, ReleasedLease, TurnRequest } from '../../db/destination/scheduler/poll.ts';
+import type { Lease, ReleasedLease, PollRequest } from '../../db/destination/scheduler/poll.ts';
 
 /** Milliseconds between two questions for the states of the lanes. They are also how a consumer notices a lease that has run out. */
 export const POLL_INTERVAL = 1_000;
@@ -50,13 +50,13 @@ export function createLeaseKeeper(times: Record<'leaseTime' | 'handlerTimeout' |
      * began before its end counts as a crash. `now` is the time of the database. A turn that runs much later counts nothing either, because
      * the server has been frozen.
      */
-    lapseRules(now: number): Pick<TurnRequest, 'takesBack' | 'countsLapsesUntil'> {
+    expiryRules(now: number): Pick<PollRequest, 'takesBack' | 'countsExpiriesUntil'> {
       noteSilence();
       const sinceOutage = performance.now() - outageEnd;
       const counts = sinceOutage > leaseTime + 2 * POLL_INTERVAL;
       return {
         takesBack: sinceOutage > leaseTime / 3,
-        countsLapsesUntil: counts ? new Date(now + leaseTime / 3) : undefined,
+        countsExpiriesUntil: counts ? new Date(now + leaseTime / 3) : undefined,
       };
     },
   };

@@ -1,5 +1,5 @@
 import pLimit from 'p-limit';
-import { type GrantedLease, type Lease, readClock, takeTurn } from '../../db/destination/scheduler/poll.ts';
+import { type GrantedLease, type Lease, readClock, pollLane } from '../../db/destination/scheduler/poll.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { GroupHold } from '../../messages/group-hold.ts';
 import type { LeaseKeeper } from './keeper.ts';
@@ -54,10 +54,10 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
       if (performance.now() > lease.endsAt) giveBack(lease);
     }
     if (tick % TICKS.perRenewal === 0 && held.size > 0) isRenewalDue = true;
-    if (needsTurn()) onDue();
+    if (needsPoll()) onDue();
   }
 
-  const needsTurn = (): boolean => isRenewalDue || ended.release.length + ended.giveBack.length > 0;
+  const needsPoll = (): boolean => isRenewalDue || ended.release.length + ended.giveBack.length > 0;
 
   function add(leases: readonly GrantedLease[], confirmed: Held['confirmed']): Held[] {
     if (leases.length === 0 || isClosed) return [];
@@ -96,9 +96,9 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     const leavesAllFresh = renew.length === held.size;
     const [release, giveBack] = [ended.release.splice(0), ended.giveBack.splice(0)];
     const request = { lane, room, leaseTime, renew, release, giveBack };
-    const rules = keeper.lapseRules(began.time + clockOffset);
+    const rules = keeper.expiryRules(began.time + clockOffset);
     const { granted, renewed, moment, wakeIn } = await keeper
-      .watch(() => takeTurn(pool, { ...request, ...rules }))
+      .watch(() => pollLane(pool, { ...request, ...rules }))
       .catch((error: unknown) => {
         ended.release.push(...release);
         ended.giveBack.push(...giveBack);
@@ -118,7 +118,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   return {
     /** Takes a turn, and asks for up to `room` leases. If it rejects, the next turn takes the same leases along. */
     turn: (room: number) => oneAtATime(turn, room),
-    needsTurn,
+    needsPoll,
     get: (messageId: string): Held | undefined => held.get(messageId),
     all: (): Held[] => [...held.values()],
     /** Call it when the handler of a message starts. Returns the signal that is aborted if its lease is lost. */

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
-import { takeTurn } from '../../db/destination/scheduler/poll.ts';
+import { pollLane } from '../../db/destination/scheduler/poll.ts';
 import { insertAllWaiting, readMessages } from '../../db/destination/messages/messages.ts';
 import { createDestinationPool } from '../../db/destination/pool.ts';
 import { settle } from '../../db/destination/messages/settle.ts';
@@ -173,8 +173,8 @@ test('after a lapse the last attempt is recorded, and after two a message runs i
   await (await system.start()).stop();
   /** Takes back the leases that have lapsed, and takes others like a consumer that crashes at once. */
   const crash = async (leases: number) => {
-    const request = { lane: 'primary', room: leases, leaseTime: 0, countsLapsesUntil: new Date('2100-01-01') };
-    expect((await takeTurn(pool, request)).granted).toHaveLength(leases);
+    const request = { lane: 'primary', room: leases, leaseTime: 0, countsExpiriesUntil: new Date('2100-01-01') };
+    expect((await pollLane(pool, request)).granted).toHaveLength(leases);
   };
   const twice = (name: string) => [1, 2].map((n) => ({ group: name, n }));
   const suspects = await system.accept('event', [...twice('poison'), ...twice('innocent')]);

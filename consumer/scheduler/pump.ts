@@ -5,9 +5,9 @@ import { inTime } from '../../runtime/abort.ts';
 import type { Activities } from '../activities.ts';
 import type { BatchSize } from '../batch-size.ts';
 import type { Delivery } from '../deliveries.ts';
-import type { Gate } from '../limiter.ts';
+import type { Limiter } from '../limiter.ts';
 import type { OutageHold } from '../outage/hold.ts';
-import type { Bells } from './wake-ups.ts';
+import type { WakeUps } from './wake-ups.ts';
 import { type LeaseKeeper, POLL_INTERVAL } from './keeper.ts';
 import { createLeases, type Held } from './leases.ts';
 import { handOver, isSuspect, type SuspectsContext } from './suspects.ts';
@@ -16,7 +16,7 @@ export interface PumpContext extends SuspectsContext {
   lane: Lane;
   pool: Pool;
   hold: OutageHold;
-  bells: Bells;
+  wakeUps: WakeUps;
   keeper: LeaseKeeper;
   batchSize: BatchSize;
   /** True while a broker alarm blocks publishing. */
@@ -25,7 +25,7 @@ export interface PumpContext extends SuspectsContext {
 
 /** The parts of the pipeline that the pump uses. */
 interface Pipeline {
-  gate: Gate<Message>;
+  limiter: Limiter<Message>;
   activities: Activities;
   /** Resolves when the messages have been judged, and those that have to run are in the gate. */
   receive: (deliveries: readonly Delivery<Held>[]) => Promise<void>;
@@ -38,15 +38,15 @@ const BATCHES_AHEAD = 5;
 /** Milliseconds. A longer timer is unnecessary, because consumers look for work every second. */
 const LONGEST_SLEEP = 60_000;
 /** Milliseconds for which a lane that ends waits for its last turn. If that fails, the next session makes up for it. */
-const LAST_TURN = 1_500;
+const LAST_POLL = 1_500;
 
 /**
  * Feeds the pipeline of a lane from its line. A lease is a delivery, and its release the acknowledgment. The pump takes one turn at a time:
  * after a bell, after leases have ended, when they have to be renewed, when the last turn has said so, and when there is room again. A lane
  * that does not use the line never takes one.
  */
-export function createPump(context: PumpContext, { gate, activities, receive, done }: Pipeline) {
-  const { lane, pool, hold, bells, keeper, batchSize, isBlocked } = context;
+export function createPump(context: PumpContext, { limiter, activities, receive, done }: Pipeline) {
+  const { lane, pool, hold, wakeUps, keeper, batchSize, isBlocked } = context;
   const leases = createLeases({ lane: lane.name, pool, keeper, onDue: wake });
   /** Leases in the pipeline, and those of them that have not reached the gate yet. */
   let [open, unjudged] = [0, 0];
@@ -62,11 +62,11 @@ export function createPump(context: PumpContext, { gate, activities, receive, do
   function room(): number {
     if (isBlocked()) return 0;
     const most = batchSize.limit();
-    const ahead = (batchSize.isRising() ? 1 : BATCHES_AHEAD) * most - Math.max(0, open - gate.running());
-    return Math.max(0, Math.min(most, ahead, gate.room(most + unjudged) - unjudged));
+    const ahead = (batchSize.isRising() ? 1 : BATCHES_AHEAD) * most - Math.max(0, open - limiter.running());
+    return Math.max(0, Math.min(most, ahead, limiter.room(most + unjudged) - unjudged));
   }
 
-  function ring(): void {
+  function wakeUp(): void {
     hasRung = true;
     wake();
   }
@@ -74,24 +74,24 @@ export function createPump(context: PumpContext, { gate, activities, receive, do
   function wake(): void {
     if (isAwake) return;
     isAwake = true;
-    activities.run(takeTurns());
+    activities.run(keepPolling());
   }
 
-  async function takeTurns(): Promise<void> {
+  async function keepPolling(): Promise<void> {
     for (;;) {
       // Leases that end in the same turn of the event loop share a turn of the line.
       await new Promise(setImmediate);
-      const surplus = gate.surplus();
-      if (surplus.length > 0) giveBack(gate.takeBack(new Set(surplus)));
+      const surplus = limiter.surplus();
+      if (surplus.length > 0) giveBack(limiter.takeBack(new Set(surplus)));
       const hasWork = !isStopping && (hasRung || (wantsRoom && room() > 0));
-      if (!hasWork && !leases.needsTurn()) break;
+      if (!hasWork && !leases.needsPoll()) break;
       hasRung = false;
-      await hold(takeTurn);
+      await hold(pollLane);
     }
     isAwake = false;
   }
 
-  async function takeTurn(): Promise<void> {
+  async function pollLane(): Promise<void> {
     const wanted = room();
     const { granted, wakeIn } = await leases.turn(wanted);
     wantsRoom = granted.length >= wanted;
@@ -102,7 +102,7 @@ export function createPump(context: PumpContext, { gate, activities, receive, do
     }
     if (wakeIn === 0) hasRung = true;
     else if (wakeIn !== undefined && wakeIn < LONGEST_SLEEP)
-      alarm = setTimeout(ring, Math.ceil(Math.max(wakeIn, noAlarmUntil - performance.now())));
+      alarm = setTimeout(wakeUp, Math.ceil(Math.max(wakeIn, noAlarmUntil - performance.now())));
     const suspects = granted.filter(isSuspect);
     if (suspects.length > 0) activities.run(handOver(suspects, context));
     if (suspects.length < granted.length) activities.run(deliver(granted.filter((lease) => !isSuspect(lease))));
@@ -125,9 +125,9 @@ export function createPump(context: PumpContext, { gate, activities, receive, do
     done(messages.map(({ messageId }) => messageId));
   }
 
-  const stopListening = bells.listen(lane.name, ring);
+  const stopListening = wakeUps.listen(lane.name, wakeUp);
   // An earlier session may have left leases to end.
-  if (leases.needsTurn()) wake();
+  if (leases.needsPoll()) wake();
 
   return {
     leases,
@@ -137,7 +137,7 @@ export function createPump(context: PumpContext, { gate, activities, receive, do
     /** The number of leases in the pipeline. */
     size: (): number => open,
     /** Call it when the gate may have room, or leased messages that will not start. */
-    onGateChange(): void {
+    onLimiterChange(): void {
       if (wantsRoom || open > 0) wake();
     },
     release(ended: readonly Held[]): void {
@@ -154,7 +154,7 @@ export function createPump(context: PumpContext, { gate, activities, receive, do
       if (open === 0) return delivery;
       const members = delivery.members.filter(({ messageId, message }) => message?.version ?? !leases.get(messageId));
       // A bell may stand for more messages than it names.
-      if (members.length < delivery.members.length) ring();
+      if (members.length < delivery.members.length) wakeUp();
       return { ...delivery, members };
     },
     /** Asks for no more leases. */
@@ -167,7 +167,7 @@ export function createPump(context: PumpContext, { gate, activities, receive, do
     async close(): Promise<void> {
       leases.close();
       for (const lease of leases.all()) leases.giveBack(lease);
-      if (leases.needsTurn()) await inTime(leases.turn(0), LAST_TURN).catch(() => undefined);
+      if (leases.needsPoll()) await inTime(leases.turn(0), LAST_POLL).catch(() => undefined);
     },
   };
 }

@@ -5,20 +5,20 @@ import type { Pool } from '../../db/pool.ts';
 import type { Lane } from '../../messages/lanes.ts';
 import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
 import type { Publish } from '../../rabbitmq/publisher.ts';
-import { MOST_NAMED } from '../../rabbitmq/tickets.ts';
+import { MAX_NAMED } from '../../rabbitmq/tickets.ts';
 import { inParts } from '../../runtime/parts.ts';
 import type { Delivery, Member, Trust } from '../deliveries.ts';
 import type { OutageHold } from '../outage/hold.ts';
 import { ticketInQuarantine } from '../quarantine/suspects.ts';
-import type { Bells } from './wake-ups.ts';
+import type { WakeUps } from './wake-ups.ts';
 import type { LeaseKeeper } from './keeper.ts';
 import { createLeases, type Held, type Leases } from './leases.ts';
 
-const SUSPICIOUS_LAPSES = 2;
+const SUSPICIOUS_EXPIRIES = 2;
 /** Milliseconds for which a lane renews the lease of a suspect. If its ticket was lost, the lease lapses then, and it gets another. */
 const LONGEST_WAIT = 10 * 60_000;
 
-export const isSuspect = ({ lapses }: Held): boolean => lapses >= SUSPICIOUS_LAPSES;
+export const isSuspect = ({ lapses }: Held): boolean => lapses >= SUSPICIOUS_EXPIRIES;
 
 export interface SuspectsContext {
   lane: Pick<Lane, 'name'>;
@@ -35,8 +35,8 @@ export async function handOver(suspects: readonly Held[], context: SuspectsConte
   for (const lease of suspects) lease.lost = lost;
   const members = suspects.map(({ messageId, number }) => ({ messageId, cycle: 0, attempt: 0, lease: number }));
   // Messages that have been in the quarantine before may have crashed it, so they come one by one.
-  const isRepeated = suspects.some(({ lapses }) => lapses > SUSPICIOUS_LAPSES);
-  const parts = inParts(members, isRepeated ? 1 : MOST_NAMED);
+  const isRepeated = suspects.some(({ lapses }) => lapses > SUSPICIOUS_EXPIRIES);
+  const parts = inParts(members, isRepeated ? 1 : MAX_NAMED);
   await context.publish(parts.map((some) => ticketInQuarantine(some, context, isRepeated)));
   for (const lease of suspects) [lease.isHandedOver, lease.endsAt] = [true, performance.now() + LONGEST_WAIT];
   context.onQuarantined(suspects.length);
@@ -45,18 +45,18 @@ export async function handOver(suspects: readonly Held[], context: SuspectsConte
 export interface SuspectLeasesContext extends Pick<SuspectsContext, 'lane' | 'trust'> {
   pool: Pool;
   hold: OutageHold;
-  bells: Bells;
+  wakeUps: WakeUps;
   keeper: LeaseKeeper;
 }
 
 /** Holds the leases of the delivery that a quarantine is working on. */
-export function createSuspectLeases({ lane, pool, hold, trust, bells, keeper }: SuspectLeasesContext) {
+export function createSuspectLeases({ lane, pool, hold, trust, wakeUps, keeper }: SuspectLeasesContext) {
   const turn = () => leases.turn(0);
   const leases: Leases = createLeases({
     lane: lane.name,
     pool,
     // The leases of others are left to the lane.
-    keeper: { ...keeper, endedIn: () => ({ release: [], giveBack: [] }), lapseRules: () => ({ takesBack: false }) },
+    keeper: { ...keeper, endedIn: () => ({ release: [], giveBack: [] }), expiryRules: () => ({ takesBack: false }) },
     // If renewals keep failing, the handler is interrupted.
     onDue: () => void turn().catch(() => undefined),
   });
@@ -80,9 +80,9 @@ export function createSuspectLeases({ lane, pool, hold, trust, bells, keeper }: 
         else if (unfinished.some(({ messageId }) => messageId === lease.messageId)) leases.forget(lease);
         else leases.release(lease);
       }
-      if (!leases.needsTurn()) return;
+      if (!leases.needsPoll()) return;
       await hold(turn);
-      bells.ring(lane.name);
+      wakeUps.wakeUp(lane.name);
     },
   };
 }

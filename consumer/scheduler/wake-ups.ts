@@ -4,7 +4,7 @@ import type { Publication } from '../../rabbitmq/publisher.ts';
 import { ticketsNow } from '../../rabbitmq/tickets.ts';
 
 /** Returns a bell for each lane in which one of these new messages is due. `user` is the consumer's RabbitMQ user. */
-export function bellsFor(messages: Iterable<Pick<Arrived, 'messageId' | 'placement'>>, user: string): Publication[] {
+export function wakeUpsFor(messages: Iterable<Pick<Arrived, 'messageId' | 'placement'>>, user: string): Publication[] {
   const lastByLane = new Map<string, string>();
   for (const { messageId, placement } of messages)
     if (placement && !isScheduled(placement)) lastByLane.set(placement.lane, messageId);
@@ -15,16 +15,16 @@ export function bellsFor(messages: Iterable<Pick<Arrived, 'messageId' | 'placeme
 }
 
 /** Lets any part of a process ask for a turn of a lane. Nothing depends on a bell, because consumers also look for work every second. */
-export function createBells() {
+export function createWakeUps() {
   const listeners = new Map<string, () => void>();
   return {
     /** It does nothing if this process does not serve the lane. */
-    ring: (lane: string): void => listeners.get(lane)?.(),
+    wakeUp: (lane: string): void => listeners.get(lane)?.(),
     /** Replaces the listener of a lane, and returns a function that removes it. */
-    listen(lane: string, onRing: () => void): () => void {
-      listeners.set(lane, onRing);
+    listen(lane: string, onWakeUp: () => void): () => void {
+      listeners.set(lane, onWakeUp);
       return () => void listeners.delete(lane);
     },
   };
 }
-export type Bells = ReturnType<typeof createBells>;
+export type WakeUps = ReturnType<typeof createWakeUps>;

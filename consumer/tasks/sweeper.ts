@@ -7,7 +7,7 @@ import { PRIMARY_LANE } from '../../messages/lanes.ts';
 import { recordLastAttempts } from '../../messages/record.ts';
 import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { BACKLOG_THAT_EXPLAINS, readQueueDepth } from '../../rabbitmq/management.ts';
-import { MOST_NAMED } from '../../rabbitmq/tickets.ts';
+import { MAX_NAMED } from '../../rabbitmq/tickets.ts';
 import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
 import { pause } from '../../runtime/abort.ts';
 import type { Logger } from '../../runtime/logger.ts';
@@ -48,7 +48,7 @@ export async function runSweeper(context: SweeperContext): Promise<void> {
     await pause(context.interval, stop);
     if (stop.aborted) return;
     try {
-      for (let swept = MOST_NAMED; swept >= MOST_NAMED;) {
+      for (let swept = MAX_NAMED; swept >= MAX_NAMED;) {
         const late = await findLateKinds(context);
         if (late === undefined) break;
         swept = await sweep(context, context.overdue, [...late.skipped, ...late.inBacklog]);
@@ -67,7 +67,7 @@ export async function runSweeper(context: SweeperContext): Promise<void> {
 
 /** Resolves with the number of messages that got a new ticket. */
 async function sweep(context: SweeperContext, overdue: number, except: readonly string[]): Promise<number> {
-  const swept = await sweepOverdue(context.pool, { overdue, limit: MOST_NAMED, except }, async (messages) => {
+  const swept = await sweepOverdue(context.pool, { overdue, limit: MAX_NAMED, except }, async (messages) => {
     await recordLastAttempts(messages, context);
     await context.publish(ticketsOf(messages, context));
   });

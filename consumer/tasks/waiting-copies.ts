@@ -34,12 +34,12 @@ export function createCopyProgress() {
     /** When the last attempt of a copy was settled, even if it failed. */
     settledAt: (): number => settledAt,
     /** Milliseconds without progress. A source may never be idle, so after many attempts only the rows of a snapshot count. */
-    idleFor: (attempt: number): number => Date.now() - (attempt < MOST_ATTEMPTS ? movedAt : snapshotAt),
+    idleFor: (attempt: number): number => Date.now() - (attempt < MAX_ATTEMPTS ? movedAt : snapshotAt),
   };
 }
 export type CopyProgress = ReturnType<typeof createCopyProgress>;
 
-const MOST_ATTEMPTS = 100;
+const MAX_ATTEMPTS = 100;
 
 export interface WaitingCopiesContext extends Pick<
   PublishContext,

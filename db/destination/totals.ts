@@ -71,7 +71,7 @@ export const topTypesOf = (query: string): string => `
      from (select type, sum(n::bigint) as events from (${query}) counts (type, n) group by 1 order by 2 desc, 1 limit ${MAX_IGNORED_TYPES}) top)`;
 
 /** Reads the books of the named sources, and of all that have received something. A single statement sees a single snapshot. */
-export const readReceivedBooks = (pool: Pool, sources: readonly string[]): Promise<ReceivedBook[]> =>
+export const readReceivedBalance = (pool: Pool, sources: readonly string[]): Promise<ReceivedBook[]> =>
   rowsOf(pool, {
     name: 'read_received_books',
     text: `

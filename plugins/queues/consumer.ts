@@ -41,18 +41,18 @@ export const consumeQueues: ConsumerPart = async (context) => {
     '1 while an error keeps a queue from being read, otherwise 0.',
     'source',
   );
-  const troubles = new Map<string, string | undefined>();
+  const problems = new Map<string, string | undefined>();
   // The consumer is not ready before each queue was tried, because an exchange drops messages until our queue is bound.
   const report = () => {
-    if (troubles.size === served.length) onState([...troubles.values()].find(Boolean));
+    if (problems.size === served.length) onState([...problems.values()].find(Boolean));
   };
   report();
   await Promise.all(
     served.map((one) =>
-      consumeQueue(one, context, (trouble) => {
+      consumeQueue(one, context, (problem) => {
         const { source } = one.queue;
-        failing.set({ source }, trouble === undefined ? 0 : 1);
-        troubles.set(source, trouble && `${source}: ${trouble}`);
+        failing.set({ source }, problem === undefined ? 0 : 1);
+        problems.set(source, problem && `${source}: ${problem}`);
         report();
       }),
     ),
@@ -74,7 +74,7 @@ type Step =
 async function consumeQueue(
   { kind, queue, store: loadStore }: ReadQueue,
   context: PartContext,
-  onTrouble: (trouble: string | undefined) => void,
+  onProblem: (problem: string | undefined) => void,
 ): Promise<void> {
   const { configuration, kinds, pool, stop, cutOff } = context;
   const { rabbitmq, batchSize, batchWait, attemptLogTtl } = configuration;
@@ -87,22 +87,22 @@ async function consumeQueue(
   const lane = openLaneAccess(laneName, `consumer: tickets of ${source}`, context);
   const soleReader = kind.ordered ? createSoleReader(queue, pool) : undefined;
 
-  const troubles = new Map<Step, string>();
+  const problems = new Map<Step, string>();
   let isStarting = true;
   const report = () => {
     isStarting = false;
-    onTrouble([...troubles.values()].at(-1));
+    onProblem([...problems.values()].at(-1));
   };
   const fails = (step: Step, err: unknown): void => {
     // A stream that appears later must not stop the other kinds.
     if (isStarting && err instanceof StreamError) throw err;
-    const trouble = `${step} failed: ${reasonOf(err)}`;
-    if (troubles.get(step) !== trouble) logger.error({ err }, `queue ${queueName}: ${step} failed and will be retried`);
-    troubles.set(step, trouble);
+    const problem = `${step} failed: ${reasonOf(err)}`;
+    if (problems.get(step) !== problem) logger.error({ err }, `queue ${queueName}: ${step} failed and will be retried`);
+    problems.set(step, problem);
     report();
   };
   const succeeds = (step: Step): void => {
-    if (!troubles.delete(step)) return;
+    if (!problems.delete(step)) return;
     logger.info(`queue ${queueName}: ${step} works again`);
     report();
   };
@@ -182,7 +182,7 @@ async function consumeQueue(
       while (!signal.aborted) {
         if ((await roomOfLane()) === 'closed' || !(await isAllowed(soleReader?.mayContinue(connection))))
           enough.abort();
-        else if (!troubles.has('reading') && !troubles.has('storing')) await reportReading();
+        else if (!problems.has('reading') && !problems.has('storing')) await reportReading();
         await pause(WATCH_INTERVAL, signal);
       }
       // The next reader still waits until this one has left the queue.

@@ -2,7 +2,7 @@ import type { Duplex } from 'node:stream';
 import type { ConsumeMessage, Options } from 'amqplib';
 import { expect, onTestFinished, test } from 'vitest';
 import { defineKind, type From } from '../../index.ts';
-import { arrivalOf } from '../../messages/incoming.ts';
+import { receivedMessageOf } from '../../messages/incoming.ts';
 import { idOfReceived } from '../../messages/outgoing.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { createVhost, eachBroker } from '../../test/harness/vhosts.ts';
@@ -67,7 +67,7 @@ for (const { title, broker } of eachBroker()) {
         for (const key of KEYS) {
           const incoming = await receive(way, key);
           expect(JSON.stringify(incoming.metadata), name).not.toContain('\\udc00');
-          ids.push(arrivalOf(incoming).messageId);
+          ids.push(receivedMessageOf(incoming).messageId);
         }
         expect(
           ids.map((id) => ids.indexOf(id)),

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { webService } from '../../apis/web/process.ts';
 import { setUpConsumer } from '../../consumer/configuration.ts';
 import { defineConfig, defineKind, type From, Type } from '../../index.ts';
-import { arrivalOf } from '../../messages/incoming.ts';
+import { receivedMessageOf } from '../../messages/incoming.ts';
 import { MAX_PAYLOAD_BYTES } from '../../messages/body.ts';
 import { readContent } from '../../messages/content.ts';
 import type { QueueDelivery } from '../../messages/from.ts';
@@ -19,7 +19,7 @@ function receive(kind: AnyKind, body: string | object, properties: object = {}) 
   const content = Buffer.from(typeof body === 'string' ? body : JSON.stringify(body));
   const delivery = { content, properties, fields: { exchange: 'events', routingKey: 'invoice.paid' } };
   const incoming = incomingOf(delivery as never, kind, { source: 'queue:q', queueName: 'q' });
-  const arrival = arrivalOf(incoming);
+  const arrival = receivedMessageOf(incoming);
   return { ...incoming, ...arrival, stored: () => JSON.parse(String(arrival.body())) as unknown };
 }
 

@@ -8,7 +8,7 @@ import { laneQueue } from '../../rabbitmq/topology.ts';
 import { shareReading } from '../../runtime/abort.ts';
 
 /** A lane is full while this many deliveries wait in its queue. A ticket names up to 200 messages. */
-const MOST_WAITING = 30;
+const MAX_WAITING = 30;
 /** Milliseconds for which a look at the lane is reused. */
 export const LOOK_INTERVAL = 50;
 
@@ -30,7 +30,7 @@ export function openLaneAccess(lane: string, name: string, { configuration, pool
   const look = async (): Promise<Room> => {
     if (!isConsuming() || (await readPausedLanes(pool)).has(lane)) return 'closed';
     const { ready } = await broker.use(({ connection }) => readQueue(connection, laneQueue(lane)));
-    return ready < MOST_WAITING ? 'open' : 'full';
+    return ready < MAX_WAITING ? 'open' : 'full';
   };
 
   const publish: Publish = async (publications) => {

@@ -1,7 +1,7 @@
 import type { ConsumeMessage } from 'amqplib';
 import { type Receipt, receive } from '../../db/destination/messages/receive.ts';
 import type { Pool } from '../../db/pool.ts';
-import { type Arrival, type Incoming, placedArrivalOf } from '../../messages/incoming.ts';
+import { type ReceivedMessage, type Incoming, placedMessageOf } from '../../messages/incoming.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import type { Lanes } from '../../messages/lanes.ts';
 import { readTraceparent } from '../../rabbitmq/headers.ts';
@@ -39,7 +39,7 @@ export type StoreDeliveries = (deliveries: readonly ConsumeMessage[], options: S
 export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
   const incoming = deliveries.map((delivery) => incomingOf(delivery, options.kind, options));
   // Messages without a key get their IDs here, so repeating the statement does not store them twice.
-  const arrivals = incoming.map((one) => placedArrivalOf(one, options.lanes));
+  const arrivals = incoming.map((one) => placedMessageOf(one, options.lanes));
   const isRepeatable = incoming.every(({ key }) => key !== undefined);
   const receipts = await receiveAll(arrivals, isRepeatable ? { ...options, beforeCommit: undefined } : options);
   for (const { ignoredType } of arrivals) if (ignoredType !== undefined) options.logIgnored?.(ignoredType);
@@ -48,10 +48,10 @@ export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
 
 /** Resolves with a receipt for each arrival, in their order, once none of them is refused. */
 export async function receiveAll(
-  arrivals: readonly Arrival[],
+  arrivals: readonly ReceivedMessage[],
   { pool, retry, beforeCommit }: Pick<StoreOptions, 'pool' | 'retry' | 'beforeCommit'>,
 ): Promise<Receipt[]> {
-  const done = new Map<Arrival, Receipt>();
+  const done = new Map<ReceivedMessage, Receipt>();
   await retry(async () => {
     const open = arrivals.filter((arrival) => !done.has(arrival));
     const receipts = await receive(pool, open, beforeCommit);

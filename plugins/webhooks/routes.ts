@@ -6,7 +6,7 @@ import { traceRequest } from '../../apis/web/accept.ts';
 import type { RouteContext, WebPart } from '../../apis/web/plugin.ts';
 import { onDestination } from '../../apis/web/requests.ts';
 import { createReceiver } from '../../db/destination/messages/receive.ts';
-import { decodeJson, placedArrivalOf } from '../../messages/incoming.ts';
+import { decodeJson, placedMessageOf } from '../../messages/incoming.ts';
 import { fieldsOf, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
 import { textOf } from '../../messages/failure.ts';
 import { hideInBody, maskOf, maskUnknown } from '../../messages/hide.ts';
@@ -172,7 +172,7 @@ async function store(
 ): Promise<Type.Static<typeof Receipt>> {
   const span = traceRequest(request, reply, kind, shared);
   const traceparent = span?.traceparent ?? readTraceparent(request.headers);
-  const arrival = placedArrivalOf({ kind, source, key, payload, bytes, metadata, traceparent }, shared.lanes);
+  const arrival = placedMessageOf({ kind, source, key, payload, bytes, metadata, traceparent }, shared.lanes);
   const { messageId, status, needsTicket, error } = await onDestination(() => shared.receive(arrival));
   if (status === 'refused') throw new Error(`the destination database rejects the message: ${String(error)}`);
   if (arrival.ignoredType !== undefined) shared.logIgnored(arrival.ignoredType);

@@ -14,7 +14,7 @@ interface Survey {
   grant: string;
 }
 
-export async function surveyDatabase(client: pg.ClientBase): Promise<Survey> {
+export async function discoverDatabase(client: pg.ClientBase): Promise<Survey> {
   const [survey] = await rowsOf<Survey>(
     client,
     `select current_database() as database, current_setting('server_version_num')::int / 10000 as version,

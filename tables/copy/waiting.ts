@@ -17,8 +17,8 @@ import type { Group } from './order.ts';
 import { writeCopies } from './write.ts';
 
 /** Limits of what is read together. Large rows have as many bytes again, so that they do not crowd out the others. */
-const MOST_MESSAGES = 50_000;
-const MOST_BYTES = 32 * 1024 * 1024;
+const MAX_MESSAGES = 50_000;
+const MAX_BYTES = 32 * 1024 * 1024;
 
 /** If more messages wait than can be read, each order brings other rows together. The IDs of numbered rows ascend with their keys. */
 export const SELECTIONS = ['message_id desc', 'message_id', 'random()'] as const;
@@ -42,13 +42,13 @@ export async function readWaiting(
 ): Promise<{ messages: KeptMessage[]; isAll: boolean }> {
   const found = await rowsOf<[string, boolean]>(pool, {
     text: `
-      select message_id, sum(size) over (partition by size > ${MAX_BODY_BYTES} order by ${selection} rows unbounded preceding) - size < ${MOST_BYTES}
+      select message_id, sum(size) over (partition by size > ${MAX_BODY_BYTES} order by ${selection} rows unbounded preceding) - size < ${MAX_BYTES}
         from (select message_id, (select octet_length(body) from ingestion.message_bodies b where b.message_id = m.message_id) as size
                 from (select message_id from ingestion.messages m
                        where ${WAITS} and kind = any ($1)
                          and kind not in (select unnest(kinds) from ingestion.lanes where paused_at is not null)
                       offset 0) m
-               order by ${selection} limit ${MOST_MESSAGES}) w`,
+               order by ${selection} limit ${MAX_MESSAGES}) w`,
     values: [kinds],
     rowMode: 'array',
   });
@@ -56,7 +56,7 @@ export async function readWaiting(
   const messages: KeptMessage[] = [];
   for (const message of (await readMessages(pool, ids)).values())
     if (message.error?.kind === 'transient') messages.push(await withLargeBody(pool, message));
-  return { messages, isAll: ids.length === found.length && found.length < MOST_MESSAGES };
+  return { messages, isAll: ids.length === found.length && found.length < MAX_MESSAGES };
 }
 
 /**

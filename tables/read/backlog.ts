@@ -113,7 +113,7 @@ function unlessOfTable(error: unknown): undefined {
 }
 
 /** Beyond this number of sightings, every second one is forgotten. */
-const MOST_SIGHTINGS = 1_000;
+const MAX_SIGHTINGS = 1_000;
 
 /**
  * Estimates how long entries have been waiting. They have no time, for which writers would have to pay, but their numbers ascend. So an entry
@@ -129,7 +129,7 @@ export function createAges() {
       }
       sightings = sightings.filter((one) => one.newest >= oldest);
       if (newest > (sightings.at(-1)?.newest ?? -Infinity)) sightings.push({ newest, at });
-      if (sightings.length > MOST_SIGHTINGS) sightings = sightings.filter((_, n) => n % 2 === 0);
+      if (sightings.length > MAX_SIGHTINGS) sightings = sightings.filter((_, n) => n % 2 === 0);
     },
     /** The age of the oldest entry, or 0 if there is none. */
     oldest: (now: number): number => now - (sightings[0]?.at ?? now),

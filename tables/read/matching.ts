@@ -14,7 +14,7 @@ import { learnKind, patternOf, tablesOf } from '../../messages/table-patterns.ts
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
 import { type Guard, guardHidden } from './hiding/guard.ts';
-import { concernsTable, explain, type StoppedTable, TableTrouble } from './problems.ts';
+import { concernsTable, explain, type StoppedTable, TableProblem } from './problems.ts';
 
 export interface Matching extends ConfiguredTables {
   system: string;
@@ -173,7 +173,7 @@ async function prepareMatched(survey: Survey, table: ListedTable, targets: reado
   if (own.length === 0) return;
   for (const { kind } of own) {
     const learned = kinds && learnKind(kinds, { source, table: table.name, kind: kind.name });
-    if (typeof learned === 'string') throw new TableTrouble('unusable', learned);
+    if (typeof learned === 'string') throw new TableProblem('unusable', learned);
   }
   await prepare(survey, table);
 }
@@ -188,19 +188,19 @@ async function prepare(survey: Survey, table: ListedTable): Promise<void> {
   const owner = (own ?? previous)?.source ?? system;
   if (own && owner !== system) return;
   // An attached table may do with fewer permissions, which opening it shows.
-  if (obstacle && (!own || obstacle.problem === 'unusable')) throw new TableTrouble(obstacle.problem, obstacle.reason);
+  if (obstacle && (!own || obstacle.problem === 'unusable')) throw new TableProblem(obstacle.problem, obstacle.reason);
   if (own && own.name !== name) {
     if (isNamed(survey, own.name))
-      throw new TableTrouble(
+      throw new TableProblem(
         'unusable',
         `${own.name} has been renamed to ${name}. Rename its entry in the config, too`,
       );
-    throw new TableTrouble('not_attached', `${name} was attached as ${own.name}. Run: ${attach}`);
+    throw new TableProblem('not_attached', `${name} was attached as ${own.name}. Run: ${attach}`);
   }
   if (own) return;
   const holder = holderOf(survey, previous);
   if (!attaching || holder || owner !== system)
-    throw new TableTrouble(
+    throw new TableProblem(
       'not_attached',
       `${name} is not attached${attaching ? '' : ' yet, which a running source does unless MIGRATE is off'}. Run: ${attach}` +
         (owner === system ? '' : ` --source ${system}`),
@@ -210,7 +210,7 @@ async function prepare(survey: Survey, table: ListedTable): Promise<void> {
       attaching.logger.info({ table: name }, `attached ${name}`);
   } catch (error) {
     if (isLocked(error) || !(concernsTable(error) || error instanceof ConfigurationError)) throw error;
-    throw new TableTrouble(
+    throw new TableProblem(
       'not_attached',
       `The source could not attach ${name}: ${reasonOf(error)}. Let an administrator run what this prints: ${attach} --dry-run`,
     );

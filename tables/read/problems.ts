@@ -45,7 +45,7 @@ export interface StoppedTable {
 }
 
 /** Stops the table that is being opened. */
-export class TableTrouble extends ConfigurationError {
+export class TableProblem extends ConfigurationError {
   readonly problem: Problem;
   constructor(problem: Problem, reason: string) {
     super(reason);
@@ -67,7 +67,7 @@ export async function explain(client: Pool | pg.ClientBase, table: string, error
   if (error instanceof FilterError) return stopped('filter', error.message);
   if (error instanceof TableChangedError) return stopped('failed', error.message);
   if (error instanceof ConfigurationError)
-    return stopped(error instanceof TableTrouble ? error.problem : 'unusable', error.message);
+    return stopped(error instanceof TableProblem ? error.problem : 'unusable', error.message);
   if (!concernsTable(error)) throw error;
   if (isLocked(error))
     return stopped(
@@ -87,11 +87,11 @@ export async function explain(client: Pool | pg.ClientBase, table: string, error
   return stopped('permission', `User ${user} may not publish ${table}: ${cause}. As an administrator, run: ${grants}`);
 }
 
-/** Throws a `TableTrouble` if changes of the table are not being recorded. `command` creates missing triggers. */
+/** Throws a `TableProblem` if changes of the table are not being recorded. `command` creates missing triggers. */
 export function requireTriggers(table: string, definition: Definition, command: string): void {
   const missing = missingTriggers(definition);
   if (missing.length > 0)
-    throw new TableTrouble(
+    throw new TableProblem(
       'triggers',
       `Changes of ${table} are not recorded, because it has lost the trigger ${missing.join(', ')}. Run: order-ingestion ${command}`,
     );
@@ -99,7 +99,7 @@ export function requireTriggers(table: string, definition: Definition, command: 
   const first = disabled.find(({ isOnRoot }) => isOnRoot) ?? disabled[0];
   if (!first) return;
   const enabling = disabled.flatMap((one) => (one.table === first.table ? `enable always trigger ${one.name}` : []));
-  throw new TableTrouble(
+  throw new TableProblem(
     'triggers',
     `Changes of ${table} are not recorded, because triggers are disabled. Run: alter table ${first.table} ${enabling.join(', ')}`,
   );

@@ -24,7 +24,7 @@ import { ConfigurationError } from '../../runtime/configuration.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { type Guard, hasChanged } from './hiding/guard.ts';
 import { isNamed, type Matching } from './matching.ts';
-import { concernsTable, TableTrouble } from './problems.ts';
+import { concernsTable, TableProblem } from './problems.ts';
 
 type Guarded = Matching & { guard: Guard };
 type KeyColumns = NonNullable<KeyShape['columns']>;
@@ -88,7 +88,7 @@ function continued({ columns: before = [], wasRenamed, wasRetyped }: KeyShape, c
 
 /**
  * Lets a table start over if its key was replaced, and attaches one that has taken the place of a copied table. Resolves with true if the table
- * has new triggers, and has to be described again. Rejects with a `TableTrouble` if an operator has to act.
+ * has new triggers, and has to be described again. Rejects with a `TableProblem` if an operator has to act.
  */
 export async function followKey(
   client: Database,
@@ -109,10 +109,10 @@ export async function followKey(
   }
   const isReleased = keyShape ? keyShape.isReleased : source === undefined;
   if (isReplaced && !isAutomatic && !isReleased && !(await hasPublishedNothing(client, attachment)))
-    throw new TableTrouble('unusable', adviceOf(shape, entries, system, attachment));
+    throw new TableProblem('unusable', adviceOf(shape, entries, system, attachment));
   if (!isListed) return (isReplaced || isAutomatic) && attachAgain(matching, attachment, isReplaced);
   if (isReplaced && !claims)
-    throw new TableTrouble(
+    throw new TableProblem(
       'not_attached',
       `${name} has a new key. Start its source, which then publishes all rows again`,
     );
@@ -132,12 +132,12 @@ export async function followKey(
 async function attachAgain({ attaching, guard }: Guarded, attachment: Attachment, startsOver: boolean): Promise<true> {
   const { name } = attachment;
   const commands = ['detach', 'attach'].map((verb) => `order-ingestion ${verb} DATABASE_URL ${asArgument(name)}`);
-  const trouble = (why: string) =>
-    new TableTrouble(
+  const problem = (why: string) =>
+    new TableProblem(
       'not_attached',
       `${name} or its key was replaced, so it has to be attached again${why}. As its owner, run: ${commands.join(' && ')}`,
     );
-  if (!attaching) throw trouble(', which a running source does unless MIGRATE is off');
+  if (!attaching) throw problem(', which a running source does unless MIGRATE is off');
   // The guard has to see a replaced table before it is attached, or it would not look for hidden values in it.
   if ((await askSource(attaching.pool, `select where ${guard.permitOf(name).isCurrent}`)).length === 0)
     throw hasChanged(name);
@@ -147,7 +147,7 @@ async function attachAgain({ attaching, guard }: Guarded, attachment: Attachment
     return true;
   } catch (error) {
     if (isLocked(error) || !(concernsTable(error) || error instanceof ConfigurationError)) throw error;
-    throw trouble(`, which has failed (${reasonOf(error)})`);
+    throw problem(`, which has failed (${reasonOf(error)})`);
   }
 }
 

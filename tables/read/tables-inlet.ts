@@ -31,7 +31,7 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
   let found: Work | undefined;
 
   /** Each kind of a table has books of its own. */
-  const booksOf = (table: Attached) =>
+  const countsOf = (table: Attached) =>
     Promise.all(
       table.targets.map(async ({ type: kind, slot }) => {
         const { rows, unpublished, changed, lastWalk = null, walk } = await countRows(pool, table, slot);
@@ -50,7 +50,7 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
     };
     const [sent, ...counted] = await Promise.all([
       outbox?.books().catch(unlessStopped(OUTBOX)),
-      ...attachedOf(opened).map((table) => booksOf(table).catch(unlessStopped(table.shape.name))),
+      ...attachedOf(opened).map((table) => countsOf(table).catch(unlessStopped(table.shape.name))),
     ]);
     const tables = counted.flatMap((table) => table ?? []);
     const sumOf = (what: 'rows' | 'unpublished') => tables.reduce((sum, table) => sum + table[what], sent?.[what] ?? 0);
@@ -191,6 +191,6 @@ async function* readTables(
     signal.throwIfAborted();
   }
   // The client must not assume that everything has been published.
-  const trouble = isRequested ? describeStopped((await watch.open()).stopped) : undefined;
-  if (trouble !== undefined) throw new CodedError('TABLE_STOPPED', trouble);
+  const problem = isRequested ? describeStopped((await watch.open()).stopped) : undefined;
+  if (problem !== undefined) throw new CodedError('TABLE_STOPPED', problem);
 }

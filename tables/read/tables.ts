@@ -17,7 +17,7 @@ import type { Addition } from './table-state.ts';
 import { type DroppedTable, type Matching, matchTables, withAdvice } from './matching.ts';
 import { followKey } from './replaced-keys.ts';
 import { openTargets, type Target } from './targets.ts';
-import { explain, requireTriggers, type StoppedTable, TableTrouble } from './problems.ts';
+import { explain, requireTriggers, type StoppedTable, TableProblem } from './problems.ts';
 
 /** A table whose rows a source publishes. */
 export interface PublishedTable extends Publishable {
@@ -69,7 +69,7 @@ export async function openTables(
   const names = new Set(unchanged.map(({ shape }) => shape.name));
   const check = (shape: TableShape) => {
     if (names.has(shape.name))
-      throw new TableTrouble(
+      throw new TableProblem(
         'unusable',
         `The config names ${shape.name} twice. Name it once, with a list if it has several kinds`,
       );
@@ -166,7 +166,7 @@ export async function openTable(
     name = shape.name;
     if (await follow?.(shape)) return await openTable(client, opening, complete);
     const attachment = await check(shape).catch((error: unknown) => {
-      throw error instanceof NotAttachedError ? new TableTrouble('not_attached', error.message) : error;
+      throw error instanceof NotAttachedError ? new TableProblem('not_attached', error.message) : error;
     });
     attached = { shape, targets: types.map((type) => ({ type })) };
     requireTriggers(name, definition, command(name));
@@ -188,7 +188,7 @@ export async function openTable(
 async function openOutbox(client: Client, who: Parameters<typeof ownsOutbox>[1]): Promise<StoppedTable | boolean> {
   try {
     if (!(await hasOutbox(client)))
-      throw new TableTrouble(
+      throw new TableProblem(
         'not_attached',
         `The database has no table ${OUTBOX}. Run: order-ingestion attach DATABASE_URL`,
       );

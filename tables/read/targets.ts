@@ -23,7 +23,7 @@ import type { AttachedTable } from '../../messages/source-table.ts';
 import type { TableDescription } from '../../rabbitmq/descriptions.ts';
 import { hasChanged, type Permit } from './hiding/guard.ts';
 import { messageOfRow, rowMessageId, type RowStamp } from './outgoing.ts';
-import { TableTrouble } from './problems.ts';
+import { TableProblem } from './problems.ts';
 
 export interface Target extends Selection {
   /** The kind of its messages. */
@@ -75,7 +75,7 @@ export async function openTargets(
   for (;;) {
     const kept = await readTargets(client, namespace);
     if (kept.targets === undefined && (wanted.length > 1 || !wanted[0]?.isPlain))
-      throw new TableTrouble(
+      throw new TableProblem(
         'not_attached',
         `Release 1.2.0 has attached ${shape.name}, which is not enough for several kinds, where, except, map, or a copy of all columns. ` +
           `Run: order-ingestion attach DATABASE_URL ${asArgument(shape.name)}`,
@@ -204,7 +204,7 @@ const waitingOf = ({ kind }: AttachedTable, { clearances }: Permit): string[] =>
 
 type Column = TableShape['columns'][number];
 
-/** The columns in the data of a target's messages. Throws a `TableTrouble` if the config does not fit the table. */
+/** The columns in the data of a target's messages. Throws a `TableProblem` if the config does not fit the table. */
 function columnsOf(given: AttachedTable, shape: TableShape, permit: Permit): Column[] {
   const { kind, columns: wanted, except = [], pattern } = given;
   const { name, columns, key } = shape;
@@ -214,27 +214,27 @@ function columnsOf(given: AttachedTable, shape: TableShape, permit: Permit): Col
   const known = `Its columns are ${columns.map(({ plainName }) => plainName).join(', ')}`;
   const missing = wanted?.filter((one) => !has(one)) ?? [];
   if (missing.length > 0)
-    throw new TableTrouble(
+    throw new TableProblem(
       'column',
       `${name} has no column ${missing.join(', ')}. ${known}. Add it again, or correct the columns in the config and restart the consumers and the source`,
     );
   const unknown = pattern === undefined && !wanted ? except.filter((one) => !has(one)) : [];
   if (unknown.length > 0)
-    throw new TableTrouble(
+    throw new TableProblem(
       'column',
       `${name} has no column ${unknown.join(', ')}, which except names. It may be misspelled or renamed, and would then be published. ` +
         `${known}. Correct except in the config, and restart the source`,
     );
   const shown = pattern === undefined && kind.verbatim ? (kind.hide ?? []).filter((one) => !has(one)) : [];
   if (shown.length > 0)
-    throw new TableTrouble(
+    throw new TableProblem(
       'column',
       `${name} has no column ${shown.join(', ')}, which hide names. It may be misspelled or renamed, and would then be shown. ` +
         `${known}. Correct hide in the config, and restart all processes`,
     );
   const ofKey = key.find(({ plainName }) => except.includes(plainName));
   if (ofKey)
-    throw new TableTrouble(
+    throw new TableProblem(
       'column',
       `Column ${ofKey.plainName} belongs to the key of ${name}, which every message contains. Remove it from except, or leave the table out`,
     );

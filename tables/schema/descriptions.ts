@@ -124,11 +124,11 @@ export async function readHistory(
   const startsOver = keySince > fitted;
   const isGone = await isMissing(client, table);
   if (isGone && applied.length > 0 && !recreates && (!startsOver || isShared)) {
-    const trouble =
+    const problem =
       earlier.length > 0
         ? `table ${table} was dropped. Restore it`
         : `table ${table} does not exist, and the rows so far were copied to ${String(own.at(-1)?.appliedTo)}. Rename that table`;
-    return { refusal: `${trouble}, or ${REFILL}` };
+    return { refusal: `${problem}, or ${REFILL}` };
   }
   const remedy = isShared
     ? `Another copy has used this table, so set "table" of copyOf to a new one, and ${REFILL}`

@@ -45,10 +45,10 @@ function digitsOf(type: Base): Digits | undefined {
 
 function holdsNumber(wide: Base, narrow: Base, [before, after]: Digits): boolean {
   const name = builtInName(wide);
-  const [mostBefore, mostAfter] = digitsOf(wide) ?? [0, 0];
-  if (name === 'numeric') return mostBefore >= before && mostAfter >= after;
+  const [maxBefore, maxAfter] = digitsOf(wide) ?? [0, 0];
+  if (name === 'numeric') return maxBefore >= before && maxAfter >= after;
   if (name === builtInName(narrow) || (name === 'float8' && narrow.name === 'float4')) return true;
-  if (name in INTEGERS) return after <= 0 && mostBefore > before;
+  if (name in INTEGERS) return after <= 0 && maxBefore > before;
   return (FLOATS[name] ?? 0) >= before + after;
 }
 

@@ -9,7 +9,7 @@ export interface BarrierOptions {
   /** Rejects with the broker's error. */
   readQueue: (queue: OwnName) => Promise<{ ready: number; consumers: number }>;
   /** Milliseconds without progress after which waiting ends. */
-  patience: number;
+  timeout: number;
   stop: AbortSignal;
 }
 
@@ -23,15 +23,15 @@ const FIRST_WAIT = 2_500;
  * has to give up.
  */
 export async function awaitLane(lane: string, options: BarrierOptions): Promise<string | undefined> {
-  const { patience, stop } = options;
-  let giveUpAt = Date.now() + patience;
+  const { timeout, stop } = options;
+  let giveUpAt = Date.now() + timeout;
   let shortest = Infinity;
   let wait = FIRST_WAIT;
   // A second pass covers deliveries that were on their way to a consumer, or that a stopping consumer has returned.
   for (let passes = 0; passes < 2;) {
     const { ready, consumers } = await stateOf(laneQueue(lane), options);
     if (ready > 0 && consumers === 0) return `no consumer reads lane ${lane}`;
-    if (ready < shortest) [shortest, giveUpAt] = [ready, Date.now() + patience];
+    if (ready < shortest) [shortest, giveUpAt] = [ready, Date.now() + timeout];
     if (ready === 0) {
       if (await passCheckpoint(lane, consumers, wait, options)) passes += 1;
       else [passes, wait] = [0, 2 * wait];

@@ -24,7 +24,7 @@ const RETRIES = 3;
 
 /** Most of its functions resolve with the reason why rows do not arrive, or with undefined if they do. */
 export function createFlow(options: FlowOptions) {
-  const { pool, kinds, stop, patience } = options;
+  const { pool, kinds, stop, timeout } = options;
   const lanes = lanesOf(kinds);
   const laneOf = ({ table }: Target): string => lanes.of(table.kind);
 
@@ -122,7 +122,7 @@ export function createFlow(options: FlowOptions) {
         onProgress(backlog);
         return backlog.entries === 0 && backlog.snapshot === null ? 0 : -1 - backlog.version;
       };
-      return (await countDown(count, patience)) ? undefined : notPublishing(target);
+      return (await countDown(count, timeout)) ? undefined : notPublishing(target);
     },
 
     /** Waits until the changes that these tables have now are stored, or have become dead letters. Each table has a reason of its own. */
@@ -135,10 +135,10 @@ export function createFlow(options: FlowOptions) {
       const unlessLate = (limit: number) => ([...reasons.values()].some(Boolean) ? Math.min(limit, STALL) : limit);
       const awaitOnce = rememberingAll((lane: string) => awaitLane(lane, options));
       const awaitRetries = async (target: Target) =>
-        (await countDown(() => waitingOf(target), unlessLate(RETRIES * patience)))
+        (await countDown(() => waitingOf(target), unlessLate(RETRIES * timeout)))
           ? undefined
           : 'messages are waiting for a retry';
-      await awaitEach((target) => awaitChanges(target, unlessLate(patience)));
+      await awaitEach((target) => awaitChanges(target, unlessLate(timeout)));
       await awaitEach((target) => awaitOnce(laneOf(target)));
       await awaitEach(async (target) => (await findHold(target)) ?? awaitRetries(target));
       stop.throwIfAborted();

@@ -47,7 +47,7 @@ export function createVerifier(options: VerifierOptions) {
   }
 
   /** Rows that came or went without the triggers are missing in the source's count, or still have a message although neither table has them. */
-  async function repairBooks(target: Target, comparison: Comparison): Promise<void> {
+  async function repairBalance(target: Target, comparison: Comparison): Promise<void> {
     await target.source.recount({ table: target.table.table });
     if (comparison.evidence !== 'copy') return;
     for await (const rows of confirmSuspects(comparison, findOrphans(comparison), examinationOf(target, emptyResult())))
@@ -111,7 +111,7 @@ export function createVerifier(options: VerifierOptions) {
           if (repairs) await requestRepair(target, rows);
         }
         if (repairs && (result.missing + result.surplus > 0 || (await hasMoreMessages(target, result))))
-          await repairBooks(target, comparison);
+          await repairBalance(target, comparison);
         if (result.in_flight > 0) await checkFlow(target, comparison, result);
         result.problem ??= (await flow.findBlock(target)) ?? null;
       } catch (error) {

@@ -4,7 +4,7 @@ import { startMadeUpDesk } from './fake-desk.ts';
 import { fakeLetters } from './fake-letters.ts';
 import { startMadeUpStorefront } from './fake-storefront.ts';
 
-const MOST_BYTES = 150_000;
+const MAX_BYTES = 150_000;
 
 describeInChromium('the transfer size', (chromium) => {
   test.each([
@@ -31,7 +31,7 @@ describeInChromium('the transfer size', (chromium) => {
           await page.locator(`#${part}[aria-busy=false]`).waitFor();
       expect(files).toBeGreaterThan(20);
       expect(bytes).toBeGreaterThan(60_000);
-      expect(bytes).toBeLessThan(MOST_BYTES);
+      expect(bytes).toBeLessThan(MAX_BYTES);
     } finally {
       await context.close();
       await server.stop();

@@ -4,7 +4,7 @@ import { Reason } from '../../apis/web/dead-letters/filter.ts';
 import { readDelivery } from '../../consumer/deliveries.ts';
 import { AttemptOutcome, type AttemptRecord } from '../../messages/attempt-record.ts';
 import { recordOf } from '../../messages/record.ts';
-import { MAX_BODY_BYTES, MOST_IN_LIST } from '../../messages/body.ts';
+import { MAX_BODY_BYTES, MAX_IN_LIST } from '../../messages/body.ts';
 import { eventOf, TOPIC } from '../../kafka-relay/relay.ts';
 import { defineKind } from '../../messages/define-kind.ts';
 import { kindsOf } from '../../messages/message-kind.ts';
@@ -13,7 +13,7 @@ import { MAX_PRODUCT_LENGTH, OrderMessage, readOrderMessage } from '../../plugin
 import { HEADERS } from '../../rabbitmq/headers.ts';
 import { deadLetter } from '../../rabbitmq/publications.ts';
 import { createPublisher } from '../../rabbitmq/publisher.ts';
-import { MOST_NAMED, readTicket, TICKET_TYPE } from '../../rabbitmq/tickets.ts';
+import { MAX_NAMED, readTicket, TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { consumerTopology, kafkaRelayTopology, ORDER_ROUTING_KEY, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
 
 import { blocksOf, documentAt, spansOf, tableOf } from './documents.ts';
@@ -63,9 +63,9 @@ test('shows a valid envelope and a valid ticket, and states the limits', () => {
   expect(readTicket(JSON.parse(ticket))).toMatchObject([{ id: withId.message_id, attempt: 1 }]);
   for (const sentence of [
     `${MAX_BODY_BYTES.toLocaleString('en')} bytes`,
-    `up to ${MOST_IN_LIST} messages`,
+    `up to ${MAX_IN_LIST} messages`,
     `type \`${TICKET_TYPE}\``,
-    `up to ${MOST_NAMED} messages`,
+    `up to ${MAX_NAMED} messages`,
     `Exchange \`${ORDERS_EXCHANGE.unprefixed}\`, routing key \`${ORDER_ROUTING_KEY}\``,
   ]) {
     expect(message.text.replaceAll(/\s+/g, ' ')).toContain(sentence);
@@ -142,7 +142,7 @@ test('a message needs no properties or headers, alone or in a list', () => {
 test('an unreadable message is stored under a hash, with the source that it names', () => {
   const { message_id: messageId } = withId;
   const other = { ...withId, message_id: 'none' };
-  const tooMany = Array.from({ length: MOST_IN_LIST + 1 }, () => withId);
+  const tooMany = Array.from({ length: MAX_IN_LIST + 1 }, () => withId);
   const cases: [string, object?][] = [
     ['{'],
     [JSON.stringify(other)],

@@ -30,10 +30,10 @@ async function verifyWith(
   env: NodeJS.ProcessEnv,
   config: Parameters<typeof runVerify>[1],
   options: VerifyOptions,
-  patience = 180_000,
+  timeout = 180_000,
 ) {
   const found: string[] = [];
-  const report = await runVerify(env, config, { ...options, onDifference: (one) => found.push(textOf(one)) }, patience);
+  const report = await runVerify(env, config, { ...options, onDifference: (one) => found.push(textOf(one)) }, timeout);
   return { ...report, found: found.sort() };
 }
 
@@ -50,8 +50,8 @@ describe('attached tables', () => {
     kinds: new Map(project.kinds),
     sources: { shop: { attached: { tables: [], ...project.sources.shop?.attached, url } } },
   });
-  const verify = (options: VerifyOptions = {}, patience?: number) =>
-    verifyWith(env, configWith(env.SHOP_DATABASE_URL), options, patience);
+  const verify = (options: VerifyOptions = {}, timeout?: number) =>
+    verifyWith(env, configWith(env.SHOP_DATABASE_URL), options, timeout);
   const verifyThroughApi = (options: VerifyOptions) => verifyWith(env, configWith(undefined), options);
   const command = (...args: string[]) =>
     new Promise<{ code: unknown; text: string }>((resolve) => {

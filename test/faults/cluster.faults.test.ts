@@ -20,7 +20,7 @@ const [on = { title: 'RabbitMQ 4.3 (SKIPPED: no broker)', broker: undefined }] =
 );
 
 /** Milliseconds. The actual times are measured and printed. */
-const PATIENCE = 300_000;
+const TIMEOUT = 300_000;
 
 /**
  * The limits in seconds after a node is killed or isolated. `standstill`: until orders are stored again. `held`: until the orders
@@ -40,7 +40,7 @@ describe.skipIf(on.broker === undefined)(`a cluster of three, ${on.title}`, () =
 
   beforeAll(async () => {
     cluster = await privateCluster(on.broker?.serverDir ?? '');
-  }, PATIENCE);
+  }, TIMEOUT);
   afterAll(() => cluster.remove());
 
   beforeEach(async () => {
@@ -68,13 +68,13 @@ describe.skipIf(on.broker === undefined)(`a cluster of three, ${on.title}`, () =
     );
     apis = await Promise.all([system.startSource(0), system.startSource(1)]);
     consumers = await Promise.all([system.startConsumer(), system.startConsumer()]);
-  }, PATIENCE);
+  }, TIMEOUT);
   afterEach(async ({ task }) => {
     if (task.result?.state === 'fail') process.stderr.write(`${system.logs()}\n`);
     await system.stop();
     await vhost.delete();
     await Promise.all(databases.map((database) => database.drop()));
-  }, PATIENCE);
+  }, TIMEOUT);
 
   /** The node that a consumer is connected to, according to its log. */
   function nodeOf(consumer: OurProcess | undefined): ClusterNode {
@@ -116,7 +116,7 @@ describe.skipIf(on.broker === undefined)(`a cluster of three, ${on.title}`, () =
           if (row?.n !== storable) throw new Error(`${row?.n} of ${storable} orders of ${name} are stored`);
         }
       },
-      PATIENCE,
+      TIMEOUT,
       100,
     );
   }
@@ -130,25 +130,25 @@ describe.skipIf(on.broker === undefined)(`a cluster of three, ${on.title}`, () =
     const flow = keepFlowing(apis);
     const progress = watchProgress(system);
     try {
-      await progress.untilMore(1_000, PATIENCE);
+      await progress.untilMore(1_000, TIMEOUT);
       const rows = await rowsSoFar();
       const at = Date.now();
       let settledAt = Number.NaN;
       const held = untilStored(rows).then(() => (settledAt = Date.now()));
       await Promise.all([inflict(), held]);
-      await progress.untilMore(500, PATIENCE);
+      await progress.untilMore(500, TIMEOUT);
       const until = Date.now();
       await flow.stop();
 
-      const books = await system.untilBalanced(PATIENCE);
+      const books = await system.untilBalanced(TIMEOUT);
       expect(books.every(({ rows, stored, dead }) => rows > 0 && rows === stored + dead)).toBe(true);
       await eventually(async () => {
         expect(await system.recordedMessages()).toBe(books.reduce((sum, { rows }) => sum + rows, 0));
         expect(await system.wrongAttempts()).toEqual([]);
-      }, PATIENCE);
+      }, TIMEOUT);
       // Unacknowledged messages of a lost connection, including records, return to their queue after up to a minute.
       const how = [...whereabouts(system), '--settled'];
-      await eventually(async () => expect((await printedBy(how)).deviations).toEqual({}), PATIENCE);
+      await eventually(async () => expect((await printedBy(how)).deviations).toEqual({}), TIMEOUT);
 
       const measured = {
         fault,

@@ -17,7 +17,7 @@ import type { TransportName } from './grounds.ts';
 /** The share of orders that never succeed. */
 const NEGATIVE_SHARE = 0.1;
 /** Milliseconds. Long enough for a busy machine. */
-const PATIENCE = 300_000;
+const TIMEOUT = 300_000;
 
 /** The settings of every scenario. With this heartbeat, the broker drops an unresponsive process after 6 s. */
 const SETTINGS = {
@@ -146,14 +146,14 @@ export async function startRunning(rig: Rig, fault: Scene, transport: TransportN
       }),
     /** Resolves when `share` of all rows are settled. */
     untilSettled: (share: number): Promise<void> =>
-      self.progress.until(Math.max(1, Math.floor(self.rows * share)), PATIENCE),
+      self.progress.until(Math.max(1, Math.floor(self.rows * share)), TIMEOUT),
     /** Resolves when `count` more rows are settled. */
     untilMoreSettled: (count: number): Promise<void> =>
-      self.progress.until(Math.min(self.rows, self.progress.settled() + count), PATIENCE),
+      self.progress.until(Math.min(self.rows, self.progress.settled() + count), TIMEOUT),
     /** Resolves when every row is stored or dead and every attempt is in the log. */
     async untilDone(): Promise<void> {
       await self.untilPublished();
-      await system.untilBalanced(PATIENCE);
+      await system.untilBalanced(TIMEOUT);
       await eventually(
         async () => {
           // Duplicates of settled messages may still be unacknowledged, wait for their delay, or be in a quarantine.
@@ -162,7 +162,7 @@ export async function startRunning(rig: Rig, fault: Scene, transport: TransportN
             if (queue !== DEAD_LETTER_QUEUE && ready + unacknowledged > 0)
               throw new Error(`${queue} has ${ready} ready and ${unacknowledged} unacknowledged messages`);
         },
-        PATIENCE,
+        TIMEOUT,
         250,
       );
     },

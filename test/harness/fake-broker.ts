@@ -3,7 +3,7 @@ import type { ConsumeMessage } from 'amqplib';
 import { pino } from 'pino';
 import { expect } from 'vitest';
 import { createBatchSize } from '../../consumer/batch-size.ts';
-import { createBells } from '../../consumer/scheduler/wake-ups.ts';
+import { createWakeUps } from '../../consumer/scheduler/wake-ups.ts';
 import { createLeaseKeeper } from '../../consumer/scheduler/keeper.ts';
 import { createEvents } from '../../consumer/observers/events.ts';
 import { createConsumerMetrics } from '../../consumer/observers/metrics.ts';
@@ -185,10 +185,10 @@ export function createFakeBroker(
       batchSize: createBatchSize(20, () => undefined),
       cutOff: cutOff.signal,
       events: createEvents([], logger, []),
-      bells: createBells(),
+      wakeUps: createWakeUps(),
       keeper: createLeaseKeeper({ leaseTime: 600_000, handlerTimeout: 60_000, outageHold: 60_000 }),
       onQuarantined: () => undefined,
-      onGate: () => undefined,
+      onLimiter: () => undefined,
       onHold: () => undefined,
       onSettled: () => undefined,
     };

@@ -25,7 +25,7 @@ export interface SystemUrls {
 }
 
 /** The number of rows in a source, and of its messages in each state. */
-export interface Books {
+export interface SourceCounts {
   rows: number;
   stored: number;
   dead: number;
@@ -91,12 +91,12 @@ export function createSystem(urls: SystemUrls, env: Record<string, string> = {},
     startStorefront: (more: Record<string, string> = {}, waits = true, main?: string) =>
       track(startStorefront({ ...webEnv(), ...more }, waits, main, folder)),
 
-    async books(index: number): Promise<Books> {
+    async books(index: number): Promise<SourceCounts> {
       const [source] = await queryOnce<{ rows: number }>(
         urls.sources[index] ?? '',
         'select count(*)::int as rows from orders',
       );
-      const [books] = await endput<Omit<Books, 'rows'>>(
+      const [books] = await endput<Omit<SourceCounts, 'rows'>>(
         `select (select count(*)::int from orders where system = $1) as stored,
                 (count(*) filter (where state = 'dead'))::int as dead,
                 (count(*) filter (where state = 'waiting'))::int as waiting
@@ -107,7 +107,7 @@ export function createSystem(urls: SystemUrls, env: Record<string, string> = {},
       return { ...source, ...books };
     },
     /** Waits until every source row is stored or dead and the work queue is empty. */
-    async untilBalanced(timeout?: number): Promise<Books[]> {
+    async untilBalanced(timeout?: number): Promise<SourceCounts[]> {
       return eventually(
         async () => {
           const books = await Promise.all(urls.sources.map((_, index) => self.books(index)));

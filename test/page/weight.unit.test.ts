@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { LIT_HTML_FOLDER, PAGE_FOLDER } from '../../apis/pages/files.ts';
 import { ALL_PAGES } from './all-pages.ts';
 
-const MOST_BYTES = 150_000;
+const MAX_BYTES = 150_000;
 const PAGES = ALL_PAGES.html;
 /** Folders by the path that serves them. The last one matches every address. */
 const FOLDERS = Object.entries({ ...ALL_PAGES.folders, '/lit-html/': LIT_HTML_FOLDER, '/': PAGE_FOLDER });
@@ -52,7 +52,7 @@ test.each(ADDRESSES)('%s is smaller than 150 kB compressed, in all languages', a
   expect([...files.keys()]).toEqual(expect.arrayContaining(['text/texts.js', 'lit-html/lit-html.js']));
   for (const compress of [gzipSync, brotliCompressSync]) {
     const weight = [...files.values()].reduce((sum, bytes) => sum + compress(bytes).length, 0);
-    expect(weight).toBeLessThan(MOST_BYTES);
+    expect(weight).toBeLessThan(MAX_BYTES);
   }
 });
 

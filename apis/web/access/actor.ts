@@ -27,7 +27,7 @@ export type Actor = { name: string; role: Role; expiresAt?: Date } & (
 );
 
 /** Recognizes who has sent a request. Returns undefined if the request has no credentials for it, and throws `BadCredentials` if they are invalid. */
-export type Door = (request: FastifyRequest) => Actor | undefined | Promise<Actor | undefined>;
+export type Authenticator = (request: FastifyRequest) => Actor | undefined | Promise<Actor | undefined>;
 
 /** The guard answers with status 401 and records the refusal. `who` has to be a known name, never a text from the request. */
 export class BadCredentials extends CodedError {

@@ -4,7 +4,7 @@ import { registerCommands } from '../dead-letters/commands.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import { registerOperations } from '../dead-letters/operations.ts';
 import { registerLanes } from '../lanes/lanes.ts';
-import { createLineCounter } from '../scheduler/counts.ts';
+import { createSchedulerCounter } from '../scheduler/counts.ts';
 import { createDesk } from './desk.fixture.ts';
 
 const HOST = 'localhost:8000';
@@ -20,7 +20,7 @@ async function createGuarded() {
       ...services,
       lanes: lanesOf(services.kinds),
       queues,
-      readLines: createLineCounter(services.pool),
+      readLines: createSchedulerCounter(services.pool),
     });
   });
   await desk.app.ready();

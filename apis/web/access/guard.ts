@@ -1,7 +1,7 @@
 import type { FastifyReply, FastifyRequest, onRequestAsyncHookHandler } from 'fastify';
 import { rememberingAll } from '../../../runtime/remembering.ts';
 import { ApiError } from '../../http/errors.ts';
-import { type Actor, BadCredentials, type Door, hasRole, type Role } from './actor.ts';
+import { type Actor, BadCredentials, type Authenticator, hasRole, type Role } from './actor.ts';
 import type { Refusals } from './refusals.ts';
 
 export interface LoginOptions {
@@ -11,27 +11,31 @@ export interface LoginOptions {
   reading: 'anyone' | 'login' | 'private';
   loginsPerMinute: number;
   /** Recognizes users who have logged in elsewhere: at a proxy, or in the host application. */
-  outside?: Door | undefined;
+  outside?: Authenticator | undefined;
 }
 
 /**
- * Protects routes before their body is parsed. The first of `doors` that recognizes a request says who has sent it. While the database
+ * Protects routes before their body is parsed. The first of `authenticators` that recognizes a request says who has sent it. While the database
  * is unavailable, requests with a token are refused (503).
  */
-export function createGuard(doors: readonly Door[], refusals: Refusals, reading: LoginOptions['reading']) {
+export function createGuard(
+  authenticators: readonly Authenticator[],
+  refusals: Refusals,
+  reading: LoginOptions['reading'],
+) {
   const answers = new WeakMap<FastifyRequest, Promise<Actor | undefined>>();
   const actors = new WeakMap<FastifyRequest, Actor>();
 
-  const askDoors = async (request: FastifyRequest): Promise<Actor | undefined> => {
-    for (const door of doors) {
-      const actor = await door(request);
+  const askAuthenticators = async (request: FastifyRequest): Promise<Actor | undefined> => {
+    for (const authenticator of authenticators) {
+      const actor = await authenticator(request);
       if (actor) return actor;
     }
     return undefined;
   };
 
   const askOnce = (request: FastifyRequest): Promise<Actor | undefined> => {
-    const answer = answers.get(request) ?? askDoors(request);
+    const answer = answers.get(request) ?? askAuthenticators(request);
     answers.set(request, answer);
     return answer;
   };
@@ -77,7 +81,7 @@ export function createGuard(doors: readonly Door[], refusals: Refusals, reading:
     /** Checks the credentials of a request again, for a connection that stays open. Rejects if they cannot be checked right now. */
     async isStillViewer(request: FastifyRequest): Promise<boolean> {
       try {
-        return hasRole(await askDoors(request), 'viewer');
+        return hasRole(await askAuthenticators(request), 'viewer');
       } catch (error) {
         if (error instanceof BadCredentials) return false;
         throw error;

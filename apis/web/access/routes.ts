@@ -27,7 +27,7 @@ import { createGuard, type Guard, type LoginOptions } from './guard.ts';
 import type { Passwords } from './passwords.ts';
 import { createRefusals, type Refusals } from './refusals.ts';
 import { createSessions, type Sessions } from './sessions.ts';
-import { createTokenDoor } from './tokens.ts';
+import { createTokenAuthenticator } from './tokens.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -59,8 +59,12 @@ export async function registerLogin(
   const { pool, login } = services;
   const sessions = await createSessions(app, pool, login.signingSecret);
   // Sessions come last: a proxy may forward its own bearer token, which they would refuse.
-  const doors = [createTokenDoor(pool), ...(login.outside ? [login.outside] : []), sessions.door];
-  const guard = createGuard(doors, refusals, login.reading);
+  const authenticators = [
+    createTokenAuthenticator(pool),
+    ...(login.outside ? [login.outside] : []),
+    sessions.authenticator,
+  ];
+  const guard = createGuard(authenticators, refusals, login.reading);
   if (login.reading === 'private')
     app.addHook('onRoute', (route) => {
       // Plugins such as @fastify/compress have already added hooks of their own.

@@ -3,7 +3,7 @@ import { readSession, type SessionOfUser } from '../../../db/destination/access/
 import type { Pool } from '../../../db/pool.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { isMessageId, onDestination } from '../requests.ts';
-import { BadCredentials, type Door, tokenIn } from './actor.ts';
+import { BadCredentials, type Authenticator, tokenIn } from './actor.ts';
 
 /** Reject tokens of another system that has the same secret. */
 const ISSUER = 'order-ingestion';
@@ -31,7 +31,7 @@ export async function createSessions(app: HttpServer, pool: Pool, signingSecret:
     },
   });
 
-  const door: Door = async (request) => {
+  const authenticator: Authenticator = async (request) => {
     const token = tokenIn(request);
     if (token === undefined) return undefined;
     let claims: Claims | undefined;
@@ -51,7 +51,7 @@ export async function createSessions(app: HttpServer, pool: Pool, signingSecret:
   };
 
   return {
-    door,
+    authenticator,
     tokenOf: ({ id, name, expiresAt }: Pick<SessionOfUser, 'id' | 'name' | 'expiresAt'>): string =>
       app.jwt.sign({ sub: name, jti: id, exp: Math.floor(expiresAt.getTime() / 1000) }),
   };

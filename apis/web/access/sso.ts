@@ -1,7 +1,7 @@
 // Single sign-on: a proxy logs the user in, and names the user and the groups in headers.
 import { BlockList, isIPv6 } from 'node:net';
 import type { FastifyRequest } from 'fastify';
-import { actorVia, BadCredentials, type Door } from './actor.ts';
+import { actorVia, BadCredentials, type Authenticator } from './actor.ts';
 
 export type SsoSettings = Record<
   'TRUSTED_PROXIES' | 'SSO_USER_HEADER' | 'SSO_GROUPS_HEADER' | 'SSO_OPERATOR_GROUPS' | 'SSO_VIEWER_GROUPS',
@@ -33,7 +33,7 @@ export function faultOfSso(settings: SsoSettings): string | undefined {
 }
 
 /** Recognizes the users of a trusted proxy. Undefined if single sign-on is off. A user without a listed group has no access to the desk. */
-export function createSsoDoor(settings: SsoSettings): Door | undefined {
+export function createSsoAuthenticator(settings: SsoSettings): Authenticator | undefined {
   if (settings.SSO_USER_HEADER === '') return undefined;
   const proxies = new BlockList();
   for (const [address = '', bits] of listOf(settings.TRUSTED_PROXIES).map((entry) => entry.split('/')))

@@ -12,7 +12,7 @@ import { writeAudit } from '../../../db/destination/access/users.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
 import { CodedError } from '../../../runtime/logger.ts';
 import { onDestination } from '../requests.ts';
-import { actorVia, BadCredentials, type Door, tokenIn } from './actor.ts';
+import { actorVia, BadCredentials, type Authenticator, tokenIn } from './actor.ts';
 
 /** Lets people and secret scanners recognize a token. */
 const PREFIX = 'oit_';
@@ -26,7 +26,7 @@ export const generateToken = (): string => PREFIX + randomBytes(32).toString('he
 export const hashOfToken = (token: string): Buffer => createHash('sha256').update(token).digest();
 
 /** Recognizes API tokens. However many requests use a token, a process looks it up once a second. */
-export function createTokenDoor(pool: Pool): Door {
+export function createTokenAuthenticator(pool: Pool): Authenticator {
   const lookups = new Map<string, { startedAt: number; found: Promise<ApiToken | undefined> }>();
 
   const lookUp = (token: string): Promise<ApiToken | undefined> => {

@@ -17,7 +17,7 @@ import type { SourceApi } from '../configuration.ts';
 import type { ReceivingSource } from '../plugin.ts';
 import { onDestination } from '../requests.ts';
 import { nothingOf, shownTotals } from '../totals/totals.ts';
-import { type LineCounts, restingOf } from '../scheduler/counts.ts';
+import { type SchedulerCounts, restingOf } from '../scheduler/counts.ts';
 import { createReceivedReader, exportReceived, receivedBalanceOf, type ReceivedSource } from './received.ts';
 import { Balance } from './schema.ts';
 import { readSource, sentBy, type StoppedTable } from './source-apis.ts';
@@ -168,7 +168,7 @@ export interface BalanceReads {
   failedDeletions?: ReadonlyMap<string, number>;
   lanes?: readonly Pick<LaneState, 'name' | 'service'>[];
   drift?: readonly Drift[];
-  lines?: LineCounts;
+  lines?: SchedulerCounts;
   verifications?: readonly Verification<TableResult>[];
   /** `ready` and `inHand` count the messages in all lanes and in the quarantine. */
   queues: { ready: number | undefined; inHand: number | undefined; deadLetters: number | undefined };

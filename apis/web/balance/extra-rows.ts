@@ -35,7 +35,7 @@ const TIMES = {
   /** The pause between two pages of messages. */
   page: 50,
   /** How long a source or a lane may make no progress before the cleanup goes on without it. */
-  patience: 20_000,
+  timeout: 20_000,
   /** The pause between two searches for dead letters that a newer source can heal. */
   healing: 5 * 60_000,
 };
@@ -43,7 +43,7 @@ const REST = 50;
 /** The most rows in a request to a source. */
 const AT_ONCE = 1_000;
 
-interface SurplusOptions extends Omit<FlowOptions, 'patience'> {
+interface ExtraRowsOptions extends Omit<FlowOptions, 'timeout'> {
   sourceApis: readonly SourceApi[];
   prefix: string;
   logger: Logger;
@@ -63,18 +63,18 @@ interface Cleanup extends Named {
  * messages have lower versions than all others. Their source then publishes them again as they are, or deletes them. So it does no harm to
  * ask for a row that exists. Resolves when `stop` is aborted, and never rejects.
  */
-export async function checkSurplus(options: SurplusOptions): Promise<void> {
+export async function checkExtraRows(options: ExtraRowsOptions): Promise<void> {
   /** The sources of plugins have no route that publishes single rows. */
   const ofPlugins = (await webPartsOf(options.kinds)).flatMap(({ sourceListing }) => sourceListing?.kind ?? []);
   await Promise.all(
-    options.sourceApis.map((api) => checkSource(api, ofPlugins, { ...options, patience: TIMES.patience })),
+    options.sourceApis.map((api) => checkSource(api, ofPlugins, { ...options, timeout: TIMES.timeout })),
   );
 }
 
 async function checkSource(
   api: SourceApi,
   ofPlugins: readonly string[],
-  options: SurplusOptions & FlowOptions,
+  options: ExtraRowsOptions & FlowOptions,
 ): Promise<void> {
   const { kinds, pool, prefix, logger, stop } = options;
   const source = api.system;

@@ -1,7 +1,7 @@
 // The books of webhooks and of the queues of other programs. The destination counts what it receives in the transaction that stores it, so
 // these books are exact at any time, even while messages flow.
 import Type, { type Static } from 'typebox';
-import { readReceivedBooks, type ReceivedBook } from '../../../db/destination/totals.ts';
+import { readReceivedBalance, type ReceivedBook } from '../../../db/destination/totals.ts';
 import { MAX_IGNORED_TYPES } from '../../../messages/ignored.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
@@ -67,7 +67,7 @@ export function createReceivedReader(
   return async () => {
     // The queues come first. Otherwise, a message that leaves its queue in between would be counted nowhere.
     const states = await Promise.all(readers.map(({ read }) => read()));
-    return (await readReceivedBooks(pool, names)).map((book) => ({
+    return (await readReceivedBalance(pool, names)).map((book) => ({
       ...book,
       queues: states.filter((_, n) => readers[n]?.source === book.source),
     }));

@@ -76,7 +76,7 @@ export function registerUnaccounted(
         lookedAt += end;
         after = last && end < rows.length ? last.position : next;
         if (isEnd) break;
-      } while (after !== null && found.length < query.limit && lookedAt < MOST_LOOKED_AT);
+      } while (after !== null && found.length < query.limit && lookedAt < MAX_LOOKED_AT);
       const rows = found.map((row) =>
         row.key ? { ...row, key: shownKeyOf(kinds, { ...row, source }, row.key) } : row,
       );
@@ -87,7 +87,7 @@ export function registerUnaccounted(
 
 /** Maximum number of rows in one request to a source, and in all requests for one page. */
 const ASKED_AT_ONCE = 1_000;
-const MOST_LOOKED_AT = 10_000;
+const MAX_LOOKED_AT = 10_000;
 
 const SourceRows = Type.Object({
   rows: Type.Array(

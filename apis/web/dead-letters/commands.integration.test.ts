@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { receive } from '../../../db/destination/messages/receive.ts';
-import { arrivalOf, decodeJson } from '../../../messages/incoming.ts';
+import { receivedMessageOf, decodeJson } from '../../../messages/incoming.ts';
 import { defineKind } from '../../../messages/define-kind.ts';
 import { kindsOf } from '../../../messages/message-kind.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
@@ -298,7 +298,7 @@ test('an edit of a large received message replaces its data, and keeps its sourc
   const bytes = Buffer.alloc(300_000, '?');
   const metadata = { type: 'paid', headers: { note: 'a\0b' } };
   const dead = { reason: 'invalid_message', error: { kind: 'invalid_message', message: 'not JSON' } } as const;
-  const arrival = arrivalOf({ kind, source: 'stripe', bytes, payload: decodeJson(bytes), metadata, dead });
+  const arrival = receivedMessageOf({ kind, source: 'stripe', bytes, payload: decodeJson(bytes), metadata, dead });
   await receive(desk.pool, [arrival]);
   const { messageId: message_id } = arrival;
   const url = `${LETTERS}/${message_id}/edit`;

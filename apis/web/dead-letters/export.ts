@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import Type, { type Static } from 'typebox';
-import { findDeadLetter, MOST_BODY_BYTES, readDeadLetters } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { findDeadLetter, MAX_SHOWN_BYTES, readDeadLetters } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { readLetterBodies } from '../../../db/destination/dead-letters/bodies.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { withoutHidden } from '../messages/content.ts';
@@ -55,7 +55,7 @@ export function registerExport(
         : [(await findDeadLetter(pool, id, filter)) ?? []].flat(),
     );
     const ids = found.map(({ messageId }) => messageId);
-    const bodies = await onDestination(() => readLetterBodies(pool, ids, { each: MOST_BODY_BYTES, all: PAGE.bytes }));
+    const bodies = await onDestination(() => readLetterBodies(pool, ids, { each: MAX_SHOWN_BYTES, all: PAGE.bytes }));
     const letters = bodies.flatMap(({ body, ...stored }, index): ExportedLetter[] => {
       const letter = found[index];
       if (!letter) return [];

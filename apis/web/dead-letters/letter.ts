@@ -27,7 +27,7 @@ import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { readShownStanding, Standing } from '../scheduler/standing.ts';
+import { readShownQueuePosition, QueuePosition } from '../scheduler/standing.ts';
 import { LetterState } from './filter.ts';
 
 const tags = ['desk'];
@@ -96,7 +96,7 @@ export const LetterDetails = named('LetterDetails', {
     Type.Record(Type.String(), Type.Unknown()),
     'A message of this type to fill in, for a letter whose body cannot be read. Null if the type is unknown.',
   ),
-  line: Type.Optional(Standing),
+  line: Type.Optional(QueuePosition),
   history: Type.Array(LetterEvent, { description: 'Oldest first.' }),
   log: Type.Enum(['complete', 'expired', 'unavailable', 'failures_only'], {
     description: 'Same as `history` in GET /v0/messages/{message_id}.',
@@ -171,7 +171,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
       ...shownDetails(letter, kinds),
       ...(letter.reason === 'canceled' && { error_stack: null }),
       ...(await onDestination(() => readContent({ message: letter, size: letter.bodyBytes }))),
-      ...(await readShownStanding(letter, request, services)),
+      ...(await readShownQueuePosition(letter, request, services)),
       sends_back: kinds.get(letter.kind)?.sendsBack !== undefined,
       log: details?.history ?? 'unavailable',
       timeline: details?.timeline ?? [],

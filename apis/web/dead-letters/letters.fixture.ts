@@ -80,7 +80,7 @@ export async function createDeskWithLetters(broker: RunningBroker) {
   await declareTopology(connection, deskTopology(connection), silent);
   await connection.close();
   const brokers: DeskBroker[] = [];
-  const workers: { stop: (patience: number) => Promise<void> }[] = [];
+  const workers: { stop: (timeout: number) => Promise<void> }[] = [];
   const query = <Row extends object>(text: string, values: unknown[] = []) =>
     queryOnce<Row>(database.url, text, values);
 

@@ -2,7 +2,7 @@
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { contentOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
-import { NO_GROUP, usesLine } from '../../../messages/placement.ts';
+import { NO_GROUP, usesScheduler } from '../../../messages/placement.ts';
 import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import type { Services } from '../services.ts';
 
@@ -29,7 +29,7 @@ export async function placementsOf(
   for (const letter of letters) {
     const { messageId, placement } = letter;
     const kind = kinds.get(letter.kind);
-    if (!kind || !(placement || usesLine(kind, lanes))) continue;
+    if (!kind || !(placement || usesScheduler(kind, lanes))) continue;
     const bytes = body ?? (kind.group && (await withLargeBody(pool, letter)).body());
     const group = groupOfLetter({ ...letter, messageId: ownIds.get(messageId) ?? messageId }, bytes, kinds);
     const lane = lanes.of(kind.name);

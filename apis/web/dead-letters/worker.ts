@@ -37,7 +37,7 @@ import { placementsOf } from './placements.ts';
 
 /** Maximum number of operations that this process runs at the same time, and that it chooses from. */
 const AT_ONCE = 6;
-const MOST_RUNNING = 500;
+const MAX_RUNNING = 500;
 /** Milliseconds after which an operation gives way to others. */
 const TURN = 1_000;
 /** Maximum number of letters in one transaction, and of bytes in their bodies. */
@@ -78,7 +78,7 @@ export async function runOperations(context: WorkerContext): Promise<void> {
   };
 
   const findWork = async (works: () => void): Promise<void> => {
-    const running = await readRunning(pool, MOST_RUNNING);
+    const running = await readRunning(pool, MAX_RUNNING);
     works();
     metrics.operations.set(running.length);
     for (const id of running) if (!working.has(id)) working.set(id, visit(id));
@@ -164,10 +164,10 @@ export function startWorker(context: Omit<WorkerContext, 'stop' | 'cutOff'>) {
   const cutOff = new AbortController();
   const working = runOperations({ ...context, stop: stop.signal, cutOff: cutOff.signal });
   return {
-    /** Finishes the current steps if the broker confirms them within `patience` milliseconds. Never rejects. */
-    async stop(patience: number): Promise<void> {
+    /** Finishes the current steps if the broker confirms them within `timeout` milliseconds. Never rejects. */
+    async stop(timeout: number): Promise<void> {
       stop.abort();
-      const timer = setTimeout(() => cutOff.abort(), patience);
+      const timer = setTimeout(() => cutOff.abort(), timeout);
       await working;
       clearTimeout(timer);
     },

@@ -16,7 +16,7 @@ import { readRecords } from '../../../rabbitmq/attempt-records.ts';
 import { type BrokerAccess, openConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { HEADERS, readCount } from '../../../rabbitmq/headers.ts';
 import { readQueue } from '../../../rabbitmq/management.ts';
-import { type Sieve, sieveQueue } from '../../../rabbitmq/filter-queue.ts';
+import { type QueueFilter, filterQueue } from '../../../rabbitmq/filter-queue.ts';
 import { ATTEMPT_LOG_QUEUE, DEAD_LETTER_QUEUE, type Name, realName } from '../../../rabbitmq/topology.ts';
 import { keepRunning } from '../../../runtime/keep-running.ts';
 import { type Logger, reasonOf } from '../../../runtime/logger.ts';
@@ -68,8 +68,8 @@ async function cleanDue(client: PoolClient, context: CleanerContext): Promise<vo
   const problems: string[] = [];
   const clean = (store: string, work: () => Promise<void>) =>
     work().catch((error: unknown) => void problems.push(`${store} was not cleaned: ${reasonOf(error)}`));
-  const cleanQueue = (queue: Name, sieve: Sieve) =>
-    clean(`queue ${realName(context.rabbitmq, queue)}`, () => sieveOnce(queue, sieve, context));
+  const cleanQueue = (queue: Name, queueFilter: QueueFilter) =>
+    clean(`queue ${realName(context.rabbitmq, queue)}`, () => filterOnce(queue, queueFilter, context));
   // The queue comes first, because its records move on to the log.
   await cleanQueue(ATTEMPT_LOG_QUEUE, ({ content }) => rewritten(content, withoutContent));
   await clean('the attempt log', async () => {
@@ -92,7 +92,7 @@ function cyclesOf(erasures: readonly PendingErasure[]): ErasedCycles {
   return cycles;
 }
 
-async function sieveOnce(queue: Name, sieve: Sieve, { rabbitmq, stop }: CleanerContext): Promise<void> {
+async function filterOnce(queue: Name, queueFilter: QueueFilter, { rabbitmq, stop }: CleanerContext): Promise<void> {
   const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'web: erasure' });
   try {
     const { ready } = await readQueue(connection, queue).catch((error: unknown) => {
@@ -100,7 +100,7 @@ async function sieveOnce(queue: Name, sieve: Sieve, { rabbitmq, stop }: CleanerC
       if (replyCodeOf(error) === 404) return { ready: 0 };
       throw error;
     });
-    if (ready > 0) await sieveQueue(connection, queue, sieve, stop);
+    if (ready > 0) await filterQueue(connection, queue, queueFilter, stop);
   } finally {
     await connection.close();
   }
@@ -119,7 +119,7 @@ const claimedId = new RegExp(CLAIMED_ID);
 
 /** A letter that was invalid has the hash of its bytes as its ID, but may have continued under the ID in its body. */
 const withoutLetters =
-  (erased: ErasedCycles): Sieve =>
+  (erased: ErasedCycles): QueueFilter =>
   ({ content, properties }) => {
     const cycle = readCount(properties.headers, HEADERS.cycle);
     const ids = [

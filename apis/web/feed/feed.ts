@@ -124,7 +124,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
       if (advanced && !isDeepStrictEqual(advanced.rates, state.rates)) delta.rates = state.rates = advanced.rates;
       if (advanced && advanced.buckets.length > 0) {
         delta.buckets = advanced.buckets;
-        state.history.buckets = [...state.history.buckets, ...advanced.buckets].slice(-MOST_BUCKETS);
+        state.history.buckets = [...state.history.buckets, ...advanced.buckets].slice(-MAX_BUCKETS);
       }
       flushedAfter ??= passed;
       if (Object.keys(delta).length === 0 && passed - flushedAfter < LONGEST_INTERVAL) return undefined;
@@ -173,10 +173,10 @@ const KEPT_BYTES = 256 * 1024;
 const RATE_SECONDS = 5;
 /** Seconds for each bar of the chart, which covers five minutes. */
 const BUCKET_SECONDS = 2;
-const MOST_BUCKETS = 150;
+const MAX_BUCKETS = 150;
 /** Limits on the number of sources: their names come from messages, so there may be any number. */
-const MOST_SOURCES = 20;
-const MOST_SOURCES_COUNTED = 200;
+const MAX_SOURCES = 20;
+const MAX_SOURCES_COUNTED = 200;
 /** Seconds by which the clock may jump back before counting restarts from the new time. */
 const SET_BACK = 2;
 
@@ -196,7 +196,7 @@ function createAttemptRates(startedAt: number) {
   const seconds: Map<string, Counts>[] = [];
 
   const countsOf = (source: string): Counts => {
-    const name = current.has(source) || current.size < MOST_SOURCES_COUNTED ? source : 'others';
+    const name = current.has(source) || current.size < MAX_SOURCES_COUNTED ? source : 'others';
     const counts = current.get(name) ?? nothing();
     current.set(name, counts);
     return counts;
@@ -220,7 +220,7 @@ function createAttemptRates(startedAt: number) {
       retrying: perSecond(retrying),
       dead: perSecond(dead),
     });
-    const busiest = [...bySource].sort(([, a], [, b]) => sumOf(b) - sumOf(a)).slice(0, MOST_SOURCES);
+    const busiest = [...bySource].sort(([, a], [, b]) => sumOf(b) - sumOf(a)).slice(0, MAX_SOURCES);
     return {
       over_seconds: span,
       outcomes: outcomesOf(all),
@@ -259,7 +259,7 @@ function createAttemptRates(startedAt: number) {
       if (to < second - SET_BACK) second = to - 1;
       if (to <= second) return undefined;
       // After a long pause of the process, skip the bars that no longer fit into the chart.
-      second = Math.max(second, to - MOST_BUCKETS * BUCKET_SECONDS);
+      second = Math.max(second, to - MAX_BUCKETS * BUCKET_SECONDS);
       const buckets: Bucket[] = [];
       for (; second < to; second += 1) {
         seconds.push(current);

@@ -208,11 +208,11 @@ function fakeSocket(reads = true) {
   };
   return { socket: socket as unknown as ClientSocket, sent, received, calls };
 }
-const clientsOf = (mostUnread?: number) =>
+const clientsOf = (maxUnread?: number) =>
   createFeedClients({
     metrics: createWebMetrics(new Registry(), kindsOf(order)),
     logger: pino({ level: 'silent' }),
-    ...(mostUnread !== undefined && { mostUnread }),
+    ...(maxUnread !== undefined && { maxUnread }),
   });
 
 describe('clients', () => {

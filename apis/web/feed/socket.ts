@@ -118,7 +118,7 @@ function readHello(data: Buffer): Hello | undefined {
 }
 
 /** Maximum number of unread bytes. A client with more is disconnected, and can reconnect for a snapshot. */
-const MOST_UNREAD_BYTES = 1024 * 1024;
+const MAX_UNREAD_BYTES = 1024 * 1024;
 
 export type ClientSocket = Pick<
   WebSocket,
@@ -126,8 +126,8 @@ export type ClientSocket = Pick<
 >;
 
 /** Manages the connected clients. Those whose hello was answered receive every frame. */
-export function createFeedClients(options: { metrics: WebMetrics; logger: Logger; mostUnread?: number }) {
-  const { metrics, logger, mostUnread = MOST_UNREAD_BYTES } = options;
+export function createFeedClients(options: { metrics: WebMetrics; logger: Logger; maxUnread?: number }) {
+  const { metrics, logger, maxUnread = MAX_UNREAD_BYTES } = options;
   const answered = new Set<ClientSocket>();
   /** Clients that have answered the last ping. */
   const alive = new WeakSet<ClientSocket>();
@@ -150,7 +150,7 @@ export function createFeedClients(options: { metrics: WebMetrics; logger: Logger
 
   function send(socket: ClientSocket, bytes: Buffer): void {
     if (socket.readyState !== socket.OPEN) return;
-    if (socket.bufferedAmount > mostUnread) {
+    if (socket.bufferedAmount > maxUnread) {
       drop(socket, 'too_slow');
       return;
     }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { registerLanes as declareLanes, reportHolds } from '../../../db/destination/lanes.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
-import { createLineCounter } from '../scheduler/counts.ts';
+import { createSchedulerCounter } from '../scheduler/counts.ts';
 import { createDesk } from '../access/desk.fixture.ts';
 import { type LaneList, registerLanes } from './lanes.ts';
 import type { Static } from 'typebox';
@@ -19,7 +19,7 @@ async function setUp() {
       ...services,
       lanes: lanesOf(services.kinds),
       queues,
-      readLines: createLineCounter(services.pool),
+      readLines: createSchedulerCounter(services.pool),
     }),
   );
   await declareLanes(

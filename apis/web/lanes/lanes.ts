@@ -9,7 +9,7 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { onDestination } from '../requests.ts';
 import { named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { type LineCount, linesOf } from '../scheduler/counts.ts';
+import { type SchedulerCount, linesOf } from '../scheduler/counts.ts';
 
 const tags = ['desk'];
 
@@ -156,6 +156,6 @@ const shownLimits = ({ concurrency, rate }: KnownLimits) => ({
 
 const shownLine = (
   { ordered, total, perGroup }: KnownLane,
-  count: LineCount | undefined,
+  count: SchedulerCount | undefined,
 ): Pick<Static<typeof Lane>, 'line'> =>
   count ? { line: { ...shown(count), ordered, total: shownLimits(total), per_group: shownLimits(perGroup) } } : {};

@@ -1,6 +1,6 @@
 // How the API shows the body of a message, and what its sender sent beside the data.
 import Type, { type Static } from 'typebox';
-import { MOST_BODY_BYTES } from '../../../db/destination/dead-letters/dead-letters.ts';
+import { MAX_SHOWN_BYTES } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { fieldsOf, limitOfKept, MAX_BODY_BYTES, parsedOf, parsedOfKept } from '../../../messages/body.ts';
@@ -13,7 +13,7 @@ import { hideOf, mayHide } from '../../../messages/table-patterns.ts';
 import { named, nullable } from '../schemas.ts';
 
 /** The number of bytes of an original payload that a response contains. */
-const MOST_ORIGINAL_BYTES = 65_536;
+const MAX_ORIGINAL_BYTES = 65_536;
 
 const bytesSchema = (most: number) =>
   Type.Object({
@@ -22,7 +22,7 @@ const bytesSchema = (most: number) =>
     bytes: Type.Integer({ description: 'Size of the complete body.' }),
     cut: Type.Boolean({ description: `True if \`text\` has only the first ${most.toLocaleString('en-US')} bytes.` }),
   });
-export const ShownBody = bytesSchema(MOST_BODY_BYTES);
+export const ShownBody = bytesSchema(MAX_SHOWN_BYTES);
 export type ShownBody = Static<typeof ShownBody>;
 
 const Text = (description: string) => Type.Optional(Type.String({ description }));
@@ -35,7 +35,7 @@ export const ReceivedDetails = named('ReceivedDetails', {
   queue: Text('The queue from which it was read, or in which it died.'),
   headers: Fields('The headers of the HTTP request or of the AMQP message.'),
   properties: Fields('The other AMQP properties.'),
-  original: Type.Optional(bytesSchema(MOST_ORIGINAL_BYTES)),
+  original: Type.Optional(bytesSchema(MAX_ORIGINAL_BYTES)),
 });
 export type ReceivedDetails = Static<typeof ReceivedDetails>;
 
@@ -89,7 +89,7 @@ function shownReceived(received: Received): ReceivedDetails {
     ...Object.fromEntries(texts.filter(([, value]) => typeof value === 'string')),
     headers: { ...fieldsOf(headers) },
     properties: { ...fieldsOf(properties) },
-    ...(original && { original: shownBytes(original, MOST_ORIGINAL_BYTES) }),
+    ...(original && { original: shownBytes(original, MAX_ORIGINAL_BYTES) }),
   };
 }
 
@@ -126,7 +126,7 @@ export function withoutHidden(kinds: Kinds, { messageId, kind }: Named, body: Bu
 function contentOf(kinds: Kinds, message: Named, body: Buffer | undefined): ShownContent {
   if (!body) return { body: null, received: null };
   const { rest, received } = splitBody(message.messageId, withoutHidden(kinds, message, body));
-  return { body: shownBytes(rest, MOST_BODY_BYTES), received: received ? shownReceived(received) : null };
+  return { body: shownBytes(rest, MAX_SHOWN_BYTES), received: received ? shownReceived(received) : null };
 }
 
 /** The number of large bodies whose content is remembered, because the desk asks again every few seconds. */
@@ -140,7 +140,7 @@ export function createContentReader(pool: Pool, kinds: Kinds): (sized: Sized) =>
     const start = message.body();
     if (size === null || start?.length === size) return contentOf(kinds, message, start);
     if (start && !isReceived(messageId, start) && !mayHide(kinds, message.kind))
-      return { body: shownBytes(start, MOST_BODY_BYTES, size), received: null };
+      return { body: shownBytes(start, MAX_SHOWN_BYTES, size), received: null };
     // Only an edit changes the body of a received message, and it begins a new cycle.
     const key = `${messageId} ${cycle} ${size}`;
     const content = remembered.get(key) ?? contentOf(kinds, message, await readWholeBody(pool, { message, size }));

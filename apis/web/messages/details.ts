@@ -20,7 +20,7 @@ import type { Services } from '../services.ts';
 import { sourceOf } from '../feed/attempts.ts';
 import { onDestination } from '../requests.ts';
 import { Failure, MessageParams, named, nullable, Time } from '../schemas.ts';
-import { readShownStanding, Standing } from '../scheduler/standing.ts';
+import { readShownQueuePosition, QueuePosition } from '../scheduler/standing.ts';
 import { createContentReader, ReceivedField } from './content.ts';
 import { readRelatives, Relatives } from './relatives.ts';
 
@@ -73,7 +73,7 @@ export const MessageDetails = named('MessageDetails', {
     Type.String({ description: 'The type, code and stack of that error and of its causes, if the handler threw it.' }),
   ),
   erased: Erased,
-  line: Type.Optional(Standing),
+  line: Type.Optional(QueuePosition),
   max_attempts: Type.Integer(),
   history: Type.Enum(['complete', 'expired', 'unavailable', 'failures_only'], {
     description:
@@ -143,7 +143,7 @@ export function registerMessageDetails(
       // Knowing the ID of a message must not reveal those of others, which may be meant for someone else.
       if (message && (await guard.mayRead(request)))
         Object.assign(details, await onDestination(() => readRelatives(pool, message)));
-      Object.assign(details, await readShownStanding(message, request, services));
+      Object.assign(details, await readShownQueuePosition(message, request, services));
       for (const addition of additions) Object.assign(details, await onDestination(() => addition.read(known, pool)));
       return { known, details };
     }

@@ -5,7 +5,7 @@ import type { Pool } from '../../../db/pool.ts';
 import { FOLLOW_UP_SOURCE } from '../../../messages/follow-ups.ts';
 import { named, nullable, Time } from '../schemas.ts';
 
-const MOST_LISTED = 100;
+const MAX_LISTED = 100;
 
 const Relative = named('Relative', {
   message_id: Type.String(),
@@ -23,7 +23,7 @@ export const Relatives = Type.Object({
   parent: Type.Optional(Relative),
   follow_ups: Type.Optional(
     Type.Array(Relative, {
-      description: `The last ${MOST_LISTED} messages that it has sent, oldest first. Missing if there are none.`,
+      description: `The last ${MAX_LISTED} messages that it has sent, oldest first. Missing if there are none.`,
     }),
   ),
   more_follow_ups: Type.Optional(Type.Boolean({ description: 'True if it has sent more messages than those.' })),
@@ -35,11 +35,11 @@ export async function readRelatives(
   { messageId, source }: { messageId: string; source: string },
 ): Promise<Relatives> {
   const parent = source === FOLLOW_UP_SOURCE ? await readParent(pool, messageId) : undefined;
-  const followUps = await readFollowUps(pool, messageId, MOST_LISTED + 1);
+  const followUps = await readFollowUps(pool, messageId, MAX_LISTED + 1);
   return {
     ...(parent && { parent: shown(parent) }),
-    ...(followUps.length > 0 && { follow_ups: followUps.slice(-MOST_LISTED).map(shown) }),
-    ...(followUps.length > MOST_LISTED && { more_follow_ups: true }),
+    ...(followUps.length > 0 && { follow_ups: followUps.slice(-MAX_LISTED).map(shown) }),
+    ...(followUps.length > MAX_LISTED && { more_follow_ups: true }),
   };
 }
 

@@ -5,7 +5,7 @@ import { BEGINS_CYCLE, insertAllWaiting, readMessages } from '../../../db/destin
 import { receive } from '../../../db/destination/messages/receive.ts';
 import { type Place, searchMessages } from '../../../db/destination/messages/search.ts';
 import { settle } from '../../../db/destination/messages/settle.ts';
-import { arrivalOf } from '../../../messages/incoming.ts';
+import { receivedMessageOf } from '../../../messages/incoming.ts';
 import { contentOf } from '../../../messages/content.ts';
 import { defineKind } from '../../../messages/define-kind.ts';
 import { kindsOf } from '../../../messages/message-kind.ts';
@@ -79,7 +79,7 @@ test('a message is found by its ID, its key or its title, in any state', async (
   const placement = { lane: 'mail', group: 'tenant 1' };
   await insertAllWaiting(pool, [{ ...messageOf('Reminder'), placement }]);
   const hook = { kind: mail, source: 'stripe', key: 'evt_1', bytes: Buffer.alloc(0), metadata: {} };
-  await receive(pool, [arrivalOf({ ...hook, payload: { data: { subject: 'Paid' } } })]);
+  await receive(pool, [receivedMessageOf({ ...hook, payload: { data: { subject: 'Paid' } } })]);
   await endput(
     `insert into messages (message_id, kind, source, state, owner, row_key)
      values ($1, 'mail', $2, 'stored', 'carla', null), ($3, 'invoices', 'shop', 'stored', null, '{"id":"42","line":"2"}'),

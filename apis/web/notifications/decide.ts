@@ -40,7 +40,7 @@ export interface Observation {
 }
 
 /** If more troubles of a type are due at once, they share one notification, which lists this many. */
-const MOST_LISTED = 5;
+const MAX_LISTED = 5;
 /** Once so many troubles of a type were reported within a period, further ones share one notification per `gather`. */
 const CROWD = 10;
 /** A trouble other than dead letters that returns is reported again after the period, or after this many milliseconds. */
@@ -130,7 +130,7 @@ function groupsToOpen(
     all.filter(({ reportedAt }) => reportedAt !== null && now - reportedAt < time).length;
 
   const isCrowded = reportedWithin(timing.every) >= CROWD;
-  if (!isCrowded && waiting.length <= MOST_LISTED && !waiting.some(({ pending }) => pending?.isBacklog))
+  if (!isCrowded && waiting.length <= MAX_LISTED && !waiting.some(({ pending }) => pending?.isBacklog))
     return waiting.filter(isRipe).map((one) => [one]);
   if (waiting.length === 0 || (isCrowded && reportedWithin(timing.gather) > 0)) return [];
   if (!waiting.every(isRipe) && !waiting.some(hasWaited)) return [];
@@ -142,7 +142,7 @@ function groupsToClose(all: readonly Tracked[], now: number, { steady }: Timing)
   const gone = all.filter(({ isOpen, goneSince }) => isOpen && goneSince !== null);
   const goneFor = (time: number) => gone.filter(({ goneSince }) => now - (goneSince ?? now) >= time);
   const over = goneFor(steady);
-  if (gone.length <= MOST_LISTED) return over.map((one) => [one]);
+  if (gone.length <= MAX_LISTED) return over.map((one) => [one]);
   return over.length === gone.length || goneFor(2 * steady).length > 0 ? [over] : [];
 }
 
@@ -154,7 +154,7 @@ function notificationOf(
   const all = group
     .map(({ trouble, pending }) => ({ trouble, letters: type === 'dead_letters' ? (pending?.count ?? 0) : 0 }))
     .toSorted((a, b) => b.letters - a.letters || a.trouble.key.localeCompare(b.trouble.key));
-  const listed = all.filter(({ trouble }) => trouble.key !== OTHER_CAUSES).slice(0, MOST_LISTED);
+  const listed = all.filter(({ trouble }) => trouble.key !== OTHER_CAUSES).slice(0, MAX_LISTED);
   // It is not known which of the other causes have new letters, but there cannot be more of them than letters.
   const counts = all.map(({ trouble, letters }) =>
     trouble.type === 'dead_letters' && trouble.cause_key === null ? Math.min(trouble.causes, letters) : 1,

@@ -37,7 +37,7 @@ const LEASE = DETAILS_TIMEOUT + POST_TIMEOUT + 10_000;
 const SPACING = 1_000;
 const BACKOFF = { shortest: 2_000, longest: 60_000 };
 /** A notification that is rejected so often is dropped, because it would hold up all later ones. */
-const MOST_REJECTIONS = 8;
+const MAX_REJECTIONS = 8;
 
 /** Posts the oldest notification, unless there is none or the channel has to wait. Rejects with errors of the database. */
 export async function deliverNext(context: DeliveryContext, channel: ConfiguredChannel): Promise<void> {
@@ -77,7 +77,7 @@ function releaseOf(
   if (posted.outcome === 'sent') return { isDone: true, isRejected: false, problem: undefined, wait: SPACING };
   const isRejected = posted.outcome === 'rejected';
   return {
-    isDone: isRejected && rejections + 1 >= MOST_REJECTIONS,
+    isDone: isRejected && rejections + 1 >= MAX_REJECTIONS,
     isRejected,
     problem: posted.problem,
     wait: Math.max(posted.retryAfter ?? 0, backoffDelay(failures + 1, BACKOFF)),

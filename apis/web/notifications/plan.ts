@@ -15,9 +15,9 @@ import type { Survey } from './survey.ts';
 import type { Absence, Trouble } from './trouble.ts';
 
 /** While so many notifications wait, no more are written. A channel that recovers then learns what is wrong by that time. */
-const MOST_WAITING = 10;
+const MAX_WAITING = 10;
 /** The kinds that a trouble lists. A message may name any kind. */
-const MOST_KINDS = 50;
+const MAX_KINDS = 50;
 
 /** Returns the names and aliases under which the messages of some kinds are stored. */
 export const storedNamesOf = (names: readonly string[], kinds: Kinds): string[] =>
@@ -36,7 +36,7 @@ export const planNotifications = (
   inTransaction(pool, async (client) => {
     const look = await beginLook(client, channel.name, interval);
     if (!look) return;
-    if (look.waiting >= MOST_WAITING) return endLook(client, channel.name, {});
+    if (look.waiting >= MAX_WAITING) return endLook(client, channel.name, {});
 
     const wanted = channel.kinds && storedNamesOf(channel.kinds, kinds);
     const isWanted = (trouble: Trouble) =>
@@ -76,7 +76,7 @@ function lettersOf(
   const largest = [...counts]
     .map(([kind, count]) => ({ kind, count }))
     .toSorted((a, b) => b.count - a.count || a.kind.localeCompare(b.kind))
-    .slice(0, MOST_KINDS);
+    .slice(0, MAX_KINDS);
   const trouble: Trouble = {
     type: 'dead_letters',
     key: causeKey === null ? OTHER_CAUSES : `dead_letters:${causeKey}`,

@@ -15,7 +15,7 @@ import { isConclusive, type TableResult, unaccountedIn } from '../../../tables/v
 import { readSources, type SourceAnswer } from '../balance/source-apis.ts';
 import type { SourceApi } from '../configuration.ts';
 import type { QueueDepths } from '../queue-depths.ts';
-import { type LineCounts, linesOf } from '../scheduler/counts.ts';
+import { type SchedulerCounts, linesOf } from '../scheduler/counts.ts';
 import type { Absence, Trouble } from './trouble.ts';
 
 export interface SurveyContext {
@@ -25,7 +25,7 @@ export interface SurveyContext {
   sources: Readonly<Record<string, ConfiguredSource>>;
   sourceApis: readonly SourceApi[];
   queues: Pick<QueueDepths, 'readQueue'>;
-  readLines: () => Promise<LineCounts>;
+  readLines: () => Promise<SchedulerCounts>;
   logger: Logger;
 }
 

@@ -5,12 +5,12 @@ import { countScheduled, type ScheduledCount } from '../../../db/destination/sch
 import type { Pool } from '../../../db/pool.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
-import { usesLine } from '../../../messages/placement.ts';
+import { usesScheduler } from '../../../messages/placement.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { WebMetrics } from '../metrics.ts';
 
-export interface LineCounts {
+export interface SchedulerCounts {
   backlogs: readonly Backlog[];
   scheduled: readonly ScheduledCount[];
   blocked: readonly BlockedCount[];
@@ -22,7 +22,7 @@ const RESTS = 10;
 const LONGEST_REST = 30_000;
 
 /** `countingPool` needs a timeout that allows reading all blocked messages. The function rejects with the error of the database. */
-export function createLineCounter(pool: Pool, countingPool = pool): () => Promise<LineCounts> {
+export function createSchedulerCounter(pool: Pool, countingPool = pool): () => Promise<SchedulerCounts> {
   let queued = 0;
   return shareReading(
     async () => {
@@ -46,7 +46,10 @@ const sumOf = (counts: readonly { messages: number }[]): number =>
  * Says how many of the waiting messages of a source are not in flight. The counts are from another snapshot than `waiting`, so they are
  * limited to it. Otherwise, they could hide or invent a difference in the books.
  */
-export function restingOf({ source, waiting }: { source: string; waiting: number }, counts: LineCounts | undefined) {
+export function restingOf(
+  { source, waiting }: { source: string; waiting: number },
+  counts: SchedulerCounts | undefined,
+) {
   const own = (all: readonly { source: string; messages: number }[] = []) =>
     sumOf(all.filter((one) => one.source === source));
   const scheduled = Math.min(waiting, own(counts?.scheduled));
@@ -54,7 +57,7 @@ export function restingOf({ source, waiting }: { source: string; waiting: number
   return { source, scheduled, blocked };
 }
 
-export interface LineCount {
+export interface SchedulerCount {
   running: number;
   backlog: number;
   readySince: Date | null;
@@ -66,14 +69,14 @@ export interface LineCount {
 }
 
 /** Returns the numbers of each lane whose kinds use the line, or whose line has messages. */
-export function linesOf(counts: LineCounts, { kinds, lanes }: { kinds: Kinds; lanes: Lanes }) {
-  const configured = [...kinds.values()].flatMap((kind) => (usesLine(kind, lanes) ? lanes.of(kind.name) : []));
+export function linesOf(counts: SchedulerCounts, { kinds, lanes }: { kinds: Kinds; lanes: Lanes }) {
+  const configured = [...kinds.values()].flatMap((kind) => (usesScheduler(kind, lanes) ? lanes.of(kind.name) : []));
   const names = [
     ...configured,
     ...counts.backlogs.flatMap(({ lane, running, queued }) => (running + queued > 0 ? lane : [])),
     ...counts.scheduled.map(({ kind }) => lanes.of(kind)),
   ];
-  const countOf = (name: string): LineCount => {
+  const countOf = (name: string): SchedulerCount => {
     const {
       running = 0,
       queued = 0,
@@ -104,7 +107,7 @@ export function exportLines(services: {
   kinds: Kinds;
   lanes: Lanes;
   metrics: WebMetrics;
-  readLines: () => Promise<LineCounts>;
+  readLines: () => Promise<SchedulerCounts>;
 }): void {
   const { line } = services.metrics;
   const secondsSince = (time: Date | null) => (time ? Math.max(0, Date.now() - time.getTime()) / 1000 : 0);

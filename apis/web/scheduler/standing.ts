@@ -1,14 +1,14 @@
 // The field `line` in the details of a message and of a dead letter.
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
-import { readStanding, STATUSES } from '../../../db/destination/scheduler/standing.ts';
+import { readQueuePosition, STATUSES } from '../../../db/destination/scheduler/standing.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { onDestination } from '../requests.ts';
 import { nullable } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { GroupKey, keysFor } from './listed.ts';
 
-export const Standing = Type.Object(
+export const QueuePosition = Type.Object(
   {
     lane: Type.String(),
     group: GroupKey,
@@ -24,14 +24,15 @@ export const Standing = Type.Object(
   },
   { title: 'Standing', description: 'Missing unless the message waits in the line of its lane, or blocks its group.' },
 );
-export type Standing = Static<typeof Standing>;
+export type QueuePosition = Static<typeof QueuePosition>;
 
 /** Rejects with an `ApiError`. Messages outside the line need no query. */
-export async function readShownStanding(
+export async function readShownQueuePosition(
   message: KeptMessage | undefined,
   request: FastifyRequest,
   services: Pick<Services, 'pool' | 'guard' | 'kinds' | 'lanes'>,
-): Promise<{ line?: Standing }> {
-  const standing = message?.placement && (await onDestination(() => readStanding(services.pool, message.messageId)));
+): Promise<{ line?: QueuePosition }> {
+  const standing =
+    message?.placement && (await onDestination(() => readQueuePosition(services.pool, message.messageId)));
   return standing ? { line: { ...standing, group: (await keysFor(request, services))(standing) } } : {};
 }

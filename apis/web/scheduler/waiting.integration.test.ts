@@ -3,7 +3,7 @@ import Type, { type Static } from 'typebox';
 import { expect, onTestFinished, test } from 'vitest';
 import { registerLanes as declareLanes } from '../../../db/destination/lanes.ts';
 import { registerRules } from '../../../db/destination/scheduler/rules.ts';
-import { takeTurn } from '../../../db/destination/scheduler/poll.ts';
+import { pollLane } from '../../../db/destination/scheduler/poll.ts';
 import { insertAllWaiting } from '../../../db/destination/messages/messages.ts';
 import { readTotals } from '../../../db/destination/totals.ts';
 import { countWaiting } from '../../../tables/verify/verifications.ts';
@@ -24,7 +24,7 @@ import { type LaneList, registerLanes } from '../lanes/lanes.ts';
 import { createDesk } from '../access/desk.fixture.ts';
 import { type MessageDetails, registerMessageDetails } from '../messages/details.ts';
 import { createWebMetrics } from '../metrics.ts';
-import { createLineCounter, exportLines } from './counts.ts';
+import { createSchedulerCounter, exportLines } from './counts.ts';
 import { type BlockedGroupPage, type BlockedMessagePage, type HeldGroupPage, registerGroups } from './groups.ts';
 import { registerScheduled, type ScheduledPage } from './scheduled.ts';
 
@@ -61,7 +61,7 @@ async function setUp() {
     queues: { readyIn: () => Promise.resolve(0), inHandOf: () => Promise.resolve(0) },
   };
   const desk = await createDesk({}, (app, given) => {
-    const services = { ...given, ...shared, readLines: createLineCounter(given.pool) };
+    const services = { ...given, ...shared, readLines: createSchedulerCounter(given.pool) };
     for (const register of [registerCommands, registerOperations, registerDeadLetters, registerLanes])
       register(app, services);
     registerGroups(app, services);
@@ -81,7 +81,7 @@ async function setUp() {
   const get = async <Answer>(url: string) => (await desk.get(url, token)).json<Answer>();
   const post = (url: string, payload: object) =>
     app.inject({ method: 'POST', url, payload, headers: { authorization: `Bearer ${token}` } });
-  const turn = (more = {}) => takeTurn(pool, { lane: 'accounts', room: 0, leaseTime: DAY, ...more });
+  const turn = (more = {}) => pollLane(pool, { lane: 'accounts', room: 0, leaseTime: DAY, ...more });
   const operationOf = (id: string) => get<Static<typeof Operation>>(`/v0/operations/${id}`);
 
   async function finish(started: Awaited<ReturnType<typeof post>>) {
@@ -132,7 +132,7 @@ async function setUp() {
     balance: async (rows: number) => {
       const reads = {
         totals: await readTotals(pool),
-        lines: await createLineCounter(pool)(),
+        lines: await createSchedulerCounter(pool)(),
         queues: { ready: 0, inHand: 0, deadLetters: 0 },
         sources: new Map([['app', { rows, unpublished: 0, running: false }]]),
       };

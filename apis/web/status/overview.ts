@@ -24,7 +24,7 @@ const sharedFor = (rests: number, shortest: number, longest: number) => (took: n
   Math.min(longest, Math.max(shortest, took * rests));
 
 /** The names of unknown kinds come from messages, so there may be any number. Those with the most dead letters are listed. */
-const MOST_UNKNOWN = 50;
+const MAX_UNKNOWN = 50;
 
 const schema = {
   tags: ['messages'],
@@ -101,6 +101,6 @@ export function registerOverview(
 
 function withoutRareUnknown(all: readonly KindFacts[]): KindFacts[] {
   const unknown = all.filter(({ configured }) => !configured).sort((a, b) => b.dead - a.dead);
-  const rare = new Set(unknown.slice(MOST_UNKNOWN));
+  const rare = new Set(unknown.slice(MAX_UNKNOWN));
   return all.filter((kind) => !rare.has(kind));
 }

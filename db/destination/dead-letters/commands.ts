@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { NO_GROUP } from '../../../messages/placement.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { askedFilter, type DeadLetterFilter } from './dead-letters.ts';
-import { type Act, conditionOfAct, type Operation, readOperation, TAKES } from './operations.ts';
+import { type Action, conditionOfAction, type Operation, readOperation, TAKES } from './operations.ts';
 import { lettersOf } from './sent-back.ts';
 import { tableOf } from '../sinks/table.ts';
 import { writeAudit } from '../access/users.ts';
@@ -11,7 +11,7 @@ export type Selection =
   { messageIds: readonly string[]; filter?: undefined } | { filter: DeadLetterFilter; messageIds?: undefined };
 
 export interface Command {
-  act: Act;
+  act: Action;
   selection: Selection;
   actor: string;
   comment: string | null;
@@ -23,10 +23,10 @@ export interface Command {
 }
 
 /** An operation lists its largest kinds. Messages of unknown kinds can have any number of names. */
-const MOST_KINDS = 1_000;
+const MAX_KINDS = 1_000;
 
-const conditionFor = (act: Act, { filter, messageIds }: Selection) =>
-  conditionOfAct(act, { ...filter, message_ids: messageIds }, 1);
+const conditionFor = (act: Action, { filter, messageIds }: Selection) =>
+  conditionOfAction(act, { ...filter, message_ids: messageIds }, 1);
 
 /**
  * Resolves with undefined without starting an operation if no letter matches. `pool` needs a timeout that allows counting the
@@ -53,7 +53,7 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
   const id = randomUUID();
   const kinds = counts
     .sort((a, b) => b.letters - a.letters)
-    .slice(0, MOST_KINDS)
+    .slice(0, MAX_KINDS)
     .map(({ kind }) => kind);
   // Releases before 1.3.0 would ignore `kinds` and act on the letters of all kinds. An empty list of IDs makes them skip every letter.
   const storedIds = filter?.kinds ? [] : messageIds;

@@ -234,20 +234,20 @@ export interface LetterEvent extends Death {
   operationId: string | null;
   comment: string | null;
   diedAt: Date;
-  /** Both have at most `MOST_BODY_BYTES`. */
+  /** Both have at most `MAX_SHOWN_BYTES`. */
   bodyBefore: Buffer | null;
   bodyAfter: Buffer | null;
 }
 
 /** Number of bytes that are read of a body, because a dead letter may have any size. */
-export const MOST_BODY_BYTES = 1_048_576;
+export const MAX_SHOWN_BYTES = 1_048_576;
 
 export type LetterDetails = KeptMessage & {
   title: string | null;
   causeKey: string | null;
   errorStack: string | null;
   firstSeenAt: Date;
-  /** Size of the complete body, while `body` contains at most `MOST_BODY_BYTES`. Null if the body was deleted. */
+  /** Size of the complete body, while `body` contains at most `MAX_SHOWN_BYTES`. Null if the body was deleted. */
   bodyBytes: number | null;
   /** Oldest first. */
   events: LetterEvent[];
@@ -269,7 +269,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
       text: `
         select m.title, m.cause_key, m.error_stack, m.first_seen_at, b.size, ${MESSAGE_COLUMNS}
           from ingestion.messages m left join lateral (
-                 select traceparent, progress, substring(body from 1 for ${MOST_BODY_BYTES}) as body, octet_length(body) as size
+                 select traceparent, progress, substring(body from 1 for ${MAX_SHOWN_BYTES}) as body, octet_length(body) as size
                    from ingestion.message_bodies where message_id = m.message_id) b on true
          where m.message_id = $1::uuid`,
       values: [messageId],
@@ -279,8 +279,8 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
       text: `
         select a.at, coalesce(o.actor, '') as actor, coalesce(o.act, 'update') as act, o.id as "operationId", o.comment, a.cycle, a.attempt, a.reason,
                a.error_kind as "errorKind", a.error_message as "errorMessage", a.died_at as "diedAt",
-               substring(a.body_before from 1 for ${MOST_BODY_BYTES}) as "bodyBefore",
-               substring(o.body from 1 for ${MOST_BODY_BYTES}) as "bodyAfter"
+               substring(a.body_before from 1 for ${MAX_SHOWN_BYTES}) as "bodyBefore",
+               substring(o.body from 1 for ${MAX_SHOWN_BYTES}) as "bodyAfter"
           from ingestion.acts a left join ingestion.operations o on o.id = a.operation where a.message_id = $1::uuid order by a.at, o.ordered_at`,
       values: [messageId],
     }),

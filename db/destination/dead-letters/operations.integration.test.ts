@@ -18,7 +18,7 @@ import {
   readOperations,
   readRunning,
   readWorstError,
-  type Act,
+  type Action,
   type Operation,
 } from './operations.ts';
 import { createWebPool } from '../pool.ts';
@@ -31,7 +31,11 @@ const letters = async (count: number, more: Parameters<typeof dead>[0] = {}) => 
   await settle(pool, some);
   return idsOf(some);
 };
-async function order(act: Act, messageIds: readonly string[], maxDeadShare: number | null = null): Promise<Operation> {
+async function order(
+  act: Action,
+  messageIds: readonly string[],
+  maxDeadShare: number | null = null,
+): Promise<Operation> {
   const operation = await startOperation(pool, {
     ...{ act, selection: { messageIds }, actor: 'ada', comment: 'why not', rate: null, maxDeadShare },
   });
@@ -55,7 +59,7 @@ async function take(
     client.release();
   }
 }
-async function act(what: Act, messageIds: readonly string[]): Promise<Operation> {
+async function act(what: Action, messageIds: readonly string[]): Promise<Operation> {
   const { id } = await order(what, messageIds);
   expect(await take(id)).toEqual(messageIds);
   return (await readOperation(pool, id)) as Operation;

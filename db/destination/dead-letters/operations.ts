@@ -16,10 +16,10 @@ import { writeAudit } from '../access/users.ts';
 import { countBlockedOf } from '../scheduler/blocked.ts';
 
 /** Actions on dead letters. `rebuild` only refills `dlq_queue` and does not change them. */
-export type Act = 'redrive' | 'edit' | 'discard' | 'restore' | 'rebuild';
+export type Action = 'redrive' | 'edit' | 'discard' | 'restore' | 'rebuild';
 export type OperationState = 'running' | 'paused' | 'stopped' | 'cancelled' | 'done';
 
-export const TAKES: Record<Act, LetterState> = {
+export const TAKES: Record<Action, LetterState> = {
   redrive: 'dead',
   edit: 'dead',
   discard: 'dead',
@@ -28,8 +28,8 @@ export const TAKES: Record<Act, LetterState> = {
 };
 
 /** The condition on `messages m` for the letters that an act takes. A canceled or erased message must never run, so it cannot be restored. */
-export function conditionOfAct(
-  act: Act,
+export function conditionOfAction(
+  act: Action,
   asked: Parameters<typeof conditionOf>[0],
   first: number,
 ): ReturnType<typeof conditionOf> {
@@ -37,11 +37,11 @@ export function conditionOfAct(
   return { sql: act === 'restore' ? `${sql} and coalesce(m.reason, '') not in ('canceled', 'erased')` : sql, ...rest };
 }
 
-export const isSentAgain = (act: Act): boolean => act === 'redrive' || act === 'edit';
+export const isSentAgain = (act: Action): boolean => act === 'redrive' || act === 'edit';
 
 export interface Operation {
   id: string;
-  act: Act;
+  act: Action;
   state: OperationState;
   /** The error that the operation waits out, for example while the broker is unavailable. */
   waitsFor: string | null;
@@ -227,7 +227,7 @@ export async function readNextLetters(
   bytes: number,
 ): Promise<TakenLetter[]> {
   const { id, act, filter, messageIds, again } = operation;
-  const condition = conditionOfAct(act, filter ?? { message_ids: messageIds }, 4);
+  const condition = conditionOfAction(act, filter ?? { message_ids: messageIds }, 4);
   const next = again
     ? `select * from ${lettersOf(operation)} m where ${condition.sql} and ${REMAINING} order by died_at, message_id limit $2`
     : firstLetters(condition, { sort: 'asc', limit: '$2', range: REMAINING });
@@ -248,7 +248,7 @@ export async function readNextLetters(
   return rows.map(([revision, diedAt, ...columns]) => ({ ...messageOf(...columns), revision, diedAt }));
 }
 
-const WHAT: Record<Exclude<Act, 'rebuild'>, string> = {
+const WHAT: Record<Exclude<Action, 'rebuild'>, string> = {
   redrive: BEGINS_CYCLE,
   edit: `${BEGINS_CYCLE}, source = coalesce($5, m.source)`,
   discard: `state = 'discarded'`,

@@ -6,7 +6,7 @@ import { type Pool, rowsOf } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';
 
 /** Each user has idempotency keys of their own, so each one adds an ID to look up. */
-const MOST_OWNERS = 5_000;
+const MAX_OWNERS = 5_000;
 
 /**
  * Resolves with the IDs of the messages that a publisher, a handler, an HTTP request, a webhook or another program's queue has sent with
@@ -56,7 +56,7 @@ async function readOwners(pool: Pool): Promise<string[]> {
       select min(owner) from ingestion.messages
       union all select (select min(owner) from ingestion.messages where owner > o.owner) from owners o where o.owner is not null
     )
-    (select owner from owners where owner is not null limit ${MOST_OWNERS}) union select 'token:' || name from ingestion.api_tokens`;
+    (select owner from owners where owner is not null limit ${MAX_OWNERS}) union select 'token:' || name from ingestion.api_tokens`;
   return (await rowsOf<[string]>(pool, { rowMode: 'array', text })).flat();
 }
 

@@ -13,7 +13,7 @@ import { runTogether, type Statement } from '../../together.ts';
 import { keepBodies } from './bodies.ts';
 import { CLAIMED_IDS } from './claims.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
-import { addArrivals, PLACEMENT, PLACED_VALUES } from '../scheduler/pending.ts';
+import { addPendingEntries, PLACEMENT, PLACED_VALUES } from '../scheduler/pending.ts';
 
 /**
  * Table `messages` is the only authority on the state of a message. Every change is a compare-and-swap on the previous position, so
@@ -260,7 +260,7 @@ export async function insertWaiting(client: PoolClient, messages: readonly Waiti
   const ids = new Set(inserted.map((row) => row.message_id));
   const fresh = distinct.filter(({ messageId }) => ids.has(messageId));
   await keepBodies(client, fresh);
-  await addArrivals(client, fresh);
+  await addPendingEntries(client, fresh);
   return fresh.map(({ messageId }) => messageId);
 }
 

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import Type from 'typebox';
 import { expect, test } from 'vitest';
-import { arrivalOf, decodeJson, type Incoming, placedArrivalOf } from '../../../messages/incoming.ts';
+import { receivedMessageOf, decodeJson, type Incoming, placedMessageOf } from '../../../messages/incoming.ts';
 import { defineKind } from '../../../messages/define-kind.ts';
 import { kindsOf } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
@@ -9,7 +9,7 @@ import { openEndput } from '../../../test/harness/databases.ts';
 import { readLetterGroups } from '../dead-letters/dead-letters.ts';
 import { readMessages } from './messages.ts';
 import { createReceiver, receive } from './receive.ts';
-import { readReceivedBooks } from '../totals.ts';
+import { readReceivedBalance } from '../totals.ts';
 
 const { pool } = await openEndput();
 const kind = defineKind({ name: 'payment', on: { paid: () => undefined } });
@@ -18,7 +18,7 @@ const kind = defineKind({ name: 'payment', on: { paid: () => undefined } });
 function openSource() {
   const source = randomUUID();
   const arrive = (key: string, more: Partial<Incoming> = {}, bytes = Buffer.from('{}')) =>
-    arrivalOf({
+    receivedMessageOf({
       kind,
       source,
       key: source + key,
@@ -27,7 +27,7 @@ function openSource() {
       metadata: { type: 'paid' },
       ...more,
     });
-  const counted = async () => (await readReceivedBooks(pool, [])).find((total) => total.source === source);
+  const counted = async () => (await readReceivedBalance(pool, [])).find((total) => total.source === source);
   return { source, arrive, counted };
 }
 
@@ -126,7 +126,7 @@ test('messages join the line in the order of their batch, and those without a va
   });
   const lanes = lanesOf(kindsOf(kind, account));
   const arrive = (data: object) =>
-    placedArrivalOf(
+    placedMessageOf(
       { kind: account, source: 'placed', key: randomUUID(), bytes: Buffer.alloc(0), payload: { data }, metadata: {} },
       lanes,
     );

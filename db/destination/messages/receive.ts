@@ -1,13 +1,13 @@
 // Stores messages that other programs have written, and counts them in the same transaction. Their sender gets its answer or its
 // acknowledgment afterwards, so their bodies never pass through our queues.
-import type { Arrival } from '../../../messages/incoming.ts';
+import type { ReceivedMessage } from '../../../messages/incoming.ts';
 import { causeKey } from '../../../messages/cause.ts';
 import { isScheduled } from '../../../messages/placement.ts';
 import { bulkOf, type Columns, columnsVia } from '../../bulk.ts';
 import { refusalOf } from '../../errors.ts';
 import { inTransaction, isolateRefused, type Pool, rowsOf } from '../../pool.ts';
 import { escapeDead, escapeMessage, writeOrEscape } from './encoding.ts';
-import { arrivalsOf, PLACED_VALUES, PLACEMENT } from '../scheduler/pending.ts';
+import { pendingEntriesOf, PLACED_VALUES, PLACEMENT } from '../scheduler/pending.ts';
 import { topTypesOf } from '../totals.ts';
 
 export interface Receipt {
@@ -27,10 +27,10 @@ const MESSAGES_AT_ONCE = 2_000;
 /** The number of rows among which the counters of a source are spread. */
 export const SLOTS = 8;
 
-const sizeOf = ({ body }: Pick<Arrival, 'body'>): number => body()?.length ?? 0;
+const sizeOf = ({ body }: Pick<ReceivedMessage, 'body'>): number => body()?.length ?? 0;
 
 /** How many of the first arrivals fit into a statement. At least one does. */
-export function countFitting(arrivals: readonly Pick<Arrival, 'body'>[]): number {
+export function countFitting(arrivals: readonly Pick<ReceivedMessage, 'body'>[]): number {
   let bytes = 0;
   const beyond = arrivals.findIndex((one, n) => (bytes += sizeOf(one)) > BYTES_AT_ONCE || n === MESSAGES_AT_ONCE);
   return beyond < 0 ? arrivals.length : Math.max(1, beyond);
@@ -40,13 +40,17 @@ export function countFitting(arrivals: readonly Pick<Arrival, 'body'>[]): number
  * Stores the arrivals that are new, and resolves with a receipt for each, in their order. Rejects if the destination is unavailable. Some
  * may have been stored by then, which count as duplicates when the call is repeated. `beforeCommit` can throw to roll a statement back.
  */
-export async function receive(pool: Pool, arrivals: readonly Arrival[], beforeCommit?: () => void): Promise<Receipt[]> {
+export async function receive(
+  pool: Pool,
+  arrivals: readonly ReceivedMessage[],
+  beforeCommit?: () => void,
+): Promise<Receipt[]> {
   const receipts: Receipt[] = [];
   // Both functions split a batch in order, so the receipts keep the order of the arrivals.
-  const write = async (some: readonly Arrival[]) => {
-    receipts.push(...(await writeOrEscape(some, escapeArrival, (escaped) => insert(pool, escaped, beforeCommit))));
+  const write = async (some: readonly ReceivedMessage[]) => {
+    receipts.push(...(await writeOrEscape(some, escapeReceived, (escaped) => insert(pool, escaped, beforeCommit))));
   };
-  const refuse = (error: unknown, [first, second]: readonly Arrival[]) => {
+  const refuse = (error: unknown, [first, second]: readonly ReceivedMessage[]) => {
     const reason = refusalOf(error);
     if (reason !== undefined && first && !second)
       receipts.push({ messageId: first.messageId, status: 'refused', needsTicket: false, error: reason });
@@ -59,14 +63,14 @@ export async function receive(pool: Pool, arrivals: readonly Arrival[], beforeCo
   return receipts;
 }
 
-const escapeArrival = (arrival: Arrival, withNames: boolean): Arrival => ({
+const escapeReceived = (arrival: ReceivedMessage, withNames: boolean): ReceivedMessage => ({
   ...escapeMessage(arrival, withNames),
   dead: arrival.dead && escapeDead(arrival.dead),
 });
 
 /** An arrival that is not `isCandidate` is ignored, or repeats an earlier one of its batch. */
 interface Given {
-  arrival: Arrival;
+  arrival: ReceivedMessage;
   messageId: string;
   isCandidate: boolean;
 }
@@ -119,14 +123,14 @@ function statementOf(isPlaced: boolean) {
        set received = t.received + excluded.received, duplicates = t.duplicates + excluded.duplicates, ignored = t.ignored + excluded.ignored,
            ignored_types = case when excluded.ignored_types is null then t.ignored_types else
              ${topTypesOf('select * from jsonb_each_text(t.ignored_types) union all select * from jsonb_each_text(excluded.ignored_types)')} end
-  )${isPlaced ? `, arrived as (${arrivalsOf(`(select * from given where ${isNew}) a`)})` : ''}
+  )${isPlaced ? `, arrived as (${pendingEntriesOf(`(select * from given where ${isNew}) a`)})` : ''}
   table inserted`;
   return { name: isPlaced ? 'receive_placed' : 'receive', text, values: bulk.values };
 }
 const [PLAIN, PLACED] = [statementOf(false), statementOf(true)];
 
 /** Writes with a single statement, which is its own transaction. */
-async function insert(pool: Pool, arrivals: readonly Arrival[], beforeCommit?: () => void): Promise<Receipt[]> {
+async function insert(pool: Pool, arrivals: readonly ReceivedMessage[], beforeCommit?: () => void): Promise<Receipt[]> {
   const known = await readKnown(pool, arrivals);
   const seen = new Set<string>();
   const given = arrivals.map((arrival) => {
@@ -156,7 +160,7 @@ async function insert(pool: Pool, arrivals: readonly Arrival[], beforeCommit?: (
 }
 
 /** Looks up the arrivals that have aliases or were redelivered. Maps the IDs that exist to whether they wait for their first attempt. */
-async function readKnown(pool: Pool, arrivals: readonly Arrival[]): Promise<Map<string, boolean>> {
+async function readKnown(pool: Pool, arrivals: readonly ReceivedMessage[]): Promise<Map<string, boolean>> {
   const ids = arrivals.flatMap(({ messageId, formerIds, redelivered }) =>
     redelivered || formerIds.length > 0 ? [messageId, ...formerIds] : [],
   );
@@ -169,8 +173,9 @@ async function readKnown(pool: Pool, arrivals: readonly Arrival[]): Promise<Map<
  * Returns a function that receives one arrival. Those that come while a transaction is open share the next one. It rejects if the
  * destination is unavailable.
  */
-export function createReceiver(pool: Pool): (arrival: Arrival) => Promise<Receipt> {
-  const waiting: { arrival: Arrival; resolve: (receipt: Receipt) => void; reject: (error: unknown) => void }[] = [];
+export function createReceiver(pool: Pool): (arrival: ReceivedMessage) => Promise<Receipt> {
+  const waiting: { arrival: ReceivedMessage; resolve: (receipt: Receipt) => void; reject: (error: unknown) => void }[] =
+    [];
   let isWriting = false;
 
   async function writeAll(): Promise<void> {

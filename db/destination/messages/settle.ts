@@ -138,14 +138,14 @@ const FIRST_ATTEMPT: Columns<Attempt> = {
 };
 
 /** Milliseconds. If an attempt seems to have ended longer ago, the consumer's clock may have jumped, so its whole delay begins now. */
-const MOST_ELAPSED = 500;
+const MAX_ELAPSED = 500;
 
 /** Milliseconds from `began` until the next attempt. A delay counts from the end of the attempt, as it does for the ticket. */
 function dueIn({ outcome, endedAt }: Attempt, began: number): number | undefined {
   if (outcome.state !== 'waiting') return undefined;
   const delay = Math.round(outcome.delay);
   const elapsed = began - endedAt.getTime();
-  return elapsed > 0 && elapsed < Math.min(delay, MOST_ELAPSED) ? delay - elapsed : delay;
+  return elapsed > 0 && elapsed < Math.min(delay, MAX_ELAPSED) ? delay - elapsed : delay;
 }
 
 /** The rows of new messages. `now` is the time of the database, which only messages that wait or are dead need. */

@@ -85,10 +85,10 @@ export interface CauseCount {
 }
 
 /** A channel tracks about this many causes individually, and in any case the `LARGEST` ones. */
-const MOST_CAUSES = 1_000;
+const MAX_CAUSES = 1_000;
 const LARGEST = 20;
 /** Limits the duration of the statement. The totals show the other deaths. */
-const MOST_RECENT = 100_000;
+const MAX_RECENT = 100_000;
 
 /**
  * Counts the dead letters of each cause, in one snapshot. It reads the totals and the letters that have died since the last look, so its
@@ -106,7 +106,7 @@ export async function countCauses(
      ), recent as (
        select cause_key, kind, state from ingestion.messages
         where died_at > (select deaths_until from ingestion.notification_channels where name = $1) and died_at <= (table latest)
-        order by died_at desc limit ${MOST_RECENT}
+        order by died_at desc limit ${MAX_RECENT}
      ), counted as (
        select cause_key, kind, max(reason) as reason, sum(messages) as letters, sum(recent) as recent
          from (select cause_key, kind, state, reason, messages, 0 as recent from ${TOTALS_NOW} t
@@ -116,7 +116,7 @@ export async function countCauses(
        select *, cause_key = any ($3::uuid[]) as is_tracked, sum(letters) over (partition by cause_key) as size from counted
      ), chosen as (
        select *, case when is_tracked or dense_rank() over (order by size desc, cause_key) <= ${LARGEST}
-                        or dense_rank() over (order by is_tracked, size desc, cause_key) <= ${MOST_CAUSES} - cardinality($3)
+                        or dense_rank() over (order by is_tracked, size desc, cause_key) <= ${MAX_CAUSES} - cardinality($3)
                       then cause_key end as own_key
          from sized
      ), summed as (
@@ -142,7 +142,7 @@ export interface Example {
 }
 
 /** The index of causes lacks the kind, so this limits how many letters of other kinds are read at each of its ends. */
-const MOST_SEARCHED = 10_000;
+const MAX_SEARCHED = 10_000;
 
 /** Finds a dead letter with this cause and one of these kinds, the newest if possible. */
 export async function findExample(
@@ -152,7 +152,7 @@ export async function findExample(
 ): Promise<Example | undefined> {
   const end = (sort: 'asc' | 'desc') => `
     (select * from ingestion.messages where cause_key = $1 and state = 'dead' and died_at is not null
-      order by died_at ${sort} limit ${MOST_SEARCHED})`;
+      order by died_at ${sort} limit ${MAX_SEARCHED})`;
   const text = `
     select message_id as "messageId", kind, title, reason, error_kind as "errorKind", error_message as "errorMessage"
       from (${end('desc')} union all ${end('asc')}) m where kind = any ($2::text[]) limit 1`;

@@ -14,7 +14,7 @@ export interface Backlog {
 }
 
 /** `readySince` is taken from the groups that have been ready longest, so that its cost does not grow with their number. */
-const MOST_GROUPS = 1_000;
+const MAX_GROUPS = 1_000;
 
 /** Counts the messages in the line of each lane. It reads only indexes for this, and never the arrivals of later messages. */
 export const readBacklogs = (pool: Pool): Promise<Backlog[]> =>
@@ -29,7 +29,7 @@ export const readBacklogs = (pool: Pool): Promise<Backlog[]> =>
              (select min((select due_at from ingestion.messages where message_id = first.message_id and due_at <= now())) from (
                 select (select message_id from ingestion.line
                          where lane = l.name and group_key = g.key and place = g.head and lease is null limit 1) as message_id
-                  from (select key, head from ingestion.groups where lane = l.name and ready_at <= now() order by ready_at limit ${MOST_GROUPS}) g
+                  from (select key, head from ingestion.groups where lane = l.name and ready_at <= now() order by ready_at limit ${MAX_GROUPS}) g
                 union all
                 (select message_id from ingestion.arrivals where lane = l.name and at = '-infinity' order by at, n limit 1)
                 union all

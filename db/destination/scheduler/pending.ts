@@ -19,17 +19,21 @@ export const PLACED_VALUES = `lane, case when lane is not null then coalesce(gro
  * Returns SQL that adds an arrival for each row of `rows` that has a lane, in the order of these rows. They need the columns `message_id`,
  * `lane` and `at`. Run it in the transaction that inserts their messages.
  */
-export const arrivalsOf = (rows: string): string => `
+export const pendingEntriesOf = (rows: string): string => `
   insert into ingestion.arrivals (lane, at, message_id)
   select lane, case when at > now() then at else '-infinity' end, message_id from ${rows} where lane is not null`;
 
-const ARRIVALS = bulkOf<Placed>({ message_id: ['uuid', ({ messageId }) => messageId], ...PLACEMENT });
+const PENDING_ENTRIES = bulkOf<Placed>({ message_id: ['uuid', ({ messageId }) => messageId], ...PLACEMENT });
 
 /** Adds the arrivals of messages that this transaction has placed, in the order of the list. It runs no statement if none has a placement. */
-export async function addArrivals(client: PoolClient, messages: readonly Placed[]): Promise<void> {
+export async function addPendingEntries(client: PoolClient, messages: readonly Placed[]): Promise<void> {
   const placed = messages.filter(({ placement }) => placement);
   if (placed.length === 0) return;
-  await client.query({ name: 'add_arrivals', text: arrivalsOf(ARRIVALS.unnest()), values: ARRIVALS.values(placed) });
+  await client.query({
+    name: 'add_arrivals',
+    text: pendingEntriesOf(PENDING_ENTRIES.unnest()),
+    values: PENDING_ENTRIES.values(placed),
+  });
 }
 
 /**

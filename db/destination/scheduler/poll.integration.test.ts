@@ -7,7 +7,7 @@ import { readLanes } from '../lanes.ts';
 import { readMessages, sweepOverdue } from '../messages/messages.ts';
 import { HOUR, scriptLine } from './scheduler.fixture.ts';
 import { type LaneRules, registerRules } from './rules.ts';
-import { takeTurn } from './poll.ts';
+import { pollLane } from './poll.ts';
 
 const { pool } = await openEndput();
 
@@ -94,7 +94,7 @@ describe('an ordered group', () => {
     await line.operate('b1', `due_at = due_at + interval '2 hours'`);
     expect(await line.turn()).toEqual(['a2']);
     expect(await line.finish('a2')).toEqual([]);
-    const { wakeIn } = await takeTurn(pool, { lane: line.lane, room: 1, leaseTime: HOUR });
+    const { wakeIn } = await pollLane(pool, { lane: line.lane, room: 1, leaseTime: HOUR });
     expect(wakeIn).toBeGreaterThan(HOUR / 2);
     await line.pass(HOUR);
     expect(await line.turn()).toEqual(['a1']);
@@ -110,9 +110,9 @@ describe('a lease', () => {
     await line.pass(HOUR);
     expect(await line.hasWork()).toBe(true);
     expect(await line.turn({ takesBack: false })).toEqual([]);
-    expect(await line.turn({ countsLapsesUntil: new Date(Date.now() + HOUR) })).toEqual(['a1']);
+    expect(await line.turn({ countsExpiriesUntil: new Date(Date.now() + HOUR) })).toEqual(['a1']);
     expect(line.leaseOf('a1')).toMatchObject({ redelivered: true, lapses: 1 });
-    const late = await takeTurn(pool, { lane: line.lane, room: 1, leaseTime: HOUR, renew: [lost], giveBack: [lost] });
+    const late = await pollLane(pool, { lane: line.lane, room: 1, leaseTime: HOUR, renew: [lost], giveBack: [lost] });
     expect(late).toMatchObject({ granted: [], renewed: new Set() });
     expect(await line.finish('a1', 'stored', { release: [lost] })).toEqual([]);
     expect(await line.turn({ release: [line.leaseOf('a1')] })).toEqual(['a2']);
@@ -126,7 +126,7 @@ describe('a lease', () => {
     expect(await line.turn({ renew: [line.leaseOf('a1')] })).toEqual([]);
     expect(await line.turn({ giveBack: [line.leaseOf('a1')] })).toEqual(['a1']);
     await line.pass(HOUR);
-    expect(await line.turn({ countsLapsesUntil: new Date(0) })).toEqual(['a1']);
+    expect(await line.turn({ countsExpiriesUntil: new Date(0) })).toEqual(['a1']);
     expect(line.leaseOf('a1')).toMatchObject({ redelivered: true, lapses: 0 });
   });
 });
@@ -192,7 +192,7 @@ describe('a held group', () => {
     /** Releases a lease with a hold, and resolves with the seconds until the next probe. */
     const refuse = async (name: string) => {
       const release = [{ ...line.leaseOf(name), hold: down }];
-      const { moment } = await takeTurn(pool, { lane: line.lane, room: 0, leaseTime: HOUR, release });
+      const { moment } = await pollLane(pool, { lane: line.lane, room: 0, leaseTime: HOUR, release });
       const text = 'select held_until from ingestion.groups where lane = $1 and held_since is not null';
       const [group] = await rowsOf<{ held_until: Date }>(pool, text, [line.lane]);
       return Math.round((Number(group?.held_until) - Number(moment)) / 1_000);

@@ -22,7 +22,7 @@ export interface GrantedLease extends Lease {
 /** `hold` is what the handler has asked for the group of its message. */
 export type ReleasedLease = Lease & { hold?: GroupHold | undefined };
 
-export interface TurnRequest {
+export interface PollRequest {
   lane: string;
   /** The most leases to grant. They count toward the rates at once, so ask only for as many as can start. */
   room: number;
@@ -36,10 +36,10 @@ export interface TurnRequest {
   /** Set it to false after an outage, until other consumers have had time to renew their leases. The default is true. */
   takesBack?: boolean;
   /** A lease that is taken back counts as a lapse only if the turn runs before this time, by the clock of the database. */
-  countsLapsesUntil?: Date | undefined;
+  countsExpiriesUntil?: Date | undefined;
 }
 
-export interface Turn {
+export interface Poll {
   granted: GrantedLease[];
   /** The IDs of the messages whose leases were renewed. The other leases of `renew` are lost. */
   renewed: Set<string>;
@@ -55,7 +55,7 @@ const TURN = `
   select new_lease::float8, taken::text[], taken_lapses, taken_again, renewed::text[], moment, wake_in
     from ingestion.turn($1, $2, $3 * interval '1 ms', $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`;
 
-interface TurnRow {
+interface PollRow {
   new_lease: number | null;
   taken: string[] | null;
   taken_lapses: number[] | null;
@@ -66,31 +66,31 @@ interface TurnRow {
 }
 
 /** The largest value of type `integer`. */
-const MOST_ROOM = 2 ** 31 - 1;
+const MAX_ROOM = 2 ** 31 - 1;
 
 /**
  * Takes a turn of a lane that has been registered. If it rejects, the turn may have taken effect: repeating its releases does no harm, and
  * the leases that it has granted lapse.
  */
-export function takeTurn(pool: Pool, request: TurnRequest): Promise<Turn> {
-  return turnWith(pool, request, String).catch((error: unknown) => {
+export function pollLane(pool: Pool, request: PollRequest): Promise<Poll> {
+  return pollWith(pool, request, String).catch((error: unknown) => {
     if (!lacksCharacter(error)) throw error;
-    return turnWith(pool, request, escapeUnicode);
+    return pollWith(pool, request, escapeUnicode);
   });
 }
 
 /** `textOf` converts the names of services, which handlers choose, so that the database can store them. */
-async function turnWith(pool: Pool, request: TurnRequest, textOf: (service: string) => string): Promise<Turn> {
+async function pollWith(pool: Pool, request: PollRequest, textOf: (service: string) => string): Promise<Poll> {
   const holds = bulkOf<ReleasedLease>({
     service: ['text', ({ hold }) => hold?.service && textOf(hold.service)],
     delay: ['int8', ({ hold }) => hold?.delay && Math.ceil(hold.delay)],
   });
   const { lane, room, leaseTime, renew = [], release = [], giveBack = [], takesBack = true } = request;
-  const [row] = await rowsOf<TurnRow>(pool, {
+  const [row] = await rowsOf<PollRow>(pool, {
     name: 'turn',
     text: TURN,
     values: [
-      ...[lane, Math.min(room, MOST_ROOM), leaseTime, takesBack, request.countsLapsesUntil],
+      ...[lane, Math.min(room, MAX_ROOM), leaseTime, takesBack, request.countsExpiriesUntil],
       ...LEASES.values(renew),
       ...LEASES.values(release),
       ...holds.values(release.some(({ hold }) => hold) ? release : []),

@@ -7,7 +7,7 @@ import { contentOf } from '../../../messages/content.ts';
 import { escapeUnicode } from '../../../messages/failure.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
-import { NO_GROUP, placeInLine } from '../../../messages/placement.ts';
+import { NO_GROUP, placeInScheduler } from '../../../messages/placement.ts';
 import type { KeptMessage, Message, Placement } from '../../../messages/message.ts';
 import { bulkOf } from '../../bulk.ts';
 import { lacksCharacter } from '../../errors.ts';
@@ -38,7 +38,7 @@ export function placeAgain(message: Message, { kinds, lanes, stored }: Placing):
   if (!('message' in content)) return undefined;
   // A message keeps the order under which it was accepted, even if its kind no longer has one.
   if (current.group !== NO_GROUP && stored.get(current.lane)?.ordered && !content.kind.ordered) return undefined;
-  const { lane, group } = placeInLine(content.kind.name, content, lanes);
+  const { lane, group } = placeInScheduler(content.kind.name, content, lanes);
   // The group of a source row changes with its content, and has no order. A database that lacks a character has stored an escaped key.
   const isSameGroup = version !== undefined || group === current.group || escapeUnicode(group) === current.group;
   if (isSameGroup) return lane === current.lane ? undefined : { lane, group: current.group };

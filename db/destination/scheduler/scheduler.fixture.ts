@@ -4,7 +4,7 @@ import { type Pool, rowsOf } from '../../pool.ts';
 import { insertAllWaiting, readMessages } from '../messages/messages.ts';
 import { settle } from '../messages/settle.ts';
 import { lookAgain } from './pending.ts';
-import { type GrantedLease, takeTurn, type TurnRequest } from './poll.ts';
+import { type GrantedLease, pollLane, type PollRequest } from './poll.ts';
 
 /** No test waits for this long. Tests move the stored times instead. */
 export const HOUR = 3_600_000;
@@ -26,8 +26,8 @@ export function scriptLine(pool: Pool, lane: string, ids = new Map<string, strin
     pool.query(`update ingestion.messages set ${set} where message_id = $1`, [idOf(name)]);
 
   /** Resolves with the names of the messages that got a lease. */
-  async function turn(request: Partial<TurnRequest> = {}): Promise<string[]> {
-    const { granted } = await takeTurn(pool, { lane, room: 100, leaseTime: HOUR, ...request });
+  async function turn(request: Partial<PollRequest> = {}): Promise<string[]> {
+    const { granted } = await pollLane(pool, { lane, room: 100, leaseTime: HOUR, ...request });
     for (const lease of granted) leases.set(nameOf(lease), lease);
     return granted.map(nameOf).sort();
   }
@@ -57,7 +57,7 @@ export function scriptLine(pool: Pool, lane: string, ids = new Map<string, strin
         }),
       ),
     /** Ends the attempt of a message, and releases its lease in a turn. */
-    async finish(name: string, how: Parameters<typeof end>[1] = 'stored', request: Partial<TurnRequest> = {}) {
+    async finish(name: string, how: Parameters<typeof end>[1] = 'stored', request: Partial<PollRequest> = {}) {
       await end(name, how);
       return turn({ release: [leaseOf(name)], ...request });
     },

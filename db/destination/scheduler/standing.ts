@@ -5,7 +5,7 @@ import { IS_DEFERRED } from './scheduled.ts';
 export const STATUSES = ['scheduled', 'ready', 'running', 'retry', 'behind', 'held', 'blocked', 'blocking'] as const;
 
 /** Why a message of the line waits, or what waits for it. */
-export interface Standing {
+export interface QueuePosition {
   lane: string;
   group: string;
   status: (typeof STATUSES)[number];
@@ -18,8 +18,8 @@ export interface Standing {
 }
 
 /** Resolves with undefined unless the message waits in a line, or blocks its group. */
-export async function readStanding(pool: Pool, messageId: string): Promise<Standing | undefined> {
-  const [standing] = await rowsOf<Standing>(pool, {
+export async function readQueuePosition(pool: Pool, messageId: string): Promise<QueuePosition | undefined> {
+  const [standing] = await rowsOf<QueuePosition>(pool, {
     name: 'read_standing',
     text: `
       select m.lane, m.group_key as "group", first.message_id as behind, g.held_for as service,

@@ -72,14 +72,14 @@ export type LeftOut = 'older_orders' | 'other_products';
 const LOOKED_AT_FOR_WORDS = 500;
 const LOOKED_AT_FOR_NAME = 5_000;
 /** Largest number of products whose last orders are read. */
-const MOST_PRODUCTS = 200;
+const MAX_PRODUCTS = 200;
 /** Number of last orders that `product_sales` keeps for each product. */
 const ORDERS_OF_A_PRODUCT = 10;
 
 export async function findOrders(pool: Pool, search: string, limit: number, after?: string): Promise<FoundOrders> {
   const { matches, value } = await matchOf(pool, search);
   const newest = { condition: matches('o.product', '$1'), value, lookedAt: LOOKED_AT_FOR_WORDS };
-  return lookUp(pool, newest, () => findProducts(pool, search, MOST_PRODUCTS + 1), limit, after);
+  return lookUp(pool, newest, () => findProducts(pool, search, MAX_PRODUCTS + 1), limit, after);
 }
 
 export async function readOrdersOfProduct(
@@ -117,7 +117,7 @@ async function lookUp(
   if (newest.length === limit || end === undefined) return { orders: newest, products: undefined, leftOut: [] };
 
   const found = await readProducts();
-  const products = found.slice(0, MOST_PRODUCTS);
+  const products = found.slice(0, MAX_PRODUCTS);
   const last = await rowsOf<OrderRow>(pool, {
     name: 'read_last_orders_of_products',
     text: `

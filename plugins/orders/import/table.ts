@@ -50,7 +50,7 @@ export interface Table {
 /** How many rows to search for the header. Titles, shop names or dates can come first. */
 const HEADER_WITHIN = 100;
 /** Limits for a header, so that a binary file is not mistaken for a table. */
-const MOST_COLUMNS = 1_000;
+const MAX_COLUMNS = 1_000;
 const LONGEST_NAME = 200;
 const DELIMITERS = [',', ';', '\t', '|'];
 
@@ -147,7 +147,7 @@ function regularity(rows: readonly Row[]): number {
 
 /** Finds the row with the column names: the first one with all wanted columns, else the one with the most. `found` counts them. */
 function findHeader(all: readonly Row[], { header, columns: wanted }: Wishes) {
-  const rows = all.filter(({ cells }) => cells.length <= MOST_COLUMNS);
+  const rows = all.filter(({ cells }) => cells.length <= MAX_COLUMNS);
   const describe = (row: Row | undefined) => {
     const names = row?.cells.map((cell) => textOf(cell).slice(0, LONGEST_NAME)) ?? [];
     const columns = findColumns(names, wanted);

@@ -16,7 +16,7 @@ export interface Sheet {
 const MEBIBYTE = 2 ** 20;
 /** Workbooks are read into memory, where they take 40 to 100 times as much as the compressed file. In bytes. */
 const LARGEST = 5_000_000;
-const MOST_MEMORY = 1_024 * MEBIBYTE;
+const MAX_MEMORY = 1_024 * MEBIBYTE;
 /** The share of a container's memory that the process may use. The rest covers what is allocated between two checks. */
 const SAFE_SHARE = 0.85;
 /** Milliseconds between two checks of the memory. */
@@ -84,8 +84,8 @@ function measureMemory() {
   const used = process.memoryUsage.rss();
   // Without a limit, this is 0, undefined or a huge number, depending on the version of Node.
   const limit = process.constrainedMemory() || Infinity;
-  const available = Math.max(0, Math.min(MOST_MEMORY, limit * SAFE_SHARE - used));
-  const more = available < MOST_MEMORY ? ', or raise the memory limit of the source API' : '';
+  const available = Math.max(0, Math.min(MAX_MEMORY, limit * SAFE_SHARE - used));
+  const more = available < MAX_MEMORY ? ', or raise the memory limit of the source API' : '';
   const refusal = new UnreadableFileError(
     `the workbook needs more than the ${Math.floor(available / MEBIBYTE)} MiB of memory that are available for it: save it as CSV${more}`,
   );
@@ -122,7 +122,7 @@ async function inWorker(
   const libraries = { excel: resolve('read-excel-file/node'), zip: resolve('fflate') };
   const worker = new Worker(READER, {
     ...{ eval: true, execArgv: [], workerData: { libraries, content, corrected } },
-    resourceLimits: { maxOldGenerationSizeMb: (2 * MOST_MEMORY) / MEBIBYTE, maxYoungGenerationSizeMb: 16 },
+    resourceLimits: { maxOldGenerationSizeMb: (2 * MAX_MEMORY) / MEBIBYTE, maxYoungGenerationSizeMb: 16 },
   });
   const check = setInterval(() => process.memoryUsage.rss() > ceiling && worker.emit('error', refusal), CHECK_INTERVAL);
   try {

@@ -7,8 +7,8 @@ import type { SourceServices } from '../../../apis/source/source.ts';
 import type { OrderMetrics } from './metrics.ts';
 
 /** Maximum rows of one request. */
-const MOST_ROWS = 1_000_000;
-const Rows = (description: string) => Type.Integer({ minimum: 0, maximum: MOST_ROWS, description });
+const MAX_ROWS = 1_000_000;
+const Rows = (description: string) => Type.Integer({ minimum: 0, maximum: MAX_ROWS, description });
 
 /** `POST /v0/insert-data`: generated orders for demonstrations. */
 export function registerInsertData(app: HttpServer, { pool, database }: SourceServices, metrics: OrderMetrics): void {
@@ -18,7 +18,7 @@ export function registerInsertData(app: HttpServer, { pool, database }: SourceSe
     description:
       'Inserts rows named "Product N" with a price of two decimals. Positive rows pass their security check and are ' +
       'stored at one of the allowed attempts. Negative rows never succeed and end as dead letters. A request may ask ' +
-      `for ${MOST_ROWS} rows in all. They are committed 5,000 at a time, and committed rows stay if an error follows.`,
+      `for ${MAX_ROWS} rows in all. They are committed 5,000 at a time, and committed rows stay if an error follows.`,
     body: Type.Object(
       {
         positive_inserts: Rows('Rows with security_check true.'),
@@ -41,7 +41,7 @@ export function registerInsertData(app: HttpServer, { pool, database }: SourceSe
     database.requirePrepared();
     const { positive_inserts, negative_inserts } = request.body;
     const rows = positive_inserts + negative_inserts;
-    if (rows > MOST_ROWS) throw invalidRequest(`At most ${MOST_ROWS} rows can be inserted at once, not ${rows}.`);
+    if (rows > MAX_ROWS) throw invalidRequest(`At most ${MAX_ROWS} rows can be inserted at once, not ${rows}.`);
     const inserted = (count: number) => metrics.inserted.inc({ by: 'insert-data' }, count);
     await insertMadeUpOrders(pool, { count: positive_inserts, securityCheck: true }, inserted);
     await insertMadeUpOrders(pool, { count: negative_inserts, securityCheck: false }, inserted);

@@ -7,7 +7,7 @@ import { createDestinationPool } from '../../../db/destination/pool.ts';
 import { registerPrefix } from '../../../db/destination/prefix.ts';
 import { prepareDestination } from '../../../db/destination/prepare.ts';
 import { writeAudit } from '../../../db/destination/access/users.ts';
-import { type Arrival, arrivalOf, type Incoming } from '../../../messages/incoming.ts';
+import { type ReceivedMessage, receivedMessageOf, type Incoming } from '../../../messages/incoming.ts';
 import { fieldsOf, idOfBytes, parsedOfKept } from '../../../messages/body.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
@@ -139,7 +139,7 @@ async function store(
     const death = deathOf(one.metadata.headers ?? {}, { deadLetterQueue: queueName, errorHeader, body: one.bytes });
     return { ...one, dead: deadOf(death) };
   });
-  const arrivals = incoming.map((one) => arrivalOf(one));
+  const arrivals = incoming.map((one) => receivedMessageOf(one));
   const receipts = await receiveAll(arrivals, options);
 
   // A dead letter that only shares its key with another one is kept, too. The operator decides whether both should run.
@@ -148,13 +148,13 @@ async function store(
     pool,
     repeated.map(({ messageId }) => messageId),
   );
-  const different: Arrival[] = [];
+  const different: ReceivedMessage[] = [];
   for (const [n, one] of incoming.entries()) {
     const [receipt, arrival] = [receipts[n], arrivals[n]];
     const row = receipt?.status === 'duplicate' ? rows.get(receipt.messageId) : undefined;
     const kept = row && payloadOf(await withLargeBody(pool, row));
     if (arrival && kept !== undefined && kept !== payloadOf(arrival))
-      different.push(arrivalOf({ ...one, key: JSON.stringify([one.key, idOfBytes(one.bytes)]) }));
+      different.push(receivedMessageOf({ ...one, key: JSON.stringify([one.key, idOfBytes(one.bytes)]) }));
   }
   receipts.push(...(await receiveAll(different, options)));
   return {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { arrivalOf } from '../../../messages/incoming.ts';
+import { receivedMessageOf } from '../../../messages/incoming.ts';
 import { hideInBody } from '../../../messages/hide.ts';
 import { deadLettersOf } from './kind.ts';
 import { deadOf } from './letter.ts';
@@ -31,7 +31,7 @@ test.each([
   const bytes = Buffer.from('secret@example.com');
   const headers = { error: message, authorization: 'secret' };
   const metadata = { headers, death: { queue: 'work' }, rawProperties: btoa('secret') };
-  const { dead, body } = arrivalOf({
+  const { dead, body } = receivedMessageOf({
     ...{ kind, source: 'queue:dead', key: undefined, payload: { data }, bytes, keepsBytes: true, metadata },
     dead: deadOf({ message, stack: message, hasTime: false }),
   });

@@ -16,7 +16,7 @@ import { type OpenedQueue, withQueue } from './open.ts';
 import type { ImportOptions, ImportPreview } from './options.ts';
 
 /** The broker keeps this many messages unacknowledged until the end. */
-const MOST_READ = 50_000;
+const MAX_READ = 50_000;
 /** Milliseconds between checks of whether another consumer has taken the rest. */
 const QUIET = 1_000;
 
@@ -47,7 +47,7 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
   };
   // Closing the channel returns the messages to their places.
   await onChannel(connection, async (channel) => {
-    const wanted = Math.min(found, MOST_READ);
+    const wanted = Math.min(found, MAX_READ);
     const done = new AbortController();
     await channel.prefetch(wanted);
     await channel.consume(queue, (delivery) => {

@@ -7,7 +7,7 @@ import {
   readSentLetters,
   settleDeaths,
 } from '../../../db/destination/dead-letters/sent-back.ts';
-import { type Arrival, arrivalOf, type Incoming } from '../../../messages/incoming.ts';
+import { type ReceivedMessage, receivedMessageOf, type Incoming } from '../../../messages/incoming.ts';
 import { namesOf } from '../../../messages/message-kind.ts';
 import { type KeptMessage, messageAfter } from '../../../messages/message.ts';
 import { recordLastAttempts } from '../../../messages/record.ts';
@@ -23,7 +23,7 @@ import { type Candidate, recognize, type Seen } from './recognize.ts';
 interface Letter extends Omit<Seen, 'isStored'> {
   delivery: ConsumeMessage;
   incoming: Incoming;
-  arrival: Arrival;
+  arrival: ReceivedMessage;
   death: Death;
 }
 
@@ -34,7 +34,7 @@ export async function storeLetters(
   options: StoreOptions,
 ): Promise<Stored & { received: number; deadAgain: number }> {
   const letters = deliveries.map((delivery) => letterOf(delivery, options));
-  const arrivals: Arrival[] = [];
+  const arrivals: ReceivedMessage[] = [];
   // A letter is left for the next round if its row has changed in the meantime, or if another one of this batch changes it.
   for (let open = letters; open.length > 0;) {
     const round = await options.retry(() => sortOut(open, options));
@@ -61,7 +61,7 @@ function letterOf(delivery: ConsumeMessage, options: StoreOptions): Letter {
   const hashes = hashesOf(delivery);
   // A message ID alone could merge different letters, and without one, two equal deliveries may be two messages.
   const key = hashes.id === undefined ? undefined : hashes.death;
-  const arrival = arrivalOf({ ...deadIncoming(delivery, incoming, death, hashes), key });
+  const arrival = receivedMessageOf({ ...deadIncoming(delivery, incoming, death, hashes), key });
   return { delivery, incoming, arrival, hashes, death, mark: readMark(headers) };
 }
 
@@ -81,7 +81,7 @@ function deadIncoming(delivery: ConsumeMessage, incoming: Incoming, death: Death
 async function sortOut(
   letters: readonly Letter[],
   options: StoreOptions,
-): Promise<{ arrivals: Arrival[]; open: Letter[] }> {
+): Promise<{ arrivals: ReceivedMessage[]; open: Letter[] }> {
   const { kind, kinds, pool, publish, attemptLogTtl } = options;
   const marked = letters.flatMap(({ mark }) => mark?.messageId ?? []);
   const alike = letters.flatMap(({ mark, hashes }) => (mark || hashes.id === undefined ? [] : hashes));
@@ -96,7 +96,7 @@ async function sortOut(
     const row = rows.get(one.messageId);
     return row ? { ...one, row } : [];
   });
-  const arrivals: Arrival[] = [];
+  const arrivals: ReceivedMessage[] = [];
   const open: Letter[] = [];
   const deaths = new Map<string, NextDeath & { letter: Letter }>();
   const unrecorded: KeptMessage[] = [];
@@ -133,7 +133,7 @@ function nextDeathOf({ delivery, incoming, hashes, death: found }: Letter, { row
   const route = routeAfter(sent, found);
   const { message, stack, expiration, hasTime } = found;
   const death = { message, stack, expiration, hasTime, ...route };
-  const arrived = arrivalOf({ ...deadIncoming(delivery, incoming, death, hashes), id, source });
+  const arrived = receivedMessageOf({ ...deadIncoming(delivery, incoming, death, hashes), id, source });
   const dead = arrived.dead ?? { ...deadOf(death), title: undefined };
   return { before: row, arrived, dead, hashes, route };
 }

@@ -4,7 +4,7 @@ import type { ColumnOrigin, Inventory, KnownColumn, KnownTable, TableOrigin } fr
 import { baseNameOf } from '../../../messages/secret-names.ts';
 import type { ConfiguredTables } from '../../../messages/source-table.ts';
 import { identityOf, plainNameOf } from '../../../messages/table-names.ts';
-import { TableTrouble } from '../problems.ts';
+import { TableProblem } from '../problems.ts';
 import { hasOwnName } from './lineage.ts';
 import { restricts, type Rules, type View, viewsOf } from './rules.ts';
 
@@ -65,7 +65,7 @@ const OF_COLUMNS: Record<Exclude<ColumnOrigin['how'], 'key' | 'filter'>, string>
 };
 
 /** Returns the clearance of each kind by its name, or the trouble with a column that stops the table. */
-export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<string, Clearance> | TableTrouble {
+export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<string, Clearance> | TableProblem {
   const clearances = new Map<string, Clearance>();
   const doubts = new Set<string>();
   for (const view of viewsOf(rules, table)) {
@@ -105,7 +105,7 @@ export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<st
     for (const name of pattern === undefined && !columns ? except : [])
       if (!table.columns.some((one) => one.name === name))
         doubts.add(`In either case, remove ${name} from except, because the table has no such column`);
-  return new TableTrouble('column', [...doubts].join('. '));
+  return new TableProblem('column', [...doubts].join('. '));
 }
 
 interface Place {

@@ -16,7 +16,7 @@ import { comparedKey, type Page, TableChangedError } from '../../capture/pages.t
 import type { TableShape } from '../../capture/table.ts';
 import type { ConfiguredTables } from '../../../messages/source-table.ts';
 import { type Addition, REPORTED_FOR } from '../table-state.ts';
-import { concernsTable, TableTrouble } from '../problems.ts';
+import { concernsTable, TableProblem } from '../problems.ts';
 import { clear, type Clearance, doubtOfTable, findUnknownEntries, mayBeMeant } from './doubts.ts';
 import { trace } from './lineage.ts';
 import { createRules } from './rules.ts';
@@ -56,8 +56,8 @@ interface Memory {
 }
 const memories = new WeakMap<Database, Memory>();
 
-export const hasChanged = (table: string): TableTrouble =>
-  new TableTrouble('locked', `A migration is changing ${table}. Wait until it has ended`);
+export const hasChanged = (table: string): TableProblem =>
+  new TableProblem('locked', `A migration is changing ${table}. Wait until it has ended`);
 
 /** If the inventory cannot be read, no table is known to be safe, and each of them gets the error. */
 export const guardHidden = (client: Database, config: Guarding): Promise<Guard> =>
@@ -111,12 +111,12 @@ async function survey(client: Database, config: Guarding): Promise<Guard> {
     const { table } = found;
     if (failures.has(name)) throw failures.get(name);
     const doubt = doubtOfTable(table, rules);
-    if (doubt !== undefined) throw new TableTrouble('unusable', doubt);
+    if (doubt !== undefined) throw new TableProblem('unusable', doubt);
     if (rules.of(name).isExact || (table.stem && published?.has(name))) return found;
     // Without a stored inventory, the table of an entry may have been renamed while no source was running.
     const entry = unknown.find((one) => !canKeep || mayBeMeant(one, table, rules));
     if (entry === undefined) return found;
-    throw new TableTrouble(
+    throw new TableProblem(
       'unusable',
       `The config hides data of ${entry}, but there is no such table, so ${name} may have that data. Correct or remove the entry of ${entry}`,
     );
@@ -126,7 +126,7 @@ async function survey(client: Database, config: Guarding): Promise<Guard> {
     admit,
     permitOf(name) {
       const { table, cleared } = admit(name);
-      if (cleared instanceof TableTrouble) throw cleared;
+      if (cleared instanceof TableProblem) throw cleared;
       return { isCurrent: isAsCataloged(table, inventory), clearances: cleared };
     },
     noteCopy(name, { to, from }) {

@@ -31,7 +31,7 @@ export function harmOfBrowsing(
 const PREFETCH = 65_535;
 /** Milliseconds between two checks for completeness, and without a message before giving up. */
 const PAUSE = 50;
-const PATIENCE = 30_000;
+const TIMEOUT = 30_000;
 /** Used for messages without a valid ID. */
 const NO_ID = '00000000-0000-0000-0000-000000000000';
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
@@ -77,14 +77,14 @@ export async function browseDeadLetters(broker: Broker, into: Sorter<Letter>): P
       await sleep(PAUSE);
       if (queue.isGone) throw new CannotLookError('dlq_queue was deleted while it was being read');
       if (seen >= messageCount && (await channel.checkQueue(DEAD_LETTER_QUEUE)).messageCount === 0) return;
-      if (Date.now() - lastAt > PATIENCE) {
+      if (Date.now() - lastAt > TIMEOUT) {
         throw new CannotLookError(`dlq_queue only delivered ${seen} of ${messageCount} messages`);
       }
     }
   });
   // The queue learns of the closed channel a moment later. Until then, it would look empty to the next check.
   await onChannel(broker.url, async (channel) => {
-    const giveUpAt = Date.now() + PATIENCE;
+    const giveUpAt = Date.now() + TIMEOUT;
     while ((await channel.checkQueue(DEAD_LETTER_QUEUE)).consumerCount > 0 && Date.now() < giveUpAt) await sleep(PAUSE);
   });
 }

@@ -16,7 +16,7 @@ import { createTally, type Tally } from './tally.ts';
 /** The tolerated clock skew between servers, in milliseconds. */
 const CLOCKS_DIFFER = 10_000;
 /** The largest number of orders in one message. */
-const MOST_IN_MESSAGE = 50;
+const MAX_IN_MESSAGE = 50;
 
 export interface LookResult extends Tally {
   queues: QueueDepths;
@@ -104,7 +104,7 @@ function judgeQueues({ settled }: CheckOptions, queues: QueueDepths, { sources }
   }
   // Messages that were published before the queue was counted and are not in the destination afterwards must be in a queue.
   const unseen = Object.values(sources).reduce((sum, books) => sum + books.in_flight, 0);
-  const room = mostForConsumers(queues) * MOST_IN_MESSAGE;
+  const room = mostForConsumers(queues) * MAX_IN_MESSAGE;
   return unseen > room
     ? [ofNumbers('lost', 'queues', `${unseen} rows are in flight, but the queues contain at most ${room}`)]
     : [];

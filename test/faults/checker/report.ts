@@ -28,12 +28,12 @@ export function asJson(result: CheckResult, show: number): string {
 
 /** Formats the result as text, with the first `show` deviations of each kind. */
 export function asText(result: CheckResult, show: number): string {
-  return [...booksOf(result), '', ...factsOf(result), '', ...deviationsOf(result, show)].join('\n');
+  return [...countsOf(result), '', ...factsOf(result), '', ...deviationsOf(result, show)].join('\n');
 }
 
 const COLUMNS = ['rows', 'unpublished', 'in_flight', 'stored', 'waiting', 'dead', 'discarded', 'lost'] as const;
 
-function booksOf({ sources }: CheckResult): string[] {
+function countsOf({ sources }: CheckResult): string[] {
   const all = Object.entries(sources).map(([system, books]) => [
     system,
     ...COLUMNS.map((column) => String(books[column])),

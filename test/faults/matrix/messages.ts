@@ -10,11 +10,11 @@ import type { Fault } from '../fault.ts';
 import type { Running } from '../running.ts';
 
 /** The largest body that consumers accept, in bytes. See docs/message.md. */
-const MOST = 256 * 1024;
+const MAX = 256 * 1024;
 /** The sizes of unreadable bodies. The broker also accepts those above the limit. */
-const BODIES = [1, 2, 3, 10, 100, 1_000, 10_000, 100_000, MOST - 1, MOST, MOST + 1, 1024 * 1024];
+const BODIES = [1, 2, 3, 10, 100, 1_000, 10_000, 100_000, MAX - 1, MAX, MAX + 1, 1024 * 1024];
 /** The sizes of valid orders with an additional field. */
-const PADDED = [MOST - 1, MOST];
+const PADDED = [MAX - 1, MAX];
 /** The lengths of product names, up to the limit of imports. */
 const LENGTHS = [1, 2, 10, 100, 1_000, 5_000, 9_999, 10_000];
 const CHARACTERS = ['x', '"', '\\', '\u0001', 'é', '漢', '\u{1f600}'];
@@ -53,12 +53,12 @@ export const MESSAGES: readonly Fault[] = [
         `select reason, length(body) as size, substring(error_message from '^the body (?:is not JSON|has [0-9]+ bytes)') as error
            from messages join message_bodies using (message_id) where source = 'unknown' order by size`,
       );
-      const wanted = [...BODIES, MOST + 1]
+      const wanted = [...BODIES, MAX + 1]
         .sort((a, b) => a - b)
         .map((size) => ({
           reason: 'invalid_message',
           size,
-          error: size > MOST ? `the body has ${size} bytes` : 'the body is not JSON',
+          error: size > MAX ? `the body has ${size} bytes` : 'the body is not JSON',
         }));
       if (JSON.stringify(dead) !== JSON.stringify(wanted)) throw new Error(`dead are ${JSON.stringify(dead)}`);
     },
@@ -80,7 +80,7 @@ async function paddedOrders(running: Running): Promise<Buffer[]> {
     const rows = (await readOrders(pool, Number.MIN_SAFE_INTEGER, 1_000_000)).filter(({ published }) => !published);
     const stamp = { system: running.systemName(0), identity, simulation: { enabled: true, maxAttempts: 5 } };
     const orders = rows.map((row) => JSON.parse(messageOfOrder(row, stamp).body) as object);
-    const sizes = [...PADDED, MOST + 1];
+    const sizes = [...PADDED, MAX + 1];
     return sizes.map((size, index) => {
       const order = orders[Math.min(index, PADDED.length - 1)];
       if (!order) throw new Error('a row has already been published');

@@ -11,7 +11,7 @@ export const FULL_BATCH = readConfiguration(consumerSettings, {}).BATCH_SIZE;
 /** The most groups that a consumer holds during an outage. */
 const HELD = 3;
 /** Milliseconds until a consumer has full batches, including its backoff and the start of the destination. */
-const PATIENCE = 120_000;
+const TIMEOUT = 120_000;
 
 /** A transaction that settled `size` messages, and one of its attempts. */
 export interface Transaction {
@@ -28,7 +28,7 @@ export const readLimit = async (consumer: { url: string }) => (await readMetrics
 export async function watchRise({ consumers, endput }: Running): Promise<Transaction[]> {
   const since = new Date();
   const seen = new Map<string, Transaction>();
-  for (const until = Date.now() + PATIENCE; Date.now() < until;) {
+  for (const until = Date.now() + TIMEOUT; Date.now() < until;) {
     const isFull = (await Promise.all(consumers.map(readLimit))).includes(FULL_BATCH);
     const transactions = await endput<Transaction>(
       `select distinct on (changed_at) changed_at::text as at, (count(*) over (partition by changed_at))::int as size, message_id, attempt
@@ -40,7 +40,7 @@ export async function watchRise({ consumers, endput }: Running): Promise<Transac
     if (isFull) return [...seen.values()];
     await sleep(20);
   }
-  throw new Error(`no consumer had full batches ${PATIENCE} ms after the outage`);
+  throw new Error(`no consumer had full batches ${TIMEOUT} ms after the outage`);
 }
 
 /** Checks each consumer separately, because they resume at different times. The attempt log says whose transaction it was. */

@@ -205,8 +205,8 @@ export function startBalance(page) {
   /** A long list stays closed unless a table needs attention. @param {SourceBalance} source */
   function verifiedList({ verified }) {
     if (!verified) return nothing;
-    const hasTrouble = verified.some((one) => differencesOf(one) > 0 || one.result?.problem);
-    return html`<details class="note" data-part="verified" ?open=${hasTrouble || verified.length <= LISTED_TABLES}>
+    const hasProblem = verified.some((one) => differencesOf(one) > 0 || one.result?.problem);
+    return html`<details class="note" data-part="verified" ?open=${hasProblem || verified.length <= LISTED_TABLES}>
       <summary>${text('balance.verified')}</summary>
       <ul>
         ${verified.toSorted((a, b) => differencesOf(b) - differencesOf(a)).map(verifiedItem)}

@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { bones, foreignText, icon, panel, stateOf, wideButton } from '../view/html.js';
-import { createList, MOST } from '../view/list.js';
+import { createList, MAX } from '../view/list.js';
 import { ask } from '../view/request.js';
 import { commandButtons, whyNot } from './components.js';
 import { changeFilter, commandFilter, queryOf } from './filter.js';
@@ -14,7 +14,7 @@ import { changeFilter, commandFilter, queryOf } from './filter.js';
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterGroupPage>} LetterGroupPage */
 
 /** Most letters that a command can name. For more, it has to use a filter. */
-const MOST_BY_NAME = 1_000;
+const MAX_BY_NAME = 1_000;
 
 const keyOf = (/** @type {Letter} */ { message_id: id }) => id;
 
@@ -118,8 +118,7 @@ export function createLetters(page, filter, sum) {
     const command = isAll
       ? { selection: { filter: commandFilter(fits) }, scope: text('scope.filter'), inWords: filter.inWords(fits) }
       : { selection: { message_ids: named }, scope: count('scope.selected', size) };
-    const tooMany =
-      !isAll && size > MOST_BY_NAME ? text('letters.too-many', { most: formats.number(MOST_BY_NAME) }) : '';
+    const tooMany = !isAll && size > MAX_BY_NAME ? text('letters.too-many', { most: formats.number(MAX_BY_NAME) }) : '';
     const vain = tooMany || (size === 0 ? text('may.nothing-chosen') : undefined);
 
     /** @param {'all' | 'choose-all'} what */
@@ -167,7 +166,7 @@ export function createLetters(page, filter, sum) {
     refresh: () => void read(),
     /** Call this when the dead letters have changed. Reloads the list unless that would disturb the user. */
     onChange() {
-      hasChanged = list.items.length > MOST || isHeld();
+      hasChanged = list.items.length > MAX || isHeld();
       if (!hasChanged) void read();
       page.draw();
     },

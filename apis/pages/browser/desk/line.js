@@ -5,7 +5,7 @@ import { letterLink } from '../view/hash-link.js';
 import { foreignText, panel, stateOf, wideButton } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
-import { groupKey, lineText, standingNote } from '../view/standing.js';
+import { groupKey, lineText, queuePositionNote } from '../view/standing.js';
 import { commandButtons, EVERY, openTable, whyStale } from './components.js';
 import { linkTo, openScheduled, startWaitingDialog } from './waiting.js';
 
@@ -186,7 +186,7 @@ export function createLine(page, lanes) {
     letterNote(letter, standing) {
       const more =
         standing.waiting === null ? undefined : html`<p>${behindButton(letter.message_id, standing.waiting)}</p>`;
-      return standingNote(page, letter, standing, more);
+      return queuePositionNote(page, letter, standing, more);
     },
   };
 }

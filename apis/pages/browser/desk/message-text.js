@@ -20,7 +20,7 @@ export function kindOfBody({ encoding, text }) {
 /** @typedef {{ kind: 'same' | 'removed' | 'added', text: string }} DiffLine */
 
 /** How many lines to search for the next common line. If there is none, the rest counts as changed. */
-const MOST_SKIPPED = 500;
+const MAX_SKIPPED = 500;
 
 /** @param {string} before @param {string} after */
 export function diffLines(before, after) {
@@ -52,7 +52,7 @@ export function diffLines(before, after) {
  * @param {string[]} a @param {string[]} b @param {number} i @param {number} j @returns {[i: number, j: number]}
  */
 function nextCommon(a, b, i, j) {
-  for (let skipped = 0; skipped < Math.min(MOST_SKIPPED, a.length - i + b.length - j); skipped += 1)
+  for (let skipped = 0; skipped < Math.min(MAX_SKIPPED, a.length - i + b.length - j); skipped += 1)
     for (let removed = 0; removed <= skipped; removed += 1)
       if (i + removed < a.length && a[i + removed] === b[j + skipped - removed])
         return [i + removed, j + skipped - removed];

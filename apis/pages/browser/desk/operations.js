@@ -16,7 +16,7 @@ import { bar, EVERY, legendEntry, openTable, operatorButton, SYMBOLS, whyStale }
 /** Operations shown initially, added by "More", and returned per API request. */
 const FEW = 8;
 const MORE = 50;
-const MOST_AT_ONCE = 200;
+const MAX_AT_ONCE = 200;
 /** How long the notice about a new operation is shown, in milliseconds. */
 const SAID_FOR = 12_000;
 
@@ -86,7 +86,7 @@ export function createOperations(page, filter) {
       /** @type {OperationPage} */
       const all = { operations: [], next: null };
       do {
-        const atOnce = Math.min(MOST_AT_ONCE, limit - all.operations.length);
+        const atOnce = Math.min(MAX_AT_ONCE, limit - all.operations.length);
         const query = { limit: String(atOnce), after: all.next ?? undefined, kind: filter.current().kind };
         const page = /** @type {OperationPage} */ (await ask('/v0/operations', query, signal));
         all.operations.push(...page.operations);

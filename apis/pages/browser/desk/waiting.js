@@ -8,7 +8,7 @@ import { foreignText, icon, withValue } from '../view/html.js';
 import { createList } from '../view/list.js';
 import { messageView } from '../view/message-view.js';
 import { ask, post, whyItFailed } from '../view/request.js';
-import { groupKey, lineText, standingNote } from '../view/standing.js';
+import { groupKey, lineText, queuePositionNote } from '../view/standing.js';
 import { createMessageDialog } from '../view/timeline.js';
 import { operatorButton } from './components.js';
 
@@ -87,7 +87,7 @@ export function startWaitingDialog(page) {
       /** @type {unknown} */
       const buttons = state === 'waiting' ? waitingButtons(page, message, now) : nothing;
       return messageView(page, message, {
-        notes: line ? standingNote(page, message, line, buttons) : buttons,
+        notes: line ? queuePositionNote(page, message, line, buttons) : buttons,
         desk: '',
       });
     },

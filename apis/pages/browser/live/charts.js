@@ -167,13 +167,13 @@ export function byMinute(buckets) {
 }
 
 /** Most rows that are shown even if empty; MAX_ATTEMPTS may be a thousand. */
-const MOST_ROWS = 12;
+const MAX_ROWS = 12;
 
 /** Returns a row for each possible attempt. @param {{ attempt: number, messages: number }[]} needed @param {number} maxAttempts */
 export function attemptRows(needed, maxAttempts) {
   const messages = new Map(needed.map(({ attempt, messages: n }) => [attempt, n]));
-  const first = Array.from({ length: Math.min(maxAttempts, MOST_ROWS) }, (_, index) => index + 1);
+  const first = Array.from({ length: Math.min(maxAttempts, MAX_ROWS) }, (_, index) => index + 1);
   // Messages may have needed more attempts before MAX_ATTEMPTS was lowered.
-  const attempts = [...new Set([...first, ...messages.keys()])].slice(0, 2 * MOST_ROWS);
+  const attempts = [...new Set([...first, ...messages.keys()])].slice(0, 2 * MAX_ROWS);
   return attempts.map((attempt) => ({ attempt, messages: messages.get(attempt) ?? 0 }));
 }

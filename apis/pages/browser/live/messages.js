@@ -121,7 +121,7 @@ export function startLiveMessages(page, kinds) {
 }
 
 /** With more attempts than this, only the numbers are shown. */
-const MOST_MARKS = 8;
+const MAX_MARKS = 8;
 
 /**
  * One row in a list of messages.
@@ -134,7 +134,7 @@ export function row({ text: texts, formats, state, openMessage }, message, { out
   const { title: name, attempt, cycle } = message;
   const amount = extension.amountOf?.({ formats }, message);
   const of = message.max_attempts ?? state.maxAttempts;
-  const marks = of <= MOST_MARKS && attempt <= of ? '●'.repeat(attempt) + '○'.repeat(of - attempt) : '';
+  const marks = of <= MAX_MARKS && attempt <= of ? '●'.repeat(attempt) + '○'.repeat(of - attempt) : '';
   const open = () => openMessage(message.message_id);
   const attempts = () => html`
     <span class="attempt-marks toned" aria-hidden="true">${marks}</span>
@@ -228,7 +228,7 @@ export function chooseAttempts(events, limit) {
 /** The dialog for the message in the URL fragment. Returns the listener for the feed. @param {LivePage} page */
 export function startMessageDialog(page) {
   const { text } = page.text;
-  const loadStanding = whenLoaded(page, () => import('../view/standing.js'));
+  const loadQueuePosition = whenLoaded(page, () => import('../view/standing.js'));
   const dialog = createMessageDialog(page, {
     kind: 'message',
     link: messageLink,
@@ -239,7 +239,7 @@ export function startMessageDialog(page) {
     view: (details) =>
       messageView(page, details, {
         facts: extension.factsOf?.(page, details),
-        notes: details.line && loadStanding()?.standingNote(page, details, details.line),
+        notes: details.line && loadQueuePosition()?.queuePositionNote(page, details, details.line),
         desk: 'desk',
       }),
   });

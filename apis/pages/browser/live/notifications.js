@@ -7,7 +7,7 @@ import { extension } from './extension.js';
 /** @import { LivePage, ServerFrame } from './state.js' */
 
 /** Messages announced on arrival are not announced again when they are stored. This is how many are remembered. */
-const MOST_ARRIVALS = 200;
+const MAX_ARRIVALS = 200;
 
 /** Minimum milliseconds between two announcements for screen readers. */
 const SAID_EVERY = 10_000;
@@ -64,7 +64,7 @@ export function startNotifications({ text: { text, count }, formats, drawings, r
   return (/** @type {ServerFrame} */ frame) => {
     if (frame.type !== 'delta') return;
     const { arrivals = [], attempts } = frame;
-    arrived = [...arrived, ...arrivals.map(({ message_id: id }) => id)].slice(-MOST_ARRIVALS);
+    arrived = [...arrived, ...arrivals.map(({ message_id: id }) => id)].slice(-MAX_ARRIVALS);
     notify(arrivals, arrivals.length);
     if (!attempts) return;
     const stored = attempts.list.filter(({ outcome }) => outcome === 'succeeded');
@@ -76,7 +76,7 @@ export function startNotifications({ text: { text, count }, formats, drawings, r
 /** How long a notification is shown, in milliseconds. */
 const STAYS = 5_000;
 /** More notifications than this are merged into one that shows a count. */
-const MOST = 3;
+const MAX = 3;
 
 /** @typedef {{ message_id: string, title: string | null }} NewMessage */
 /** @typedef {{ id: number, count: number, message: NewMessage | undefined, until: number }} Notification */
@@ -99,7 +99,7 @@ export function createNotificationGroups() {
       const until = now + STAYS;
       const last = shown.at(-1);
       const isGroup = last !== undefined && last.count > 1;
-      if (!isGroup && of <= messages.length && before + of <= MOST) {
+      if (!isGroup && of <= messages.length && before + of <= MAX) {
         for (const message of messages.toReversed()) shown.push({ id: (lastId += 1), count: 1, message, until });
         return;
       }

@@ -14,12 +14,12 @@ import { COLUMNS, LOOKS, overviewRow, problemNote } from './overview-row.js';
 const EVERY = 2_000;
 /** Rows that are always shown, and the most that are shown before "Show more" if they have problems. */
 const FEW = 6;
-const MOST = 10;
+const MAX = 10;
 /** The number of kinds that the verdict names. */
 const NAMED = 5;
 const SEVERITY = { problem: 3, warning: 2, unknown: 1, ok: 0 };
 
-const hasTrouble = (/** @type {Row} */ { verdict }) => SEVERITY[verdict] >= SEVERITY.warning;
+const hasProblem = (/** @type {Row} */ { verdict }) => SEVERITY[verdict] >= SEVERITY.warning;
 
 /**
  * One row for each kind with its tables, and one for each table without a kind. Trouble comes first, then whatever is active. The order
@@ -87,7 +87,7 @@ export function startOverview(page) {
   /** @param {Overview} of */
   function headline({ verdict, problems }) {
     if (verdict === 'ok' || verdict === 'unknown') return text(`verdict.${verdict}`);
-    const troubled = rows.filter(hasTrouble).length;
+    const troubled = rows.filter(hasProblem).length;
     return problems.length > 0 || troubled === 0 ? text('verdict.system') : count('verdict.kinds', troubled);
   }
 
@@ -119,7 +119,7 @@ export function startOverview(page) {
     }
     if (!overview) return html`<p class="verdict bone"></p>`;
     const { verdict, problems, as_of: now } = overview;
-    const names = rows.filter(hasTrouble).map(({ name }) => name);
+    const names = rows.filter(hasProblem).map(({ name }) => name);
     const others = names.length - NAMED;
     const details =
       names.length === 0
@@ -153,7 +153,7 @@ export function startOverview(page) {
 
   /** @param {Overview} of */
   function tableView(of) {
-    const first = Math.min(MOST, Math.max(FEW, rows.filter(hasTrouble).length));
+    const first = Math.min(MAX, Math.max(FEW, rows.filter(hasProblem).length));
     const folded = words === '' ? rows.slice(first) : [];
     const shown = rows.filter(matches).slice(0, showsAll || words !== '' ? undefined : first);
     const keyOf = (/** @type {Row} */ { kind, name, tables }) => (kind ? name : `${tables[0]?.source} ${name}`);

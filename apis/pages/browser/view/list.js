@@ -5,7 +5,7 @@ import { mayPass, whyItFailed } from './request.js';
 
 const PAGE = 50;
 /** Longer lists are not reloaded automatically when something changes. */
-export const MOST = 200;
+export const MAX = 200;
 
 /**
  * A paginated list. A new request aborts the previous one.
@@ -34,7 +34,7 @@ export function createList(page, keyOf, read, failed = 'failed') {
       asking = new AbortController();
       const { signal } = asking;
       list.isBusy ||= isOther || after !== null;
-      const limit = after === null && !isOther ? Math.min(MOST, Math.max(PAGE, list.items.length)) : PAGE;
+      const limit = after === null && !isOther ? Math.min(MAX, Math.max(PAGE, list.items.length)) : PAGE;
       try {
         const answer = await read({ after: after ?? undefined, limit: String(limit) }, signal);
         if (signal.aborted) return;

@@ -14,7 +14,7 @@ import { STATE_SYMBOLS } from './timeline.js';
 const STATES = /** @type {const} */ (['waiting', 'stored', 'dead', 'discarded', 'deleted']);
 
 /** The most requests, of about a second each, that a search makes by itself while it finds nothing. */
-const MOST_REQUESTS = 20;
+const MAX_REQUESTS = 20;
 
 const keyOf = (/** @type {Found} */ { message_id: id }) => id;
 
@@ -41,7 +41,7 @@ export function openSearch(page, typed, linkOf) {
         const answer = /** @type {FoundPage} */ (await ask('/v0/messages', { ...query, after: cursor }, signal));
         const { messages, next } = answer;
         last = answer;
-        if (messages.length > 0 || next === null || requests === MOST_REQUESTS) return { items: messages, next };
+        if (messages.length > 0 || next === null || requests === MAX_REQUESTS) return { items: messages, next };
         cursor = next;
         page.draw();
       }

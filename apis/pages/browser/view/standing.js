@@ -3,7 +3,7 @@ import { createLineText } from '../text/line-texts.js';
 import { letterLink, messageLink } from './hash-link.js';
 import { foreignText } from './html.js';
 
-/** @import { Standing } from '../../../web/scheduler/standing.ts' */
+/** @import { QueuePosition } from '../../../web/scheduler/standing.ts' */
 /** @import { Page } from './page.js' */
 
 export const lineText = createLineText();
@@ -15,10 +15,10 @@ export const groupKey = (key, className) =>
 
 /**
  * Says why a message waits in its line, or what it blocks. Without `more`, it links to the desk, where operators can change that.
- * @param {Pick<Page, 'formats'>} page @param {{ message_id: string, next_attempt_at?: string | null }} message @param {Standing} standing
+ * @param {Pick<Page, 'formats'>} page @param {{ message_id: string, next_attempt_at?: string | null }} message @param {QueuePosition} standing
  * @param {unknown} [more]
  */
-export function standingNote({ formats }, { message_id: id, next_attempt_at: due }, standing, more) {
+export function queuePositionNote({ formats }, { message_id: id, next_attempt_at: due }, standing, more) {
   const { lane, group, status, behind, service } = standing;
   const first = behind && (status === 'blocked' ? `desk${letterLink.hashOf(behind)}` : messageLink.hashOf(behind));
   const atDesk = html`<p><a href="desk${messageLink.hashOf(id)}">${text('line.at-desk')}</a></p>`;

@@ -29,10 +29,10 @@ export interface StoreOptions extends RunOptions {
 }
 
 /** PostgreSQL caches 64 subtransactions for each connection. More of them would slow down every query on the server. */
-const MOST_JOBS = 50;
+const MAX_JOBS = 50;
 /** Milliseconds after which a transaction takes no more jobs, so that slow ones do not keep the locks of others. */
 const TIME_FOR_JOBS = 100;
-const MOST_SETBACKS = 3;
+const MAX_SETBACKS = 3;
 /**
  * Transactions that collect the locks of many messages would deadlock all the time. So a job that is not the first waits only this long for
  * a lock. Then the jobs before it are committed, and it runs again as the first of another transaction.
@@ -83,7 +83,7 @@ async function runJobs(client: pg.PoolClient, queue: Job[], written: Job[], opti
     // This rejects if the server has become read-only, which is an outage.
     if (!hadToWait && run.errors.some(isTemporary)) await probeDestination(client);
     const hasConflict = run.errors.some(isConflict);
-    if (hadToWait || options.cutOff.aborted || (hasConflict && (job.setbacks += 1) < MOST_SETBACKS)) {
+    if (hadToWait || options.cutOff.aborted || (hasConflict && (job.setbacks += 1) < MAX_SETBACKS)) {
       queue.unshift(job);
       return false;
     }
@@ -97,12 +97,12 @@ async function runJobs(client: pg.PoolClient, queue: Job[], written: Job[], opti
     try {
       if (!(await runJob(job))) return;
     } catch (cause) {
-      if (isDatabaseError(cause, 'disk_full', 'read_only_sql_transaction') || (job.setbacks += 1) < MOST_SETBACKS)
+      if (isDatabaseError(cause, 'disk_full', 'read_only_sql_transaction') || (job.setbacks += 1) < MAX_SETBACKS)
         queue.unshift(job);
       else options.onFailure(job.attempt, new TransientError('store lost its connection repeatedly', { cause }));
       throw cause;
     }
-    if (written.length >= MOST_JOBS || performance.now() > until) return;
+    if (written.length >= MAX_JOBS || performance.now() > until) return;
   }
 }
 

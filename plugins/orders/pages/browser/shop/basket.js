@@ -82,7 +82,7 @@ export function createCatalogue(page, add, inCart) {
 const ORDER_KEY = 'order-key';
 
 /** Largest quantity of a product that an order accepts. */
-const MOST = 1_000;
+const MAX = 1_000;
 
 /** Converts a price to cents, so that sums are exact. @param {string} price */
 const cents = (price) => Math.round(Number(price) * 100);
@@ -108,7 +108,7 @@ export function createBasket(page, catalogue, onStarted) {
 
   /** @param {number} id @param {number} quantity */
   function put(id, quantity) {
-    if (quantity > 0) quantities.set(id, Math.min(quantity, MOST));
+    if (quantity > 0) quantities.set(id, Math.min(quantity, MAX));
     else quantities.delete(id);
     failure = '';
     remember('basket', JSON.stringify([...quantities]));
@@ -181,7 +181,7 @@ export function createBasket(page, catalogue, onStarted) {
       <input
         type="number"
         min="1"
-        max=${Math.max(1, Math.min(stock, MOST))}
+        max=${Math.max(1, Math.min(stock, MAX))}
         aria-label=${text('basket.quantity', { product: name })}
         .value=${String(quantity)}
         @change=${withValue((value) => put(id, Math.min(Math.trunc(Number(value)), Math.max(1, stock))))}
