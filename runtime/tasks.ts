@@ -1,0 +1,112 @@
+// Runs periodic work. Timing, backoff, the logging of failures and shutdown are handled here, so a task only describes a single run.
+import { channel } from 'node:diagnostics_channel';
+import { setMaxListeners } from 'node:events';
+import { backoffDelay, MAX_TIMER } from './abort.ts';
+import type { Logger } from './logger.ts';
+import { isProgrammingError, logFailure } from './programming-errors.ts';
+
+/** All times are in milliseconds. The runs of one task never overlap. */
+export interface Task {
+  name: string;
+  /** The pause between two runs. */
+  interval: number;
+  /** Delays the first run by one interval. */
+  waitsFirst?: boolean;
+  /** Limits the load of a slow task: the pause is at least this many times as long as the run. */
+  restFactor?: number;
+  /** If set, the pause doubles with each consecutive failure, up to this limit. */
+  maxBackoff?: number;
+  /** The warning for a failed run. Omit it if the usual cause is an outage that is reported elsewhere: failures are then logged at level debug. */
+  warning?: string;
+  /** `nextIn` replaces the next pause. Long runs should end early when `stop` is aborted. */
+  runOnce(stop: AbortSignal): Promise<{ nextIn: number } | undefined> | Promise<void>;
+  /** Cleans up after the last run. */
+  close?(): Promise<unknown>;
+}
+
+/** A task that keeps failing repeats its warning at this interval. */
+const WARNING_INTERVAL = 60_000;
+
+/** Publishes each result of `createTasks`, so that tests can reach the tasks of a running service. */
+export const TASKS_CHANNEL = 'order-ingestion:tasks';
+
+/** Creates a set of tasks that stop together. */
+export function createTasks(logger: Logger) {
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  setMaxListeners(0, signal);
+  const runners: ReturnType<typeof startTask>[] = [];
+  const tasks = {
+    /** Aborted by `stop`. */
+    signal,
+    /** Skips undefined, which stands for a task that the config does not need. */
+    start(...added: (Task | undefined)[]): void {
+      for (const task of added) if (task && !signal.aborted) runners.push(startTask(task, logger, signal));
+    },
+    /** Runs the tasks with this name after their current runs, and resolves with their number. Rejects if one fails. */
+    runNow: async (name: string): Promise<number> =>
+      (await Promise.all(runners.filter((runner) => runner.name === name).map(({ run }) => run()))).length,
+    /** Waits for the current runs and the cleanup. Never rejects. */
+    stop: async (): Promise<void> => {
+      stopping.abort();
+      await Promise.all(runners.splice(0).map(({ close }) => close()));
+    },
+  };
+  channel(TASKS_CHANNEL).publish(tasks);
+  return tasks;
+}
+export type Tasks = ReturnType<typeof createTasks>;
+
+function startTask(task: Task, logger: Logger, stop: AbortSignal) {
+  const { name, interval, restFactor = 0, maxBackoff, warning } = task;
+  let timer: NodeJS.Timeout | undefined;
+  let lastRun = Promise.resolve();
+  let failures = 0;
+  let warnedAt = -Infinity;
+
+  function log(err: unknown): void {
+    const fields = { err, task: name, failures };
+    const isDue = !stop.aborted && performance.now() - warnedAt >= WARNING_INTERVAL;
+    if (!isDue || (warning === undefined && !isProgrammingError(err))) return logger.debug(fields, 'a task failed');
+    warnedAt = performance.now();
+    logFailure(logger, fields, warning ?? '');
+  }
+
+  function schedule(delay: number): void {
+    if (!stop.aborted) timer = setTimeout(() => void run(), Math.min(delay, MAX_TIMER));
+  }
+
+  async function runAndSchedule(): Promise<void> {
+    clearTimeout(timer);
+    if (stop.aborted) return;
+    const began = performance.now();
+    const withRest = (delay: number) => Math.max(delay, restFactor * (performance.now() - began));
+    try {
+      const result = await task.runOnce(stop);
+      [failures, warnedAt] = [0, -Infinity];
+      schedule(result?.nextIn ?? withRest(interval));
+    } catch (error) {
+      failures += 1;
+      log(error);
+      const delay = maxBackoff ? backoffDelay(failures, { shortest: interval, longest: maxBackoff }) : interval;
+      // A run that has waited for a timeout must not delay the recovery for long.
+      schedule(Math.min(withRest(delay), maxBackoff ?? interval));
+      throw error;
+    }
+  }
+
+  function run(): Promise<void> {
+    const running = lastRun.then(runAndSchedule);
+    lastRun = running.catch(() => undefined);
+    return running;
+  }
+
+  async function close(): Promise<void> {
+    clearTimeout(timer);
+    await lastRun.then(() => task.close?.()).catch(log);
+  }
+
+  if (task.waitsFirst) schedule(interval);
+  else void run();
+  return { name, run, close };
+}
