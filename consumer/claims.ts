@@ -5,8 +5,9 @@ import pLimit from 'p-limit';
 import { claimOf, deleteClaims, readClaims, writeClaims } from '../db/destination/messages/claims.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Message } from '../messages/message.ts';
-import { inTime, pause, shareReading } from '../runtime/abort.ts';
+import { inTime, shareReading } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
+import type { Task } from '../runtime/tasks.ts';
 
 /** How often claims are renewed, and how long a reading of them is used, in milliseconds. */
 export const CLAIM_INTERVAL = 500;
@@ -88,15 +89,18 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
     /** Whether a consumer that is still alive accounts for the redeliveries of a lane. */
     explainsRedeliveries: async (lane: string): Promise<boolean> =>
       disconnected.has(lane) || (await read()).lanes.includes(lane),
-    /** Renews the claims until `stop` is aborted, and then ends them. Never rejects. */
-    async run(stop: AbortSignal): Promise<void> {
-      while (!stop.aborted) {
-        await pause(CLAIM_INTERVAL, stop);
+    task: {
+      name: 'claims',
+      interval: CLAIM_INTERVAL,
+      // The write is not awaited, because a slow one must delay neither the next renewal nor the shutdown.
+      runOnce() {
         if (oneAtATime.activeCount === 0) void renew();
-      }
-      disconnected.clear();
-      await inTime(renew(), CLAIM_INTERVAL);
-    },
+      },
+      close() {
+        disconnected.clear();
+        return inTime(renew(), CLAIM_INTERVAL);
+      },
+    } satisfies Task,
   };
 }
 export type Claims = ReturnType<typeof createClaims>;

@@ -10,6 +10,7 @@ import { MAX_NAMED } from '../rabbitmq/tickets.ts';
 import { laneQueue, PRIMARY_QUEUE, realName } from '../rabbitmq/topology.ts';
 import { follow } from '../runtime/abort.ts';
 import { type Closers, createClosers } from '../runtime/lifecycle.ts';
+import { createTasks } from '../runtime/tasks.ts';
 import { type Broker, openBroker } from './broker.ts';
 import { longestInFlight, prefetchOf } from './configuration.ts';
 import { openIntakes } from './scheduler/intake.ts';
@@ -17,8 +18,8 @@ import { publishContextOf, type SharedContext } from './lane.ts';
 import type { Connections } from './link.ts';
 import { DestinationOutageError, type OutageHold } from './outage/hold.ts';
 import type { PipelineContext } from './pipeline.ts';
-import { runSweeper } from './tasks/sweeper.ts';
-import { type CopyProgress, runWaitingCopies } from './tasks/waiting-copies.ts';
+import { sweeperTask } from './tasks/sweeper.ts';
+import { type CopyProgress, waitingCopiesTask } from './tasks/waiting-copies.ts';
 
 /** Milliseconds from the timeout of a handler until its attempt is normally settled. */
 const TIME_TO_SETTLE = 5_000;
@@ -61,7 +62,7 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
       longestInFlight(configuration),
     );
     if (advice !== undefined) logger.warn(advice);
-    startChores({ ...context, broker }, closers);
+    startPublishingTasks({ ...context, broker }, closers);
     const subscribing = served.map(
       async (lane) => [lane.name, await subscribe(lane, broker.url, context, closers, watch)] as const,
     );
@@ -86,15 +87,15 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
   }
 }
 
-/** Their work can be dropped at any time, because the next round finds the same messages. */
-function startChores(context: ConnectionsContext & { broker: Broker }, closers: Closers): void {
+/** Starts the tasks that publish. Their work can be dropped with the connections, because the next run finds the same messages. */
+function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, closers: Closers): void {
   const { configuration, pool, logger, metrics } = context;
-  const { stop, inBackground } = createBackground(closers);
-  const chores = { ...publishContextOf(context, stop), pool, logger, ttl: configuration.attemptLogTtl, stop };
-  inBackground(
-    'sweeper',
-    runSweeper({
-      ...chores,
+  const tasks = createTasks(logger);
+  closers.push('tasks', tasks.stop);
+  const shared = { ...publishContextOf(context, tasks.signal), pool, logger, ttl: configuration.attemptLogTtl };
+  tasks.start(
+    sweeperTask({
+      ...shared,
       publishing: context.broker.publishing,
       metrics,
       interval: configuration.sweepInterval,
@@ -102,20 +103,9 @@ function startChores(context: ConnectionsContext & { broker: Broker }, closers: 
       overdue: Math.max(configuration.sweepOverdue, configuration.handlerTimeout + TIME_TO_SETTLE),
       overdueInBacklog: Math.max(configuration.sweepOverdue, longestInFlight(configuration)),
     }),
+    waitingCopiesTask({ ...shared, stop: tasks.signal }, context.copies),
+    context.strays.task(shared),
   );
-  inBackground('waiting copies', runWaitingCopies(chores, context.copies));
-  inBackground('late attempts', context.strays.run(chores));
-}
-
-/** The closers abort `stop`, and wait for the work. */
-export function createBackground(closers: Closers) {
-  const background = new AbortController();
-  const inBackground = (name: string, work: Promise<void>) =>
-    closers.push(name, () => {
-      background.abort();
-      return work;
-    });
-  return { stop: background.signal, inBackground };
 }
 
 /**

@@ -5,7 +5,7 @@ import { pino } from 'pino';
 import { Registry } from 'prom-client';
 import { expect, test } from 'vitest';
 import { createWebMetrics } from '../apis/web/metrics.ts';
-import { runOperations } from '../apis/web/dead-letters/worker.ts';
+import { startWorker } from '../apis/web/dead-letters/worker.ts';
 import { startOperation } from '../db/destination/dead-letters/commands.ts';
 import { readRunning } from '../db/destination/dead-letters/operations.ts';
 import { idOfBytes } from '../messages/body.ts';
@@ -101,10 +101,9 @@ test('each message takes effect once and all its attempts are recorded despite k
 
 test('every attempt of every cycle is recorded when operators redrive messages while consumers are killed', async () => {
   const broker = createFakeBroker(pool);
-  const stop = new AbortController();
   const kinds = kindsOf(orderKind);
-  const working = runOperations({
-    ...{ pool, logger, maxAttempts: MAX_ATTEMPTS, attemptLogTtl: 3_600_000, stop: stop.signal, cutOff: stop.signal },
+  const worker = startWorker({
+    ...{ pool, logger, maxAttempts: MAX_ATTEMPTS, attemptLogTtl: 3_600_000 },
     kinds,
     lanes: lanesOf(kinds),
     metrics: createWebMetrics(new Registry(), kinds),
@@ -151,8 +150,7 @@ test('every attempt of every cycle is recorded when operators redrive messages w
   // From here on, the consumers no longer crash.
   do await Promise.all([broker.consume(), broker.consume({ from: 'quarantine' }), sleep(20)]);
   while (!(await isOver()));
-  stop.abort();
-  await working;
+  await worker.stop(0);
 
   const { rows } = await pool.query<{ id: string; cycle: number; attempt: number }>(
     `select message_id as id, cycle, attempt from messages where message_id = any ($1::uuid[])

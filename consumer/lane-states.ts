@@ -3,8 +3,9 @@ import { type LaneState, readLanes, reportBacklogs, reportCheckpoint, reportHold
 import type { Pool } from '../db/pool.ts';
 import type { Message } from '../messages/message.ts';
 import type { Subscription } from '../rabbitmq/subscription.ts';
-import { inTime, pause } from '../runtime/abort.ts';
+import { inTime } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
+import type { Task } from '../runtime/tasks.ts';
 import type { Limiter, Hold } from './limiter.ts';
 import type { WakeUps } from './scheduler/wake-ups.ts';
 import { type LeaseKeeper, POLL_INTERVAL } from './scheduler/keeper.ts';
@@ -137,15 +138,15 @@ export async function openLaneStates(
         logger.info({ lane }, 'the service responds again, its lane continues');
       }
     },
-    /** Runs until `stop` is aborted, and never rejects. */
-    async run(stop: AbortSignal): Promise<void> {
-      while (!stop.aborted) {
-        await exchange().catch((err: unknown) => logger.debug({ err }, 'the states of lanes could not be exchanged'));
-        await pause(POLL_INTERVAL, stop);
-      }
+    task: {
+      name: 'lane states',
+      interval: POLL_INTERVAL,
+      runOnce: exchange,
       // If this fails, the holds expire.
-      if (holds.size + tableHolds.size > 0 || hasChanged)
-        await inTime(reportHolds(pool, consumerId, []), POLL_INTERVAL).catch(() => undefined);
-    },
+      async close() {
+        if (holds.size + tableHolds.size > 0 || hasChanged)
+          await inTime(reportHolds(pool, consumerId, []), POLL_INTERVAL);
+      },
+    } satisfies Task,
   };
 }

@@ -8,8 +8,8 @@ import type { Kinds } from '../messages/message-kind.ts';
 import type { KeptMessage, Message } from '../messages/message.ts';
 import { heartbeatIntervalOf, retentionOf } from '../messages/retention.ts';
 import { MAX_NAMED, ticketsNow } from '../rabbitmq/tickets.ts';
-import { pause } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
+import type { Task } from '../runtime/tasks.ts';
 import type { Member } from './deliveries.ts';
 import type { PublishContext } from './after-settling.ts';
 import type { Named } from './in-flight.ts';
@@ -117,9 +117,6 @@ const someOf = (messageIds: readonly string[]) => ({
   message_ids: messageIds.slice(0, 10),
 });
 
-/** In milliseconds. */
-const CHECK_INTERVAL = 250;
-
 /**
  * Collects the attempts that their lane no longer looks after: their handlers have gone on after the timeout, or the lane has failed. It
  * belongs to the process, because a handler can outlive the connections of its session.
@@ -159,23 +156,19 @@ export function createStrays() {
         setTimeout(add, timeout).unref();
       });
     },
-    /** Checks them until `stop` is aborted. Never rejects. */
-    async run(context: Omit<RepeatContext, 'hold'> & { stop: AbortSignal }): Promise<void> {
-      const { stop, logger } = context;
-      while (!stop.aborted) {
-        const some = ended.splice(0, MAX_NAMED);
-        try {
-          await report(context);
-          if (some.length > 0) await checkUnsettled(some, { ...context, hold: (operation) => operation() });
-          if (ended.length > 0) continue;
-        } catch (error) {
-          ended.push(...some);
-          logger.warn({ err: error }, 'the check for late attempts failed and will be repeated');
-          await pause(4 * CHECK_INTERVAL, stop);
-        }
-        await pause(CHECK_INTERVAL, stop);
-      }
-    },
+    task: (context: Omit<RepeatContext, 'hold'>): Task => ({
+      name: 'late attempts',
+      interval: 250,
+      maxBackoff: 1_000,
+      warning: 'the check for late attempts failed and will be repeated',
+      async runOnce() {
+        await report(context);
+        const some = ended.slice(0, MAX_NAMED);
+        if (some.length > 0) await checkUnsettled(some, { ...context, hold: (operation) => operation() });
+        ended.splice(0, some.length);
+        return ended.length > 0 ? { nextIn: 0 } : undefined;
+      },
+    }),
   };
 }
 export type Strays = ReturnType<typeof createStrays>;

@@ -11,8 +11,8 @@ import type { Message, Placement } from '../messages/message.ts';
 import { COMMAND_TYPE } from '../rabbitmq/commands.ts';
 import { HEADERS } from '../rabbitmq/headers.ts';
 import { TICKET_TYPE, ticketsFor } from '../rabbitmq/tickets.ts';
-import { keepRunning } from '../runtime/keep-running.ts';
 import type { Logger } from '../runtime/logger.ts';
+import type { Task } from '../runtime/tasks.ts';
 import type { PublishContext } from './after-settling.ts';
 import { createWarningLimit } from './scheduler/warnings.ts';
 import type { OutageHold } from './outage/hold.ts';
@@ -104,18 +104,16 @@ export function placeUnread({ body }: Message): Placement {
   }
 }
 
-/** Registers the kinds of this consumer. Resolves with a function that confirms them until `stop` is aborted, and never rejects. */
+/** Registers the kinds of this consumer. Resolves with the task that keeps confirming them. */
 export async function announceKinds(
   served: readonly string[],
-  { lanes, pool, logger }: Pick<Context, 'lanes' | 'pool' | 'logger'>,
-) {
+  { lanes, pool }: Pick<Context, 'lanes' | 'pool'>,
+): Promise<Task> {
   const kindsIn = (lane: string) =>
     lanes
       .namesIn(lane)
       .map((name) => ({ name, lane, ordered: lanes.isOrdered(name) === true, isServed: served.includes(lane) }));
   const register = () => registerKinds(pool, [...lanes.all.keys()].flatMap(kindsIn));
   await register();
-  const backoff = { shortest: CONFIRM_INTERVAL, longest: CONFIRM_INTERVAL };
-  const onFailure = (err: unknown) => logger.debug({ err }, 'the kinds could not be confirmed');
-  return (stop: AbortSignal) => keepRunning(register, { stop, backoff, onFailure });
+  return { name: 'kinds', interval: CONFIRM_INTERVAL, waitsFirst: true, runOnce: register };
 }

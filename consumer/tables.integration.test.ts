@@ -8,6 +8,7 @@ import type { TableKind } from '../messages/message-kind.ts';
 import { ALL_SINKS } from '../tables/copy/write.ts';
 import { deliveryOf } from '../test/harness/deliveries.ts';
 import { eventually } from '../test/harness/eventually.ts';
+import { runTask } from '../test/harness/tasks.ts';
 import { noteMessage, openPipelines } from './pipeline.fixture.ts';
 
 const { pool, startPipeline } = await openPipelines();
@@ -20,15 +21,12 @@ const kindOf = (table: string): TableKind =>
     handle: () => ({ n: 1 }),
   });
 
-/** Runs a lane that has notes and this kind. Tickets come back whenever the test looks at the states. */
+/** Runs a lane that has notes and this kind. Blocked tables are probed and tickets come back whenever the test reads the states. */
 function start(kind: TableKind) {
   const pipeline = startPipeline({ isConfirming: true, others: [kind] });
-  const stop = new AbortController();
-  const watching = pipeline.tables.watch(stop.signal);
   onTestFinished(async () => {
-    stop.abort();
     pipeline.close();
-    await Promise.all([watching, pipeline.ended]);
+    await pipeline.ended;
   });
   return {
     tables: pipeline.tables,
@@ -37,6 +35,7 @@ function start(kind: TableKind) {
       const [note, own] = [noteMessage('a'), { message_id: randomUUID(), data: {} }];
       pipeline.deliver(deliveryOf(note), deliveryOf(own, { type: kind.name }));
       return async () => {
+        await runTask(pipeline.tables.task);
         const tickets = pipeline.published.splice(0).filter(({ type }) => type === 'ticket');
         pipeline.deliver(...tickets.map(({ body, type, userId }) => deliveryOf(body, { type, userId })));
         const text = `select state || ' ' || attempt as state from messages where message_id = any ($1) order by kind <> 'note'`;

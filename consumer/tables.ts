@@ -7,7 +7,7 @@ import { withClient } from '../db/pool.ts';
 import { type AnyKind, appearsLater, hasTable, namesOf, type TableKind } from '../messages/message-kind.ts';
 import type { Attempt, Message } from '../messages/message.ts';
 import type { AttachedTable } from '../messages/source-table.ts';
-import { pause } from '../runtime/abort.ts';
+import type { Task } from '../runtime/tasks.ts';
 import { ALL_SINKS } from '../tables/copy/write.ts';
 import { createDescriptions, type DescriptionsOptions } from './descriptions.ts';
 import { type Hold, PROBES } from './limiter.ts';
@@ -199,11 +199,11 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
       one.triesAt = Date.now() + delaySince(one.since);
       return true;
     },
-    /** Probes blocked tables until `stop` is aborted. Never rejects. */
-    async watch(stop: AbortSignal): Promise<void> {
-      for (;;) {
-        await pause(PROBES.shortest, stop);
-        if (stop.aborted) return;
+    task: {
+      name: 'blocked tables',
+      interval: PROBES.shortest,
+      waitsFirst: true,
+      async runOnce() {
         await descriptions.watch();
         for (const { kind, how, triesAt } of [...blocked.values()]) {
           if (!how) {
@@ -214,8 +214,8 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
           if (explanation === undefined) release(kind.name);
           else if (explanation) block(kind, explanation, how);
         }
-      }
-    },
+      },
+    } satisfies Task,
     /** Undefined if no table is blocked. */
     notReady: (): string | undefined => all().map(describe).join('; ') || undefined,
     /** The table that has been blocked the longest in each lane. It is the same map until something changes. */

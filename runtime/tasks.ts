@@ -19,7 +19,8 @@ export interface Task {
   /** The warning for a failed run. Omit it if the usual cause is an outage that is reported elsewhere: failures are then logged at level debug. */
   warning?: string;
   /** `nextIn` replaces the next pause. Long runs should end early when `stop` is aborted. */
-  runOnce(stop: AbortSignal): Promise<{ nextIn: number } | undefined> | Promise<void>;
+  // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- most tasks return nothing
+  runOnce: (stop: AbortSignal) => Promise<{ nextIn: number } | void> | void;
   /** Cleans up after the last run. */
   close?(): Promise<unknown>;
 }

@@ -1,6 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { pino } from 'pino';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { select, type Selection } from '../apis/web/erasure/selection.ts';
 import { createStrays, type Strays } from '../consumer/late-attempts.ts';
 import { passOf } from '../consumer/tasks/retention.ts';
@@ -12,7 +11,7 @@ import { takeStep } from '../db/destination/retention/step.ts';
 import { defineConfig, defineKind, Type } from '../index.ts';
 import { FILTERED } from '../messages/content.ts';
 import { openEndput } from './harness/databases.ts';
-import { eventually } from './harness/eventually.ts';
+import { runTask } from './harness/tasks.ts';
 
 const { pool } = await openEndput();
 const common = { data: Type.Object({ id: Type.String() }), handle: () => undefined };
@@ -106,16 +105,11 @@ test('a deletion is neither erased nor forgotten while a handler runs for its ro
   const strays = createStrays();
   for (const row of (await readMessages(pool, [id])).values()) strays.watch(row, new Promise(() => undefined), 1);
   vi.setSystemTime(Date.now() + 60_000);
-  const stopping = new AbortController();
-  const context = { pool, kinds, stop: stopping.signal, logger: pino({ level: 'silent' }) };
-  const running = strays.run(context as Parameters<Strays['run']>[0]);
+  const running = runTask(strays.task({ pool, kinds } as Parameters<Strays['task']>[0]));
   vi.useRealTimers();
-  onTestFinished(async () => {
-    stopping.abort();
-    await running;
-  });
+  await running;
   const reported = 'select from ingestion.message_bodies where late_attempt_at is not null';
-  await eventually(async () => expect((await pool.query(reported)).rowCount).toBe(1));
+  expect((await pool.query(reported)).rowCount).toBe(1);
   await runRetention();
   expect(await erase({ message_ids: [id] })).toEqual({ [id]: 'repeat' });
 });

@@ -9,7 +9,7 @@ import { parse } from 'yaml';
 import { registerMetrics } from '../apis/http/http-server.ts';
 import config from '../ingestion.config.ts';
 import { createMetricsRegistry } from '../runtime/meters.ts';
-import { watchBacklog } from '../tables/read/backlog.ts';
+import { backlogTask } from '../tables/read/backlog.ts';
 import { createSourceMetrics } from '../apis/source/publishing.ts';
 import { createWebMetrics } from '../apis/web/metrics.ts';
 import { exportKinds } from '../apis/web/status/metrics.ts';
@@ -86,14 +86,7 @@ function metricsOfOurs(): Map<string, string[]> {
   createSourceMetrics(api);
   createOrderMetrics(api);
   const unused = undefined as never;
-  void watchBacklog({
-    registry: api,
-    isContinuous: true,
-    stop: AbortSignal.abort(),
-    pool: unused,
-    openTables: unused,
-    logger: unused,
-  });
+  backlogTask({ registry: api, isContinuous: true, pool: unused, openTables: unused, logger: unused });
   registerMetrics(fastify(), api);
   const storefront = createMetricsRegistry();
   createWebMetrics(storefront, config.kinds);

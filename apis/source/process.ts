@@ -1,3 +1,4 @@
+import { createTasks } from '../../runtime/tasks.ts';
 import { createSourcePool } from '../../tables/capture/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
@@ -21,7 +22,7 @@ import { openTracing } from '../../runtime/tracing.ts';
 import { exposureOfSource } from '../http/exposure.ts';
 import { createApp } from './app.ts';
 import { attachedSource } from './attached.ts';
-import { watchBacklog } from '../../tables/read/backlog.ts';
+import { backlogTask } from '../../tables/read/backlog.ts';
 import { createSourceDatabase } from './database.ts';
 import { createPublishing, createSourceMetrics } from './publishing.ts';
 
@@ -113,17 +114,17 @@ export function sourceService(
     closers.push('the heartbeats', () => heartbeats);
     closers.push('the run', () => publishing.stop(stopTimeout / 3));
 
-    const stopping = new AbortController();
-    closers.push('the preparation of the database and the start of automatic runs', () => stopping.abort());
+    const tasks = createTasks(logger);
+    closers.push('the preparation of the database and the start of automatic runs', tasks.stop);
     await app.listen({ host: HTTP_HOST, port: HTTP_PORT });
     const exposure = exposureOfSource(HTTP_HOST, token);
     if (exposure) logger.warn(exposure);
     const publish = async (): Promise<void> => {
-      const stop = stopping.signal;
+      const stop = tasks.signal;
       host.onState('the source database is not ready');
       await database.prepare(stop);
       if (stop.aborted) return;
-      void watchBacklog({ pool, registry, lags, openTables: source.openTables, isContinuous, logger, stop });
+      tasks.start(backlogTask({ pool, registry, lags, openTables: source.openTables, isContinuous, logger }));
       const hasStoppedTables = async () => (await source.openTables()).stopped.length > 0;
       if (hasRetention(kinds) && !('load' in origin))
         heartbeats = publishing.sendHeartbeats(heartbeatIntervalOf(kinds), hasStoppedTables, stop);

@@ -1,4 +1,5 @@
 import { withSessionLock } from '../../db/destination/pool.ts';
+import type { Task } from '../../runtime/tasks.ts';
 import { readVerifications, type Verification } from '../../tables/verify/verifications.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
@@ -45,10 +46,10 @@ export function pauseAfter(
 
 /**
  * Compares each table with the destination when that is due, and keeps the metrics up to date. One web process at a time does the work.
- * Resolves when `stop` is aborted, and never rejects.
  */
-export async function verifyInBackground(options: BackgroundOptions): Promise<void> {
+export function verifyTask(options: BackgroundOptions): Task | undefined {
   const { pool, sourceApis, interval, metrics, logger, stop } = options;
+  if (sourceApis.length === 0) return undefined;
   let workedSince = performance.now();
   const verifier = createVerifier({
     ...options,
@@ -111,20 +112,18 @@ export async function verifyInBackground(options: BackgroundOptions): Promise<vo
     }
   }
 
-  const round = interval === 0 ? ROUND : Math.min(interval, ROUND);
-  while (sourceApis.length > 0 && !stop.aborted) {
-    for (const api of sourceApis) {
-      await listTargets(api.system, remoteSource(api, stop), options.kinds).then(
-        (listed) => targets.set(api.system, listed),
-        (err: unknown) => logger.debug({ err, source: api.system }, 'a source does not list its tables'),
-      );
-    }
-    try {
+  return {
+    name: 'verify',
+    interval: interval === 0 ? ROUND : Math.min(interval, ROUND),
+    async runOnce() {
+      for (const api of sourceApis) {
+        await listTargets(api.system, remoteSource(api, stop), options.kinds).then(
+          (listed) => targets.set(api.system, listed),
+          (err: unknown) => logger.debug({ err, source: api.system }, 'a source does not list its tables'),
+        );
+      }
       await updateMetrics();
       if (interval > 0) await withSessionLock(pool, 'order-ingestion verify', verifyDue);
-    } catch (err) {
-      logger.debug({ err }, 'the tables could not be verified');
-    }
-    await pause(round, stop);
-  }
+    },
+  };
 }

@@ -2,6 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { checkStores } from '../../db/check-stores.ts';
 import { openAttemptLog } from '../../db/attempt-log/open.ts';
+import type { Name } from '../../rabbitmq/topology.ts';
+import { createTasks } from '../../runtime/tasks.ts';
 import { learnTables } from '../../tables/schema/descriptions.ts';
 import { createCountingPool, createWebPool, createVerifyPool } from '../../db/destination/pool.ts';
 import { registerPrefix, WrongPrefixError } from '../../db/destination/prefix.ts';
@@ -15,7 +17,6 @@ import type { ConfiguredSource } from '../../messages/source-table.ts';
 import { recordInQueue } from '../../rabbitmq/attempt-records.ts';
 import { inTime } from '../../runtime/abort.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
-import { keepRunning } from '../../runtime/keep-running.ts';
 import {
   type Address,
   addressOf,
@@ -30,16 +31,16 @@ import { openTracing } from '../../runtime/tracing.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import { exposureOfWeb } from '../http/exposure.ts';
 import { createIntakeServer } from '../http/intake.ts';
-import { verifyInBackground } from '../verify/background.ts';
+import { verifyTask } from '../verify/background.ts';
 import { createTickets } from './accept.ts';
 import { createApp } from './app.ts';
-import { checkExtraRows } from './balance/extra-rows.ts';
+import { extraRowsTask } from './balance/extra-rows.ts';
 import { readWebConfiguration } from './configuration.ts';
-import { cleanAfterErasures } from './erasure/cleaner.ts';
-import { keepFeedClean } from './erasure/feed.ts';
-import { listenToAttempts } from './feed/attempts.ts';
+import { erasuresTask } from './erasure/cleaner.ts';
+import { cleanFeed } from './erasure/feed.ts';
+import { listenToAttempts, queueDepthTask } from './feed/attempts.ts';
 import { createFeed } from './feed/feed.ts';
-import { createFeedClients, startPulse } from './feed/socket.ts';
+import { createFeedClients, feedTasks } from './feed/socket.ts';
 import type { Authenticator } from './access/actor.ts';
 import { ensureFirstOperator, readSigningSecret } from './access/first-operator.ts';
 import { createPasswords } from './access/passwords.ts';
@@ -47,7 +48,7 @@ import { createWebMetrics } from './metrics.ts';
 import { checkChannels, NO_DESK_URL, startNotifier } from './notifications/notifier.ts';
 import { createQueueDepths } from './queue-depths.ts';
 import { createDeskBroker, startWorker } from './dead-letters/worker.ts';
-import { refreshTotals } from './totals/totals.ts';
+import { feedTotalsTask } from './totals/totals.ts';
 import { createSchedulerCounter } from './scheduler/counts.ts';
 
 /** Milliseconds for a statement that a request waits for. */
@@ -175,9 +176,9 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       await Promise.all([app.close(), once(intake.close(), 'close')]).finally(() => clearTimeout(timer));
     });
 
-    const stop = new AbortController();
-    const shared = { kinds, feed, metrics, stop: stop.signal, logger };
-    const following = refreshTotals({
+    const tasks = createTasks(logger);
+    const shared = { kinds, feed, metrics, stop: tasks.signal, logger };
+    const totals = await feedTotalsTask({
       ...shared,
       url: destinationUrl,
       migrates: configuration.migrates,
@@ -208,42 +209,20 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       });
       closers.push('notifications', () => notifier.stop(stopTimeout / 8));
     }
-    const comparing = checkExtraRows({
-      ...shared,
-      pool: verifyPool,
-      readQueue: (queue) => queues.readQueue(queue),
-      sourceApis: configuration.sourceApis,
-      prefix: rabbitmq.prefix,
-    });
-    const verifying = verifyInBackground({
-      ...shared,
-      pool: verifyPool,
-      sourceApis: configuration.sourceApis,
-      interval: configuration.verifyInterval,
-      readQueue: (queue) => queues.readQueue(queue),
-    });
-    // Patterns give new tables their kinds while this process runs.
-    const learning = keepRunning(
-      async (works) => {
-        await learnTables(countingPool, kinds);
-        works();
-      },
-      {
-        stop: stop.signal,
-        backoff: { shortest: 1_000, longest: 10_000 },
-        onFailure: (err) => logger.debug({ err }, 'the tables that patterns match could not be read'),
-      },
+    const { sourceApis, verifyInterval } = configuration;
+    const comparing = { ...shared, pool: verifyPool, readQueue: (queue: Name) => queues.readQueue(queue) };
+    closers.push('the tasks and the feed', () => Promise.all([tasks.stop(), listening]));
+    tasks.start(
+      totals,
+      queueDepthTask(feed, queues),
+      ...feedTasks(feed, clients),
+      ...sourceApis.map((api) => extraRowsTask(api, { ...comparing, prefix: rabbitmq.prefix })),
+      verifyTask({ ...comparing, sourceApis, interval: verifyInterval }),
+      erasuresTask({ ...shared, pool: operatorPool, attemptLog, rabbitmq }),
+      { name: 'erasures in the feed', interval: 2_000, runOnce: () => cleanFeed(pool, feed) },
+      // Patterns give new tables their kinds while this process runs.
+      { name: 'matched tables', interval: 1_000, runOnce: async () => void (await learnTables(countingPool, kinds)) },
     );
-    const erasing = [
-      cleanAfterErasures({ ...shared, pool: operatorPool, attemptLog, rabbitmq }),
-      keepFeedClean({ ...shared, pool }),
-    ];
-    const pulse = startPulse({ feed, clients });
-    closers.push('the feed', async () => {
-      pulse.stop();
-      stop.abort();
-      await Promise.all([following, listening, comparing, verifying, learning, ...erasing]);
-    });
     await (mount ? app.ready() : app.listen(configuration.http));
     const exposure = mount ? undefined : exposureOfWeb(configuration.http.host, login.reading);
     if (exposure) logger.warn(exposure);

@@ -8,8 +8,8 @@ import { type Kinds, primaryKindOf } from '../../messages/message-kind.ts';
 import type { Listener } from '../../messages/listener.ts';
 import { outcomeOf } from '../../messages/record.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
-import { inTime, pause } from '../../runtime/abort.ts';
-import type { Logger } from '../../runtime/logger.ts';
+import { inTime } from '../../runtime/abort.ts';
+import type { Task } from '../../runtime/tasks.ts';
 
 /** Milliseconds between two reports, and the periods that the rate and the counts cover. */
 const INTERVAL = 2_000;
@@ -104,19 +104,13 @@ export function createActivity(kinds: Kinds, clock = () => performance.now()) {
 }
 export type ConsumerActivity = ReturnType<typeof createActivity>;
 
-/** Reports until `stop` is aborted, and never rejects. `readHeld` lists the unacknowledged deliveries of all lanes. */
-export async function keepReporting(
-  {
-    activity,
-    consumerId,
-    pool,
-    logger,
-  }: { activity: ConsumerActivity; consumerId: string; pool: Pool; logger: Logger },
+/** Reports the activity to the destination. `readHeld` lists the unacknowledged deliveries of all lanes. */
+export function activityTask(
+  { activity, consumerId, pool }: { activity: ConsumerActivity; consumerId: string; pool: Pool },
   readHeld: () => Held[],
-  stop: AbortSignal,
-): Promise<void> {
+): Task {
   const reported = new Map<string, string>();
-  const onError = (err: unknown) => logger.debug({ err }, 'the activity of this consumer could not be reported');
+  let isFirst = true;
   const report = async (held: readonly Held[]): Promise<void> => {
     const due = activity
       .take(held)
@@ -127,11 +121,14 @@ export async function keepReporting(
     if (due.length > 0) await reportActivity(pool, consumerId, due);
     for (const one of due) reported.set(one.kind, JSON.stringify(one));
   };
-  await pruneActivity(pool).catch(onError);
-  while (!stop.aborted) {
-    await report(readHeld()).catch(onError);
-    await pause(INTERVAL, stop);
-  }
-  // If this fails, the last report expires.
-  await inTime(report([]), INTERVAL / 2).catch(onError);
+  return {
+    name: 'activity',
+    interval: INTERVAL,
+    async runOnce() {
+      if (isFirst) await pruneActivity(pool).finally(() => (isFirst = false));
+      await report(readHeld());
+    },
+    // If this fails, the last report expires.
+    close: () => inTime(report([]), INTERVAL / 2),
+  };
 }

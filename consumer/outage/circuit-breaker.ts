@@ -4,6 +4,7 @@ import { probeDestination } from '../../db/destination/probes.ts';
 import { RetryTransportUnavailableError } from '../../rabbitmq/tickets.ts';
 import { keepRunning } from '../../runtime/keep-running.ts';
 import { explainFailure, isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
+import { createTasks } from '../../runtime/tasks.ts';
 import { createClaims } from '../claims.ts';
 import { createStrays } from '../late-attempts.ts';
 import { createWakeUps } from '../scheduler/wake-ups.ts';
@@ -42,11 +43,10 @@ export function consumeWhilePossible(
   const wakeUps = createWakeUps();
   const keeper = createLeaseKeeper(configuration);
   const rules = createRuleKeeper(context);
-  // The rules are also confirmed between sessions, so that an outage of the broker does not let another config loosen them.
-  const ended = new AbortController();
-  void rules.run(ended.signal);
   const claims = createClaims(context);
-  const claiming = claims.run(ended.signal);
+  // These tasks also run between sessions. Otherwise, an outage of the broker would let another config loosen the rules.
+  const tasks = createTasks(logger);
+  tasks.start(rules.task, claims.task);
   let hasStarted = false;
   const report = (reason: string | undefined, isOutage = reason !== undefined) => {
     hasStarted ||= reason === undefined;
@@ -93,8 +93,5 @@ export function consumeWhilePossible(
         logFailure(logger, { err: error }, 'consuming is paused until the destination database and the broker respond');
       },
     },
-  ).finally(() => {
-    ended.abort();
-    return claiming;
-  });
+  ).finally(tasks.stop);
 }

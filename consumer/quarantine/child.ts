@@ -5,6 +5,7 @@ import { logPublications } from '../../rabbitmq/attempt-records.ts';
 import { quarantineQueue, realName } from '../../rabbitmq/topology.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
 import { createLogger } from '../../runtime/logger.ts';
+import { createTasks } from '../../runtime/tasks.ts';
 import { openTracing } from '../../runtime/tracing.ts';
 import { createAnnouncer } from '../observers/announcer.ts';
 import { openBroker } from '../broker.ts';
@@ -74,18 +75,15 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
       stop: stop.signal,
       cutOff: stop.signal,
     };
-    const checking = shared.strays.run({
-      ...publishContextOf(shared, stop.signal),
-      pool,
-      logger,
-      ttl,
-      stop: stop.signal,
-    });
-    const claiming = shared.claims.run(stop.signal);
-    closers.push('late attempts and claims', () => {
+    const tasks = createTasks(logger);
+    closers.push('tasks', () => {
       end();
-      return Promise.all([checking, claiming]);
+      return tasks.stop();
     });
+    tasks.start(
+      shared.claims.task,
+      shared.strays.task({ ...publishContextOf(shared, stop.signal), pool, logger, ttl }),
+    );
     await runWorker(lane, { ...shared, onHandler: () => report({ isHandling: true }) });
   } catch (error) {
     logger.warn({ err: error }, 'the quarantine could not be emptied, the consumer tries again');

@@ -1,8 +1,9 @@
 import { readQueueDepth } from '../../rabbitmq/management.ts';
 import { quarantineQueue } from '../../rabbitmq/topology.ts';
-import { backoffDelay } from '../../runtime/abort.ts';
+import { backoffDelay, unlessAborted } from '../../runtime/abort.ts';
 import type { Backoff } from '../../runtime/keep-running.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import type { Task } from '../../runtime/tasks.ts';
 import type { Broker } from '../broker.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 
@@ -66,11 +67,6 @@ export function watchQuarantine(options: {
       },
     });
   };
-  const look = async (): Promise<void> => {
-    if (!stopWorker && (await readQueueDepth(broker.publishing, quarantineQueue(lane)))) start();
-  };
-  const timer = setInterval(() => void look(), interval);
-  void look();
 
   return {
     onMoved: (deliveries: number): void => {
@@ -78,12 +74,18 @@ export function watchQuarantine(options: {
       logger.warn({ lane, deliveries }, 'moved deliveries whose consumers had crashed to the quarantine');
       start();
     },
-    /** Never rejects. */
-    close: async (): Promise<void> => {
-      isClosed = true;
-      clearInterval(timer);
-      clearTimeout(restart);
-      await stopWorker?.();
-    },
+    task: {
+      name: 'quarantine',
+      interval,
+      async runOnce(stop) {
+        if (!stopWorker && (await unlessAborted(readQueueDepth(broker.publishing, quarantineQueue(lane)), stop)))
+          start();
+      },
+      async close() {
+        isClosed = true;
+        clearTimeout(restart);
+        await stopWorker?.();
+      },
+    } satisfies Task,
   };
 }

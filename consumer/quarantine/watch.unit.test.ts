@@ -25,7 +25,7 @@ async function watch(reports: Report[], code: number, shortest: number) {
     ...{ interval: 600_000, backoff: { shortest, longest: 600_000 } },
   });
   onTestFinished(async () => {
-    await quarantine.close();
+    await quarantine.task.close();
     Object.assign(process, { argv, execArgv });
     await rm(folder, { recursive: true });
   });

@@ -16,8 +16,9 @@ import type { Kinds } from '../../messages/message-kind.ts';
 import { type Lane, laneOf, type Lanes } from '../../messages/lanes.ts';
 import type { Listener } from '../../messages/listener.ts';
 import type { Attempt } from '../../messages/message.ts';
-import { pause } from '../../runtime/abort.ts';
+import { unlessAborted } from '../../runtime/abort.ts';
 import type { Logger } from '../../runtime/logger.ts';
+import type { Task } from '../../runtime/tasks.ts';
 import { createWarningLimit } from './warnings.ts';
 
 /** Milliseconds between two rounds, in which a consumer confirms the rules that its config has. */
@@ -87,14 +88,12 @@ export function createRuleKeeper(context: Context) {
   return {
     register,
     round,
-    /** Runs rounds until `stop` is aborted, and never rejects. */
-    async run(stop: AbortSignal): Promise<void> {
-      for (;;) {
-        await pause(INTERVAL, stop);
-        if (stop.aborted) return;
-        await round().catch((err: unknown) => logger.debug({ err }, 'the rules of lanes could not be confirmed'));
-      }
-    },
+    task: {
+      name: 'lane rules',
+      interval: INTERVAL,
+      waitsFirst: true,
+      runOnce: (stop) => unlessAborted(round(), stop),
+    } satisfies Task,
   };
 }
 

@@ -14,9 +14,9 @@ import { FILTERED } from '../../messages/content.ts';
 import { type Name, realName } from '../../rabbitmq/topology.ts';
 import { createClosers } from '../../runtime/lifecycle.ts';
 import { openEndput } from '../../test/harness/databases.ts';
-import { eventually } from '../../test/harness/eventually.ts';
+import { runTask } from '../../test/harness/tasks.ts';
 import { createConsumerMetrics } from '../observers/metrics.ts';
-import { passOf, readPassages, runRetention, unlessFrozen } from './retention.ts';
+import { passOf, readPassages, retentionTask, unlessFrozen } from './retention.ts';
 
 const { pool } = await openEndput();
 const handled = { data: Type.Object({}), handle: () => undefined };
@@ -191,20 +191,9 @@ test('a consumer continues the pass of another one, and retiring a source includ
   expect(await column(`select page::int from ingestion.retention where part = 'messages'`)).toEqual([128]);
 
   const metrics = createConsumerMetrics();
-  const stop = new AbortController();
-  const running = runRetention({
-    pool,
-    kinds,
-    attached,
-    sources: [],
-    readQueue: queuesWith(),
-    metrics,
-    stop: stop.signal,
-    logger: pino({ level: 'silent' }),
-  });
-  await eventually(async () => expect((await metrics.retentionEnded.get()).values[0]?.value).toBeGreaterThan(0));
-  stop.abort();
-  await running;
+  const logger = pino({ level: 'silent' });
+  const task = retentionTask({ pool, kinds, attached, sources: [], readQueue: queuesWith(), metrics, logger });
+  while (!(await metrics.retentionEnded.get()).values[0]?.value) await runTask(task);
   expect(await metrics.registry.metrics()).toContain(
     `consumer_retention_deleted_total{table="messages"} ${2_000 - first}`,
   );

@@ -1,3 +1,4 @@
+import type { Task } from '../../runtime/tasks.ts';
 import { learnTables } from '../../tables/schema/descriptions.ts';
 import { readLanes } from '../../db/destination/lanes.ts';
 import { advanceHorizons, type Passage } from '../../db/destination/retention/horizons.ts';
@@ -17,15 +18,11 @@ import {
 } from '../../messages/retention.ts';
 import { BrokerUnavailableError, replyCodeOf } from '../../rabbitmq/connection.ts';
 import { intakeQueue, laneQueue, type Name, quarantineQueue } from '../../rabbitmq/topology.ts';
-import { pause } from '../../runtime/abort.ts';
-import { keepRunning } from '../../runtime/keep-running.ts';
 import type { Closers } from '../../runtime/lifecycle.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 import type { OutageHold } from '../outage/hold.ts';
 
-/** Milliseconds. A failure that needs an operator, such as a missing permission, is logged once a minute. */
-const BACKOFF = { shortest: 1_000, longest: 60_000 };
 /** The shortest pause before checking a pass that is not due, or that another consumer works on, in milliseconds. */
 const SHORTEST_PAUSE = 1_000;
 /** Milliseconds after which a round that does not end is logged, and logged again. */
@@ -41,38 +38,31 @@ interface RetentionContext {
   sources: readonly string[];
   readQueue: (queue: Name) => Promise<{ ready: number; consumers: number }>;
   metrics: Pick<ConsumerMetrics, 'retentionDeleted' | 'retentionEnded'>;
-  stop: AbortSignal;
   logger: Logger;
 }
 
-/**
- * Deletes what is older than `keep` allows, in turns with the other consumers. Without a retention, it runs no statement. Resolves when `stop`
- * is aborted and never rejects.
- */
-export async function runRetention(context: RetentionContext): Promise<void> {
-  const { pool, kinds, attached, metrics, stop, logger } = context;
-  if (!hasRetention(kinds)) return;
+/** Deletes what is older than `keep` allows, taking turns with the other consumers. */
+export function retentionTask(context: RetentionContext): Task | undefined {
+  const { pool, kinds, attached, metrics } = context;
+  if (!hasRetention(kinds)) return undefined;
   const pass = passOf(kinds, attached);
-  const interval = heartbeatIntervalOf(kinds);
   const checkHorizons = createHorizonCheck(pass, context);
   for (const table of PARTS) metrics.retentionDeleted.inc({ table }, 0);
-  const session = async (works: () => void) => {
-    while (!stop.aborted) {
+  return {
+    name: 'retention',
+    interval: SHORTEST_PAUSE,
+    maxBackoff: 60_000,
+    warning: 'deleting old messages failed and will be repeated',
+    async runOnce() {
       const step = await checkHorizons()
         .then(() => takeStep(pool, pass))
         .catch((error: unknown) => explain(error, pool));
-      works();
       const { deleted, endedAt, dueIn = 0 } = step ?? {};
       if (deleted) metrics.retentionDeleted.inc({ table: deleted.part }, deleted.rows);
       if (step) metrics.retentionEnded.set((endedAt?.getTime() ?? 0) / 1_000);
-      await pause(Math.min(Math.max(dueIn, deleted ? 1 : SHORTEST_PAUSE), interval), stop);
-    }
+      return { nextIn: Math.min(Math.max(dueIn, deleted ? 0 : SHORTEST_PAUSE), heartbeatIntervalOf(kinds)) };
+    },
   };
-  await keepRunning(session, {
-    stop,
-    backoff: BACKOFF,
-    onFailure: (err) => logger.warn({ err }, 'deleting old messages failed and will be repeated'),
-  });
 }
 
 /** Returns a function that advances the horizons if that is due. When one has caught up, the pass does not wait for its usual time. */

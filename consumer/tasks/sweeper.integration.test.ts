@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
 import { registerLanes, reportBacklogs } from '../../db/destination/lanes.ts';
@@ -13,12 +12,12 @@ import { chooseRetryTransport } from '../../rabbitmq/tickets.ts';
 import { consumerTopology, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
 import { createEndput } from '../../test/harness/databases.ts';
 import { orderMessage } from '../../test/harness/deliveries.ts';
-import { eventually } from '../../test/harness/eventually.ts';
 import { TRUST } from '../../test/harness/fake-broker.ts';
 import { waiting } from '../../test/harness/settlements.ts';
+import { runTask } from '../../test/harness/tasks.ts';
 import { createVhost, drain, installedBroker, withChannel } from '../../test/harness/vhosts.ts';
 import { createConsumerMetrics } from '../observers/metrics.ts';
-import { runSweeper } from './sweeper.ts';
+import { sweeperTask } from './sweeper.ts';
 
 const logger = pino({ level: 'silent' });
 
@@ -54,29 +53,23 @@ async function setUp(kind = 'order') {
   const { vhost, connection } = await openBroker();
   const did: unknown[] = [];
 
-  /** Sweeps until `until` resolves, and then for another moment. */
-  async function sweep(until?: () => Promise<unknown>, overdueInBacklog = 7_200_000) {
-    const stop = new AbortController();
-    const sweeping = runSweeper({
-      ...{ pool, publishing: connection, kinds: config.kinds, lanes: lanesOf(config.kinds), logger },
-      ...{ interval: 1, overdue: 30_000, overdueInBacklog, ttl: 60_000 },
-      ...{ metrics: createConsumerMetrics(), maxAttemptsOf: () => 5, stop: stop.signal, trust: TRUST },
-      transport: chooseRetryTransport('ttl', [1_000], { offersDelayedExchange: false, version: '' }),
-      record: (records) => Promise.resolve(void did.push(...records)),
-      publish: (tickets) =>
-        Promise.resolve(void did.push(...tickets.map(({ exchange, body }) => [exchange, body.toString()]))),
-    });
-    await until?.();
-    await sleep(200);
-    stop.abort();
-    await sweeping;
-  }
-  const isSwept = () => eventually(() => expect(did).toHaveLength(2));
-  return { pool, vhost, message, did, sweep, isSwept };
+  const sweep = (overdueInBacklog = 7_200_000) =>
+    runTask(
+      sweeperTask({
+        ...{ pool, publishing: connection, kinds: config.kinds, lanes: lanesOf(config.kinds), logger },
+        ...{ interval: 1, overdue: 30_000, overdueInBacklog, ttl: 60_000 },
+        ...{ metrics: createConsumerMetrics(), maxAttemptsOf: () => 5, trust: TRUST },
+        transport: chooseRetryTransport('ttl', [1_000], { offersDelayedExchange: false, version: '' }),
+        record: (records) => Promise.resolve(void did.push(...records)),
+        publish: (tickets) =>
+          Promise.resolve(void did.push(...tickets.map(({ exchange, body }) => [exchange, body.toString()]))),
+      }),
+    );
+  return { pool, vhost, message, did, sweep };
 }
 
 test('overdue messages get new tickets after their last attempt is recorded, unless a backlog explains the delay', async () => {
-  const { vhost, message, did, sweep, isSwept } = await setUp();
+  const { vhost, message, did, sweep } = await setUp();
   const { message_id: id } = message;
   await withChannel(vhost.url, async (channel) => {
     for (let n = 0; n < 100; n += 1) channel.sendToQueue('primary_queue', Buffer.from('x'));
@@ -85,7 +78,8 @@ test('overdue messages get new tickets after their last attempt is recorded, unl
   await sweep();
   expect(did).toEqual([]);
   await drain(vhost.url, 'primary_queue');
-  await sweep(isSwept);
+  await sweep();
+  expect(did).toHaveLength(2);
 
   const [record, ...tickets] = did as [AttemptRecord, ...unknown[]];
   expect(record).toMatchObject({
@@ -104,20 +98,22 @@ test.each([
   ['its backlog has ended', '31 s', 7_200_000],
   ['no consumer can still have it', '0 s', 1_800_000],
 ])('a message that may be waiting in a consumer gets no ticket until %s', async (_, age, overdueInBacklog) => {
-  const { pool, did, sweep, isSwept } = await setUp();
+  const { pool, did, sweep } = await setUp();
   await registerLanes(pool, [{ name: 'primary', kinds: ['order'] }]);
   await reportBacklogs(pool, ['primary']);
   await sweep();
   expect(did).toEqual([]);
   await pool.query('update ingestion.lanes set backlog_at = now() - $1::interval', [age]);
-  await sweep(isSwept, overdueInBacklog);
+  await sweep(overdueInBacklog);
+  expect(did).toHaveLength(2);
 });
 
 test('a message in the lane of a kind that only other consumers know gets no ticket', async () => {
-  const { pool, did, sweep, isSwept } = await setUp('newer');
+  const { pool, did, sweep } = await setUp('newer');
   await registerLanes(pool, [{ name: 'newer', kinds: ['newer'] }]);
   await sweep();
   expect(did).toEqual([]);
   await pool.query('delete from ingestion.lanes');
-  await sweep(isSwept);
+  await sweep();
+  expect(did).toHaveLength(2);
 });

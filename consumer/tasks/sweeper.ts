@@ -1,5 +1,6 @@
 import { readLanes } from '../../db/destination/lanes.ts';
 import { forgetBodies } from '../../db/destination/messages/bodies.ts';
+import type { Task } from '../../runtime/tasks.ts';
 import { forgetChunks } from '../../tables/copy/chunks.ts';
 import { sweepOverdue } from '../../db/destination/messages/messages.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -9,7 +10,6 @@ import type { BrokerConnection } from '../../rabbitmq/connection.ts';
 import { BACKLOG_THAT_EXPLAINS, readQueueDepth } from '../../rabbitmq/management.ts';
 import { MAX_NAMED } from '../../rabbitmq/tickets.ts';
 import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
-import { pause } from '../../runtime/abort.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { type PublishContext, ticketsOf } from '../after-settling.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
@@ -28,7 +28,6 @@ interface SweeperContext extends PublishContext {
   overdueInBacklog: number;
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
-  stop: AbortSignal;
   logger: Logger;
   metrics: ConsumerMetrics;
 }
@@ -36,33 +35,32 @@ interface SweeperContext extends PublishContext {
 /**
  * Recovers messages whose ticket was lost. Every `interval` ms it publishes new tickets for messages that are more than
  * `overdue` ms late, unless their lane explains the delay. It records their last attempt first, in case the
- * consumer crashed before doing so. It also deletes bodies that are no longer needed. Resolves when `stop` is aborted and
- * never rejects.
+ * consumer crashed before doing so.
  */
-export async function runSweeper(context: SweeperContext): Promise<void> {
-  const { pool, stop, logger } = context;
-  const kept = Math.min(LONGEST_KEPT, context.ttl);
-  const cleanupInterval = Math.max(CLEANUP_INTERVAL, kept);
-  let forgetAt = Date.now() + cleanupInterval;
-  for (;;) {
-    await pause(context.interval, stop);
-    if (stop.aborted) return;
-    try {
-      for (let swept = MAX_NAMED; swept >= MAX_NAMED;) {
-        const late = await findLateKinds(context);
-        if (late === undefined) break;
-        swept = await sweep(context, context.overdue, [...late.skipped, ...late.inBacklog]);
-        if (late.inBacklog.length > 0) swept += await sweep(context, context.overdueInBacklog, late.skipped);
-      }
-      if (Date.now() >= forgetAt) {
-        forgetAt = Date.now() + cleanupInterval;
-        await forgetBodies(pool, kept, stop);
-        await forgetChunks(pool);
-      }
-    } catch (error) {
-      logger.warn({ err: error }, 'the search for overdue messages failed and will be repeated');
-    }
-  }
+export const sweeperTask = (context: SweeperContext): Task => ({
+  name: 'sweeper',
+  interval: context.interval,
+  waitsFirst: true,
+  warning: 'the search for overdue messages failed and will be repeated',
+  async runOnce() {
+    const late = await findLateKinds(context);
+    if (late === undefined) return undefined;
+    let swept = await sweep(context, context.overdue, [...late.skipped, ...late.inBacklog]);
+    if (late.inBacklog.length > 0) swept += await sweep(context, context.overdueInBacklog, late.skipped);
+    return swept >= MAX_NAMED ? { nextIn: 0 } : undefined;
+  },
+});
+
+/** Deletes the bodies and chunks that crashed consumers have left behind. `ttl` is that of the attempt log. */
+export function leftoversTask(pool: Pool, ttl: number): Task {
+  const kept = Math.min(LONGEST_KEPT, ttl);
+  return {
+    name: 'leftovers',
+    interval: Math.max(CLEANUP_INTERVAL, kept),
+    waitsFirst: true,
+    warning: 'deleting bodies that are no longer needed failed and will be repeated',
+    runOnce: (stop) => forgetBodies(pool, kept, stop).then(() => forgetChunks(pool)),
+  };
 }
 
 /** Resolves with the number of messages that got a new ticket. */

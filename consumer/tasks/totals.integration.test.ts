@@ -1,4 +1,3 @@
-import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { readBestSold } from '../../plugins/orders/db/orders.ts';
 import { productSales } from '../../plugins/orders/db/product-sales.ts';
@@ -6,9 +5,9 @@ import { settle } from '../../db/destination/messages/settle.ts';
 import { foldUnattended } from '../../db/destination/totals.ts';
 import config from '../../ingestion.config.ts';
 import { openEndput } from '../../test/harness/databases.ts';
-import { eventually } from '../../test/harness/eventually.ts';
 import { stored } from '../../test/harness/settlements.ts';
-import { keepTotalsFolded } from './totals.ts';
+import { runTask } from '../../test/harness/tasks.ts';
+import { totalsTask } from './totals.ts';
 
 const { pool } = await openEndput();
 const count = async (table: string) => (await pool.query(`select from ${table}`)).rowCount;
@@ -27,17 +26,8 @@ test('a consumer folds totals and product sales, and leaves only recent sales to
   await pool.query(
     `insert into totals_changes (kind, source, state, messages) select 'order', 'old', 'stored', 1 from generate_series(1, 100001)`,
   );
-  const stop = new AbortController();
-  const folding = keepTotalsFolded({
-    pool,
-    kinds: config.kinds,
-    interval: 1,
-    stop: stop.signal,
-    logger: pino({ level: 'silent' }),
-  });
-  await eventually(async () => expect([await count('totals_changes'), await count('product_changes')]).toEqual([0, 0]));
-  stop.abort();
-  await folding;
+  await runTask(totalsTask({ pool, kinds: config.kinds }, 1));
+  expect([await count('totals_changes'), await count('product_changes')]).toEqual([0, 0]);
   const { rows } = await pool.query('select sum(messages)::int as messages, sum(amount)::text as amount from totals');
   expect(rows).toEqual([{ messages: 100_003, amount: '3.50' }]);
   expect(await readBestSold(pool, 5)).toMatchObject([{ product: 'Tea', orders: 2, revenue: '3.50' }]);

@@ -1,3 +1,4 @@
+import type { Task } from '../../runtime/tasks.ts';
 import { type Group, joined, orderCopies } from '../../tables/copy/order.ts';
 import { copiesAmong, usesCopySink } from '../../tables/copy/parts.ts';
 import { hasUnfinished, readWaiting, retryRefused, SELECTIONS, writeAhead } from '../../tables/copy/waiting.ts';
@@ -10,8 +11,6 @@ import { contentOf } from '../../messages/content.ts';
 import { type Kinds, namesOf, type Row } from '../../messages/message-kind.ts';
 import type { Attempt, Message } from '../../messages/message.ts';
 import { ticketsNow } from '../../rabbitmq/tickets.ts';
-import { pause } from '../../runtime/abort.ts';
-import type { Logger } from '../../runtime/logger.ts';
 import type { PublishContext } from '../after-settling.ts';
 import { attemptOf } from '../handlers.ts';
 import { recordBeforeNewCycle } from '../supersede.ts';
@@ -49,7 +48,6 @@ export interface WaitingCopiesContext extends Pick<
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
   stop: AbortSignal;
-  logger: Logger;
 }
 
 /** Milliseconds between two searches, with and without attempts of copies in between. */
@@ -63,35 +61,32 @@ const ROWS_AT_ONCE = 2_000;
 /**
  * Rows of copies that need each other can arrive in different groups or at different consumers, and would then fail in turns forever. So
  * after attempts of copies, one consumer looks at all rows that wait for others, and writes those that have become possible.
- * Resolves when `stop` is aborted, and never rejects.
  */
-export async function runWaitingCopies(context: WaitingCopiesContext, progress: CopyProgress): Promise<void> {
-  const { pool, kinds, stop, logger } = context;
-  if (![...kinds.values()].some((kind) => kind.standsFor ?? usesCopySink(kind))) return;
+export function waitingCopiesTask(context: WaitingCopiesContext, progress: CopyProgress): Task | undefined {
+  const { pool, kinds } = context;
+  if (![...kinds.values()].some((kind) => kind.standsFor ?? usesCopySink(kind))) return undefined;
   let searchedAt = 0;
-  let rest = INTERVAL;
   let turn = 0;
-  for (;;) {
-    await pause(rest, stop);
-    if (stop.aborted) return;
-    const began = Date.now();
-    rest = INTERVAL;
-    try {
+  return {
+    name: 'waiting copies',
+    interval: INTERVAL,
+    waitsFirst: true,
+    restFactor: REST.waiting,
+    maxBackoff: LONGEST_INTERVAL,
+    warning: 'the search for copied rows that wait for each other failed and will be repeated',
+    async runOnce() {
+      const began = Date.now();
       await retryAfterChanges(context);
-      if (progress.settledAt() < searchedAt && began - searchedAt < LONGEST_INTERVAL) continue;
+      if (progress.settledAt() < searchedAt && began - searchedAt < LONGEST_INTERVAL) return { nextIn: INTERVAL };
       const found = (await hasUnfinished(pool, namesOfCopies(kinds)))
         ? await withSessionLock(pool, 'order-ingestion waiting copies', () => writeWaitingCopies(context, turn))
         : { written: 0, isAll: true, areDead: false };
       if (found?.isAll) searchedAt = began;
-      if (found?.written === 0) {
-        turn += 1;
-        rest = Math.max(INTERVAL, (found.areDead ? REST.dead : REST.waiting) * (Date.now() - began));
-      }
-    } catch (error) {
-      logger.warn({ err: error }, 'the search for copied rows that wait for each other failed and will be repeated');
-      rest = Math.max(10 * INTERVAL, REST.waiting * (Date.now() - began));
-    }
-  }
+      if (found?.written !== 0) return { nextIn: INTERVAL };
+      turn += 1;
+      return found.areDead ? { nextIn: Math.max(INTERVAL, REST.dead * (Date.now() - began)) } : undefined;
+    },
+  };
 }
 
 const namesOfCopies = (kinds: Kinds): string[] => copiesAmong(kinds).flatMap(namesOf);
@@ -123,7 +118,7 @@ async function publishTickets(
 
 /** One search. Resolves with the number of rows that it wrote, whether it saw all messages, and whether those were all dead. */
 export async function writeWaitingCopies(
-  context: Omit<WaitingCopiesContext, 'logger'>,
+  context: WaitingCopiesContext,
   turn = 0,
 ): Promise<{ written: number; isAll: boolean; areDead: boolean }> {
   const { pool, kinds, stop } = context;

@@ -3,11 +3,11 @@ import type pg from 'pg';
 import { type AttemptRecord, instantOf } from '../../messages/attempt-record.ts';
 import { UUID_TEXT } from '../../messages/body.ts';
 import { escapeUnicode } from '../../messages/failure.ts';
-import { pause } from '../../runtime/abort.ts';
 import { type Logger, reasonOf, withoutPassword } from '../../runtime/logger.ts';
 import { isProgrammingError } from '../../runtime/programming-errors.ts';
 import { inParts } from '../../runtime/parts.ts';
 import { rememberingLast } from '../../runtime/remembering.ts';
+import { createTasks, type Task } from '../../runtime/tasks.ts';
 import { listRun, runSteps, type Steps, type Store, withMigrationClient } from '../migrate.ts';
 import { findOwnSteps } from '../own-schema.ts';
 import { isDatabaseError, refusalOf } from '../errors.ts';
@@ -42,8 +42,8 @@ async function findSteps(client: pg.Client): Promise<Steps> {
 /** The attempt log in PostgreSQL, with the same documents as in MongoDB. A periodic sweep deletes expired ones. */
 export function createPostgresAttemptLog(url: string, ttl: number, logger: Logger, migrates = true): AttemptLog {
   const pool = createPool(url, { name: 'attempt-log', logger });
-  const closing = new AbortController();
-  let forgetting: Promise<void> | undefined;
+  const tasks = createTasks(logger);
+  let isPrepared = false;
 
   const whenThere = async <T>(work: () => Promise<T>): Promise<T> => {
     try {
@@ -62,7 +62,8 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
     },
     async prepare() {
       await whenThere(() => runSteps(url, LOG_STORE, { logger, migrates }));
-      forgetting ??= forgetExpired(pool, ttl, logger, closing.signal);
+      if (!isPrepared) tasks.start(expiryTask(pool, ttl));
+      isPrepared = true;
     },
     write: (records, texts) =>
       whenThere(async () => {
@@ -89,8 +90,7 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
     },
     rewrite: (messageIds, change) => whenThere(() => rewrite(pool, messageIds, change)),
     async close() {
-      closing.abort();
-      await forgetting;
+      await tasks.stop();
       await pool.end();
     },
   };
@@ -180,19 +180,13 @@ async function rewrite(pool: Pool, ...[messageIds, change]: Parameters<AttemptLo
 /** Number of rows to delete in one transaction, which keeps transactions short. */
 const BATCH = 5_000;
 
-/** Sweeps until `stop` is aborted: every minute like MongoDB's TTL monitor, and more often for a short TTL. */
-async function forgetExpired(pool: Pool, ttl: number, logger: Logger, stop: AbortSignal): Promise<void> {
-  while (!stop.aborted) {
-    let deleted = 0;
-    try {
-      deleted = await deleteExpired(pool, ttl);
-      if (deleted > 0) logger.debug({ deleted }, 'expired attempts deleted');
-    } catch (error) {
-      logger.warn({ err: error }, 'deleting expired attempts failed; the next sweep tries again');
-    }
-    if (deleted < BATCH) await pause(Math.min(60_000, Math.max(1_000, ttl / 10)), stop);
-  }
-}
+/** Runs every minute, like MongoDB's TTL monitor, and more often for a short TTL. */
+const expiryTask = (pool: Pool, ttl: number): Task => ({
+  name: 'expired attempts',
+  interval: Math.min(60_000, Math.max(1_000, ttl / 10)),
+  warning: 'deleting expired attempts failed; the next sweep tries again',
+  runOnce: async () => ((await deleteExpired(pool, ttl)) < BATCH ? undefined : { nextIn: 0 }),
+});
 
 /** Deletes one batch. Resolves with the number of deleted rows, which is 0 while another process sweeps. */
 const deleteExpired = (pool: Pool, ttl: number): Promise<number> =>

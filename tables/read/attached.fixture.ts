@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { pino } from 'pino';
 import { Registry } from 'prom-client';
 import { onTestFinished } from 'vitest';
+import { createTasks } from '../../runtime/tasks.ts';
 import { planAttach } from '../capture/attach.ts';
 import { runPlan } from '../capture/steps.ts';
 import { createPool, withClient } from '../../db/pool.ts';
@@ -16,7 +17,7 @@ import { queryOnce } from '../../test/harness/databases.ts';
 import { createVhost, drain, installedBroker } from '../../test/harness/vhosts.ts';
 import { createApp } from '../../apis/source/app.ts';
 import { attachedSource } from '../../apis/source/attached.ts';
-import { watchBacklog } from './backlog.ts';
+import { backlogTask } from './backlog.ts';
 import { createSourceDatabase } from '../../apis/source/database.ts';
 import { createPublishing, createSourceMetrics } from '../../apis/source/publishing.ts';
 
@@ -89,15 +90,13 @@ export async function createAttached(sql: string, tables: Record<string, string[
     const database = createSourceDatabase(context, source);
     const services = { ...context, ...source, database, publishing, registry };
     const app = await createApp(services);
-    const stopping = new AbortController();
-    await Promise.all([database.prepare(stopping.signal), publishing.connect()]);
-    const running = [
-      watchBacklog({ ...services, isContinuous, stop: stopping.signal }),
-      ...(isContinuous ? [publishing.publishContinuously({ ...source, interval: 50 }, stopping.signal)] : []),
-    ];
+    const tasks = createTasks(services.logger);
+    await Promise.all([database.prepare(tasks.signal), publishing.connect()]);
+    tasks.start(backlogTask({ ...services, isContinuous }));
+    const running = isContinuous ? [publishing.publishContinuously({ ...source, interval: 50 }, tasks.signal)] : [];
     const stop = async () => {
       stops.delete(stop);
-      stopping.abort();
+      await tasks.stop();
       await Promise.all([publishing.stop(10_000), ...running, app.close()]);
       await Promise.all([publishing.disconnect(), pool.end()]);
     };

@@ -1,9 +1,10 @@
 import { Gauge, type Registry } from 'prom-client';
+import type { Task } from '../../runtime/tasks.ts';
 import { type Backlog, NO_BACKLOG, readBacklog } from '../capture/changes.ts';
 import { OUTBOX, readOutboxBacklog } from '../capture/outbox.ts';
 import { findWork } from '../capture/watching.ts';
 import type { Pool } from '../../db/pool.ts';
-import { inTime, pause, shareReading } from '../../runtime/abort.ts';
+import { inTime, shareReading, unlessAborted } from '../../runtime/abort.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import { createMeters } from '../../runtime/meters.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
@@ -17,15 +18,14 @@ const RESTS = 20;
 /** Milliseconds for which a scrape waits for a new reading before it uses the previous one. */
 const SCRAPE_TIMEOUT = 1_000;
 
-/** Adds the metrics of each table and the outbox, and keeps them current. Resolves when `stop` is aborted, and never rejects. */
-export async function watchBacklog({
+/** Adds the metrics of each table and the outbox, and returns the task that keeps them current. */
+export function backlogTask({
   pool,
   registry,
   lags,
   openTables,
   isContinuous,
   logger,
-  stop,
 }: {
   pool: Pool;
   registry: Registry;
@@ -34,8 +34,7 @@ export async function watchBacklog({
   openTables: () => Promise<OpenedTables>;
   isContinuous: boolean;
   logger: Logger;
-  stop: AbortSignal;
-}): Promise<void> {
+}): Task {
   let tables = new Map<string, { isStopped: boolean; size: number | undefined; ages: Ages }>();
 
   const readAll = async (): Promise<void> => {
@@ -101,10 +100,7 @@ export async function watchBacklog({
     .gauge('source_publishes_continuously', '0 if the source only publishes on request, so that a backlog is normal.')
     .set(Number(isContinuous));
 
-  while (!stop.aborted) {
-    await read();
-    await pause(INTERVAL, stop);
-  }
+  return { name: 'backlog', interval: INTERVAL, runOnce: (stop) => unlessAborted(read(), stop) };
 }
 
 function unlessOfTable(error: unknown): undefined {

@@ -3,7 +3,7 @@ import { pino } from 'pino';
 import { Registry } from 'prom-client';
 import { ApiError } from '../../apis/http/errors.ts';
 import { createFeed } from '../../apis/web/feed/feed.ts';
-import { createFeedClients, registerFeedSocket, startPulse } from '../../apis/web/feed/socket.ts';
+import { createFeedClients, registerFeedSocket, feedTasks } from '../../apis/web/feed/socket.ts';
 import { createWebMetrics } from '../../apis/web/metrics.ts';
 import type { OrderDetails } from '../../apis/web/released/routes.ts';
 import { OrderPage, OrderQuery, type StoredOrder } from '../../plugins/orders/web/orders.ts';
@@ -12,6 +12,7 @@ import type { Pages } from '../../apis/pages/markup.ts';
 import { pagesOf } from '../../apis/web/app.ts';
 import { type Product, ProductPage, ProductQuery } from '../../plugins/orders/web/products.ts';
 import config from '../../ingestion.config.ts';
+import { createTasks } from '../../runtime/tasks.ts';
 import { createBareServer, portOf } from '../harness/http-server.ts';
 import { registerMadeUpOverview } from './fake-overview.ts';
 import { pageAt } from './fake-page.ts';
@@ -77,7 +78,8 @@ export async function startMadeUpStorefront(
     },
   );
   const overview = registerMadeUpOverview(app);
-  const pulse = startPulse({ feed, clients });
+  const tasks = createTasks(logger);
+  tasks.start(...feedTasks(feed, clients));
   await app.listen({ host: '127.0.0.1', port: options.port ?? 0 });
   const port = portOf(app);
   return {
@@ -87,7 +89,7 @@ export async function startMadeUpStorefront(
     answers,
     overview,
     async stop(): Promise<void> {
-      pulse.stop();
+      await tasks.stop();
       await app.close();
     },
   };

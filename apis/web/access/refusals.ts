@@ -3,6 +3,7 @@ import { type AuditEntry, forgetRefusals, writeAudit } from '../../../db/destina
 import type { Pool } from '../../../db/pool.ts';
 import { inTime } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { createTasks } from '../../../runtime/tasks.ts';
 import type { ApiError } from '../../http/errors.ts';
 
 /** Similar refusals within this many milliseconds are combined, for at most this many kinds. */
@@ -49,7 +50,8 @@ export function createRefusals({ pool, logger }: { pool: Pool; logger: Logger })
     others.again = 0;
     inBackground(forgetRefusals(pool, new Date(Date.now() - KEPT), FORGET_AT_ONCE));
   };
-  const timer = setInterval(endWindow, WINDOW);
+  const tasks = createTasks(logger);
+  tasks.start({ name: 'refusals', interval: WINDOW, waitsFirst: true, runOnce: endWindow });
 
   return {
     /** Records the error and returns it. `who` has to be an existing user: any other name may be a mistyped password. */
@@ -69,7 +71,7 @@ export function createRefusals({ pool, logger }: { pool: Pool; logger: Logger })
     },
     /** Writes the remaining counts, but does not wait long for the database. */
     async close(): Promise<void> {
-      clearInterval(timer);
+      await tasks.stop();
       endWindow();
       await inTime(writing, CLOSE_TIMEOUT);
     },

@@ -7,6 +7,7 @@ import {
   forgetSuccessors,
   type StaleRow,
 } from '../../../db/destination/messages/stale-rows.ts';
+import type { Task } from '../../../runtime/tasks.ts';
 import { forgetContents, readVerifications } from '../../../tables/verify/verifications.ts';
 import { MAX_BODY_BYTES } from '../../../messages/body.ts';
 import { namesOf } from '../../../messages/message-kind.ts';
@@ -44,7 +45,6 @@ const REST = 50;
 const AT_ONCE = 1_000;
 
 interface ExtraRowsOptions extends Omit<FlowOptions, 'timeout'> {
-  sourceApis: readonly SourceApi[];
   prefix: string;
   logger: Logger;
 }
@@ -61,21 +61,10 @@ interface Cleanup extends Named {
 /**
  * Finds rows that the destination has although their source has lost them, for example with a partition. After a snapshot of a table, their
  * messages have lower versions than all others. Their source then publishes them again as they are, or deletes them. So it does no harm to
- * ask for a row that exists. Resolves when `stop` is aborted, and never rejects.
+ * ask for a row that exists.
  */
-export async function checkExtraRows(options: ExtraRowsOptions): Promise<void> {
-  /** The sources of plugins have no route that publishes single rows. */
-  const ofPlugins = (await webPartsOf(options.kinds)).flatMap(({ sourceListing }) => sourceListing?.kind ?? []);
-  await Promise.all(
-    options.sourceApis.map((api) => checkSource(api, ofPlugins, { ...options, timeout: TIMES.timeout })),
-  );
-}
-
-async function checkSource(
-  api: SourceApi,
-  ofPlugins: readonly string[],
-  options: ExtraRowsOptions & FlowOptions,
-): Promise<void> {
+export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
+  const options = { ...given, timeout: TIMES.timeout };
   const { kinds, pool, prefix, logger, stop } = options;
   const source = api.system;
   const [lanes, flow] = [lanesOf(kinds), createFlow(options)];
@@ -221,20 +210,24 @@ async function checkSource(
       );
       return TIMES.round.longest;
     }
+    // The sources of plugins have no route that publishes single rows.
+    const ofPlugins = (await webPartsOf(kinds)).flatMap(({ sourceListing }) => sourceListing?.kind ?? []);
     if (tables.length > 0 && tables.every(({ kind }) => ofPlugins.includes(kind))) return TIMES.round.longest;
     const working = tables.filter(
       ({ table, kind }) => !ofPlugins.includes(kind) && !stopped.some((one) => one.table === table),
     );
     if (working.length > 0)
       for (const step of [startPasses, repeatSuccessors, healLargeRows]) await step(working).catch(logFailure);
-    return rest;
+    return Math.min(TIMES.round.longest, Math.max(TIMES.round.shortest, rest));
   }
 
-  for (let rest = 0; ; rest = (await runRound().catch(logFailure)) ?? 0) {
-    await pause(Math.min(TIMES.round.longest, Math.max(TIMES.round.shortest, rest)), stop);
-    if (stop.aborted) break;
-  }
-  await Promise.all(passes.values());
+  return {
+    name: 'extra rows',
+    interval: TIMES.round.shortest,
+    waitsFirst: true,
+    runOnce: async () => ({ nextIn: await runRound() }),
+    close: () => Promise.all(passes.values()),
+  };
 }
 
 const Accepted = Type.Object({ rows: Type.Number() });

@@ -30,8 +30,9 @@ import { reconnecting } from '../../../rabbitmq/reconnect.ts';
 import { ticketsNow } from '../../../rabbitmq/tickets.ts';
 import { DEAD_LETTER_QUEUE, deskTopology, type Name, realName } from '../../../rabbitmq/topology.ts';
 import { pause } from '../../../runtime/abort.ts';
-import { keepRunning, retry } from '../../../runtime/keep-running.ts';
+import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { createTasks, type Task } from '../../../runtime/tasks.ts';
 import type { Services } from '../services.ts';
 import { placementsOf } from './placements.ts';
 
@@ -58,9 +59,9 @@ interface WorkerContext extends Pick<
 
 /**
  * Executes running operations. Any number of processes may do this: a session lock on the writing connection gives each
- * operation to one of them. Resolves after `stop` is aborted and the current steps are finished; never rejects.
+ * operation to one of them.
  */
-export async function runOperations(context: WorkerContext): Promise<void> {
+function operationsTask(context: WorkerContext): Task {
   const { pool, metrics, logger, stop } = context;
   const working = new Map<string, Promise<unknown>>();
   // The one that has waited longest comes next.
@@ -77,16 +78,17 @@ export async function runOperations(context: WorkerContext): Promise<void> {
     return visiting.catch(() => undefined).finally(() => working.delete(id));
   };
 
-  const findWork = async (works: () => void): Promise<void> => {
-    const running = await readRunning(pool, MAX_RUNNING);
-    works();
-    metrics.operations.set(running.length);
-    for (const id of running) if (!working.has(id)) working.set(id, visit(id));
+  return {
+    name: 'operations',
+    interval: 200,
+    maxBackoff: 5_000,
+    async runOnce() {
+      const running = await readRunning(pool, MAX_RUNNING);
+      metrics.operations.set(running.length);
+      for (const id of running) if (!working.has(id)) working.set(id, visit(id));
+    },
+    close: () => Promise.all(working.values()),
   };
-  // At the start, the tables may not exist yet.
-  const onFailure = (error: unknown) => logger.debug({ err: error }, 'reading operations failed; trying again');
-  await keepRunning(findWork, { stop, onFailure });
-  await Promise.all(working.values());
 }
 
 /** Works on an operation for one turn. If the process crashes, the sweeper publishes the missing tickets. */
@@ -160,15 +162,14 @@ async function publishBefore(
 }
 
 export function startWorker(context: Omit<WorkerContext, 'stop' | 'cutOff'>) {
-  const stop = new AbortController();
+  const tasks = createTasks(context.logger);
   const cutOff = new AbortController();
-  const working = runOperations({ ...context, stop: stop.signal, cutOff: cutOff.signal });
+  tasks.start(operationsTask({ ...context, stop: tasks.signal, cutOff: cutOff.signal }));
   return {
     /** Finishes the current steps if the broker confirms them within `timeout` milliseconds. Never rejects. */
     async stop(timeout: number): Promise<void> {
-      stop.abort();
       const timer = setTimeout(() => cutOff.abort(), timeout);
-      await working;
+      await tasks.stop();
       clearTimeout(timer);
     },
   };

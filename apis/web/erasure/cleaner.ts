@@ -18,9 +18,9 @@ import { HEADERS, readCount } from '../../../rabbitmq/headers.ts';
 import { readQueue } from '../../../rabbitmq/management.ts';
 import { type QueueFilter, filterQueue } from '../../../rabbitmq/filter-queue.ts';
 import { ATTEMPT_LOG_QUEUE, DEAD_LETTER_QUEUE, type Name, realName } from '../../../rabbitmq/topology.ts';
-import { keepRunning } from '../../../runtime/keep-running.ts';
 import { type Logger, reasonOf } from '../../../runtime/logger.ts';
 import { inParts } from '../../../runtime/parts.ts';
+import type { Task } from '../../../runtime/tasks.ts';
 
 /** Milliseconds until the second cleaning. A consumer that has settled an attempt just before the erasure has published it by then. */
 const SECOND_CLEANING = 60_000;
@@ -39,21 +39,18 @@ interface CleanerContext {
   stop: AbortSignal;
 }
 
-/** Any number of processes may run this, because a lock gives the work to one of them. Resolves when `stop` is aborted, and never rejects. */
-export function cleanAfterErasures(context: CleanerContext): Promise<void> {
-  const { pool, logger, stop } = context;
+/** Any number of processes may run this, because a lock gives the work to one of them. */
+export function erasuresTask(context: CleanerContext): Task {
+  const { pool } = context;
   let restsUntil = 0;
-  const look = async (works: () => void): Promise<void> => {
+  const runOnce = async (): Promise<void> => {
     const due = await readDue(pool);
-    works();
     const began = performance.now();
     if (!due || (!due.isUrgent && began < restsUntil)) return;
     await withSessionLock(pool, 'order-ingestion erasures', (client) => cleanDue(client, context));
     restsUntil = performance.now() + REST_FOR_WORK * (performance.now() - began);
   };
-  // At the start, the table may not exist yet.
-  const onFailure = (err: unknown) => logger.debug({ err }, 'reading erasures failed; trying again');
-  return keepRunning(look, { stop, backoff: { shortest: 1_000, longest: 5_000 }, onFailure });
+  return { name: 'erasures', interval: 1_000, maxBackoff: 5_000, runOnce };
 }
 
 async function cleanDue(client: PoolClient, context: CleanerContext): Promise<void> {

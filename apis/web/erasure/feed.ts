@@ -1,8 +1,6 @@
 // Each web process keeps the latest attempts for its feed, with their titles and errors, so each has to look for erasures itself.
 import { hasPending, readErasedCycles } from '../../../db/destination/erasure/pending.ts';
 import type { Pool } from '../../../db/pool.ts';
-import { keepRunning } from '../../../runtime/keep-running.ts';
-import type { Logger } from '../../../runtime/logger.ts';
 import type { Feed } from '../feed/feed.ts';
 
 /** Makes the feed forget the attempts of erased messages, and those of source rows that were deleted since. */
@@ -12,17 +10,3 @@ export async function cleanFeed(pool: Pool, feed: Feed): Promise<void> {
   feed.forgetAttempts(erased);
   if (await hasPending(pool)) feed.forgetFrames();
 }
-
-/** Resolves when `stop` is aborted, and never rejects. */
-export const keepFeedClean = (context: { pool: Pool; feed: Feed; logger: Logger; stop: AbortSignal }): Promise<void> =>
-  keepRunning(
-    async (works) => {
-      await cleanFeed(context.pool, context.feed);
-      works();
-    },
-    {
-      stop: context.stop,
-      backoff: { shortest: 2_000, longest: 5_000 },
-      onFailure: (err) => context.logger.debug({ err }, 'looking for erased messages of the feed failed; trying again'),
-    },
-  );

@@ -7,10 +7,11 @@ import { type BrokerAccess, openConnection } from '../../../rabbitmq/connection.
 import { declareTopology } from '../../../rabbitmq/declare.ts';
 import { type Subscription, subscribeToAttempts } from '../../../rabbitmq/subscription.ts';
 import { webTopology } from '../../../rabbitmq/topology.ts';
-import { pause, unlessAborted } from '../../../runtime/abort.ts';
+import { unlessAborted } from '../../../runtime/abort.ts';
 import { keepRunning } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { logFailure } from '../../../runtime/programming-errors.ts';
+import type { Task } from '../../../runtime/tasks.ts';
 import type { WebMetrics } from '../metrics.ts';
 import type { QueueDepths } from '../queue-depths.ts';
 import { orderFieldsOf, titled, titleOfRecord } from '../released/fields.ts';
@@ -19,8 +20,6 @@ import { type Feed, shortened } from './feed.ts';
 
 /** Messages that are parsed without a break. Each has up to 256 KiB of records. */
 const MESSAGES_AT_ONCE = 4;
-/** Milliseconds. */
-const DEPTH_INTERVAL = 1_000;
 
 interface ListenerOptions {
   rabbitmq: BrokerAccess;
@@ -34,7 +33,7 @@ interface ListenerOptions {
   logger: Logger;
 }
 
-/** Passes finished attempts and the queue depth to the feed. Resolves when `stop` is aborted; never rejects. */
+/** Passes finished attempts to the feed. Resolves when `stop` is aborted; never rejects. */
 export async function listenToAttempts(options: ListenerOptions): Promise<void> {
   const { rabbitmq, feed, queues, metrics, stop, logger } = options;
   const session = async (works: () => void): Promise<void> => {
@@ -53,7 +52,7 @@ export async function listenToAttempts(options: ListenerOptions): Promise<void> 
       await connection.close();
     }
   };
-  const listening = keepRunning(session, {
+  await keepRunning(session, {
     stop,
     onFailure(error) {
       feed.connection('broker', 'away', Date.now());
@@ -61,15 +60,13 @@ export async function listenToAttempts(options: ListenerOptions): Promise<void> 
       logFailure(logger, { err: error }, 'the broker is unavailable, attempts are not shown; trying again');
     },
   });
-  await Promise.all([listening, watchDepth(options)]);
 }
 
-async function watchDepth({ feed, queues, stop }: ListenerOptions): Promise<void> {
-  while (!stop.aborted) {
-    feed.queues({ primary_ready: (await queues.readReady()) ?? null });
-    await pause(DEPTH_INTERVAL, stop);
-  }
-}
+export const queueDepthTask = (feed: Feed, queues: QueueDepths): Task => ({
+  name: 'queue depth',
+  interval: 1_000,
+  runOnce: async () => feed.queues({ primary_ready: (await queues.readReady()) ?? null }),
+});
 
 /** Rejects when the connection ends or `stop` is aborted. */
 async function listen(subscription: Subscription, options: ListenerOptions): Promise<never> {

@@ -5,11 +5,12 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { bestSellers, type Product } from '../../../plugins/orders/web/products.ts';
 import { kindsOf } from '../../../messages/message-kind.ts';
 import { order } from '../../../plugins/orders/kind.ts';
+import { createTasks } from '../../../runtime/tasks.ts';
 import { createWebMetrics } from '../metrics.ts';
 import type { AttemptEvent, Totals } from '../schemas.ts';
 import { createFeed, shortened } from './feed.ts';
 import { Delta, LONGEST_INTERVAL, SHORTEST_INTERVAL, Snapshot } from './messages.ts';
-import { createFeedClients, startPulse, type ClientSocket } from './socket.ts';
+import { createFeedClients, feedTasks, type ClientSocket } from './socket.ts';
 
 const START = Date.parse('2026-01-01T00:00:00.000Z');
 const event = (outcome: AttemptEvent['outcome'], at = START): AttemptEvent => ({
@@ -244,9 +245,9 @@ describe('clients', () => {
   });
 });
 
-describe('the pulse', () => {
+describe('the task that sends frames', () => {
   /** Returns the frames of a simulated period with 20,000 attempts a second, where sending a frame takes `work` milliseconds. */
-  function run(milliseconds: number, work: number) {
+  async function run(milliseconds: number, work: number) {
     vi.useFakeTimers({ now: START });
     onTestFinished(() => void vi.useRealTimers());
     const feed = feedAt();
@@ -258,18 +259,20 @@ describe('the pulse', () => {
       vi.advanceTimersByTime(work);
       clients.broadcast(bytes);
     };
-    const pulse = startPulse({ feed, clients: { ...clients, broadcast } });
+    const tasks = createTasks(pino({ level: 'silent' }));
+    tasks.start(...feedTasks(feed, { ...clients, broadcast }));
     while (Date.now() < START + milliseconds) {
       const now = Date.now();
       for (let index = 0; index < 20; index += 1) feed.attempt('system_1', 'succeeded', () => event('succeeded', now));
       vi.advanceTimersByTime(1);
+      await new Promise((resolve) => process.nextTick(resolve));
     }
-    pulse.stop();
+    await tasks.stop();
     return client.sent.map((text) => delta(text));
   }
 
-  test('sends at most 20 frames a second under load, and counts every attempt', () => {
-    const frames = run(10_000, 0);
+  test('sends at most 20 frames a second under load, and counts every attempt', async () => {
+    const frames = await run(10_000, 0);
     expect(frames.length).toBeLessThanOrEqual((20 * 10_000) / 1_000);
     expect(frames.length).toBeGreaterThan(150);
     const counted = frames.reduce((sum, { attempts }) => sum + (attempts?.sampled.of ?? 0), 0);
@@ -277,7 +280,7 @@ describe('the pulse', () => {
     expect(frames.every(({ attempts }) => (attempts?.list.length ?? 0) <= 20)).toBe(true);
   });
 
-  test('sends fewer frames if sending is slow, so that it takes at most a fifth of the time', () => {
+  test('sends fewer frames if sending is slow, so that it takes at most a fifth of the time', async () => {
     expect(run(10_000, 100).length).toBeLessThanOrEqual(10_000 / 500);
   });
 });

@@ -3,6 +3,7 @@ import { Compile } from 'typebox/compile';
 import { fieldsOf } from '../../../messages/body.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
+import type { Task } from '../../../runtime/tasks.ts';
 import { ApiError } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { Guard } from '../access/guard.ts';
@@ -195,23 +196,17 @@ export type FeedClients = ReturnType<typeof createFeedClients>;
 /** Errors need no handling here, because a broken socket also emits a close event. */
 const ignoreBrokenSocket = () => undefined;
 
-/** Pause after a frame, as a multiple of the time it took. With many clients there are fewer frames. */
-const REST_FOR_WORK = 4;
-
-/** Sends the frames of the feed, at most one per `SHORTEST_INTERVAL`, and pings the clients. */
-export function startPulse({ feed, clients }: { feed: Feed; clients: FeedClients }) {
-  let pingedAt = performance.now();
-  const beat = () => {
-    const began = performance.now();
-    const frame = feed.flush(Date.now(), began);
-    if (frame) clients.broadcast(frame.bytes);
-    if (began - pingedAt >= PING_INTERVAL) {
-      pingedAt = began;
-      clients.ping();
-    }
-    const spent = performance.now() - began;
-    timer = setTimeout(beat, Math.max(SHORTEST_INTERVAL, spent * REST_FOR_WORK));
-  };
-  let timer = setTimeout(beat, SHORTEST_INTERVAL);
-  return { stop: () => clearTimeout(timer) };
-}
+/** Sends the frames of the feed, less often if there are many clients, and pings the clients. */
+export const feedTasks = (feed: Feed, clients: FeedClients): Task[] => [
+  {
+    name: 'frames',
+    interval: SHORTEST_INTERVAL,
+    waitsFirst: true,
+    restFactor: 4,
+    runOnce() {
+      const frame = feed.flush(Date.now(), performance.now());
+      if (frame) clients.broadcast(frame.bytes);
+    },
+  },
+  { name: 'pings', interval: PING_INTERVAL, waitsFirst: true, runOnce: () => clients.ping() },
+];

@@ -4,6 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createWebPool } from '../../../db/destination/pool.ts';
 import { kindsOf } from '../../../messages/message-kind.ts';
 import { order } from '../../../plugins/orders/kind.ts';
+import { createTasks } from '../../../runtime/tasks.ts';
 import { createDatabase } from '../../../test/harness/databases.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
 import { startTcpProxy, through } from '../../../test/harness/tcp-proxy.ts';
@@ -11,7 +12,7 @@ import { createFeed } from '../feed/feed.ts';
 import type { Snapshot } from '../feed/messages.ts';
 import { createWebMetrics } from '../metrics.ts';
 import { storeOrders } from '../storefront.fixture.ts';
-import { refreshTotals } from './totals.ts';
+import { feedTotalsTask } from './totals.ts';
 
 /** Keeps the totals of a feed up to date from this database. Returns functions that read the feed and stop it. */
 function refresh(url: string) {
@@ -19,21 +20,20 @@ function refresh(url: string) {
   // No statement times out while this test runs.
   const pool = createWebPool(url, { name: 'test', logger, max: 2, queryTimeout: 1_200_000 });
   const feed = createFeed({ copyId: 'copy', maxAttempts: 5, now: Date.now() });
-  const stop = new AbortController();
+  const tasks = createTasks(logger);
   const kinds = kindsOf(order);
-  const refreshing = refreshTotals({
-    ...{ url, kinds, pool, feed, stop: stop.signal, logger, metrics: createWebMetrics(new Registry(), kinds) },
+  void feedTotalsTask({
+    ...{ url, kinds, pool, feed, logger, metrics: createWebMetrics(new Registry(), kinds) },
     prepare: () => Promise.resolve(),
     onState: () => undefined,
-  });
+  }).then((task) => tasks.start(task));
   return {
     snapshot() {
       feed.flush(Date.now());
       return JSON.parse(String(feed.answer({ type: 'hello' }).frames[0])) as Snapshot;
     },
     async stop() {
-      stop.abort();
-      await refreshing;
+      await tasks.stop();
       await pool.end();
     },
   };

@@ -2,10 +2,9 @@ import { prepareDestination } from '../../../db/destination/prepare.ts';
 import { foldTotals, pluginTotalsOf, readNextDue, readTotals, type Total } from '../../../db/destination/totals.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
-import { pause } from '../../../runtime/abort.ts';
-import { keepRunning } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import { explainFailure, logFailure } from '../../../runtime/programming-errors.ts';
+import { explainFailure, isProgrammingError } from '../../../runtime/programming-errors.ts';
+import type { Task } from '../../../runtime/tasks.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { KindQuery, namesAsked } from '../by-kind.ts';
 import type { Feed } from '../feed/feed.ts';
@@ -109,8 +108,8 @@ const REST = 2;
 /** Milliseconds without a response after which the destination database is reported as unavailable. */
 const SILENCE = 5_000;
 
-/** Keeps the totals and the plugins' lists in the feed up to date. Resolves when `stop` is aborted; never rejects. */
-export async function refreshTotals(options: {
+/** Keeps the totals and the plugins' lists in the feed up to date. */
+export async function feedTotalsTask(options: {
   url: string;
   /** False with `MIGRATE=off`. */
   migrates?: boolean;
@@ -118,19 +117,18 @@ export async function refreshTotals(options: {
   kinds: Kinds;
   feed: Feed;
   metrics: WebMetrics;
-  stop: AbortSignal;
   logger: Logger;
   /** Creates required rows. Called at the start and after each outage of the database. */
   prepare: () => Promise<void>;
   /** Called with undefined after the totals were read, or with the reason why they could not be read. */
   onState: (reason: string | undefined) => void;
-}): Promise<void> {
-  const { url, migrates, pool, kinds, feed, metrics, stop, logger } = options;
+}): Promise<Task> {
+  const { url, migrates, pool, kinds, feed, metrics, logger } = options;
   const ofPlugins = await pluginTotalsOf(kinds);
   const lists = (await webPartsOf(kinds)).flatMap((part) => part.feed?.(pool) ?? []);
   let published = '';
   let wasNew = true;
-  let hasFailed = false;
+  let state: 'starting' | 'up' | 'failed' = 'starting';
   const isAway = () => {
     feed.connection('endput', 'away', Date.now());
     metrics.destinationAway.set(1);
@@ -155,34 +153,35 @@ export async function refreshTotals(options: {
     wasNew = isNew;
   };
 
-  const session = async (works: () => void): Promise<void> => {
-    // After an outage, this may be a different database.
-    await prepareDestination(url, kinds, logger, migrates);
-    await options.prepare();
-    wasNew = true;
-    while (!stop.aborted) {
-      const began = performance.now();
-      await look();
-      works();
-      if (hasFailed) logger.info('the destination database responds again');
-      hasFailed = false;
+  return {
+    name: 'feed totals',
+    interval: INTERVAL,
+    restFactor: REST,
+    maxBackoff: 5_000,
+    warning: 'the destination database is unavailable, totals are stale; trying again',
+    async runOnce() {
+      const before = state;
+      try {
+        if (before !== 'up') {
+          // After an outage, this may be a different database.
+          await prepareDestination(url, kinds, logger, migrates);
+          await options.prepare();
+          wasNew = true;
+        }
+        await look();
+      } catch (error) {
+        state = 'failed';
+        if (!isProgrammingError(error)) isAway();
+        options.onState(explainFailure(error, 'the destination database is not ready: '));
+        throw error;
+      }
+      if (before === 'failed') logger.info('the destination database responds again');
+      state = 'up';
       feed.connection('endput', 'up', Date.now());
       metrics.destinationAway.set(0);
       options.onState(undefined);
-      await pause(Math.max(INTERVAL, (performance.now() - began) * REST), stop);
-    }
-  };
-  await keepRunning(session, {
-    stop,
-    onFailure(error, failures) {
-      hasFailed = true;
-      isAway();
-      options.onState(explainFailure(error, 'the destination database is not ready: '));
-      logFailure(
-        logger,
-        { err: error, failures },
-        'the destination database is unavailable, totals are stale; trying again',
-      );
+      // The time that migrations have taken calls for no rest.
+      return before === 'up' ? undefined : { nextIn: INTERVAL };
     },
-  });
+  };
 }
