@@ -20,7 +20,6 @@ import { follow } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import { rememberingLast } from '../runtime/remembering.ts';
 import { ALL_SINKS } from '../tables/copy/write.ts';
-import type { Strays } from './late-attempts.ts';
 import { createNumberWarnings } from './number-warnings.ts';
 import { DestinationOutageError } from './outage/hold.ts';
 import type { Decide } from './outcome.ts';
@@ -42,7 +41,7 @@ export interface HandlerOptions {
   /** Whether the destination database responds. */
   isAnswering: () => Promise<boolean>;
   /** Gets the handlers that may still call another service after their attempts have ended. */
-  strays?: Strays;
+  strays?: { watch(message: Message, working: Promise<unknown>, timeout: number): void };
   /** By default, handlers can send messages of `kinds`. */
   sending?: Sending;
   logger: Logger;

@@ -16,6 +16,8 @@ export interface Verdicts {
   claimed: Named[];
   /** Messages that have moved on. The consumer that moved them may have crashed before it published what follows. */
   finish: KeptMessage[];
+  /** Messages that have been passed on to consumers that have their kinds. */
+  passedOn?: Message[];
   /** Messages whose ticket came too early. */
   early: KeptMessage[];
   /** Messages with a newer version, which has to supersede the known one first. */
@@ -118,7 +120,7 @@ const replacesAtOnce = (row: KeptMessage, arrived: Message): boolean =>
   (row.state === 'stored' || row.state === 'deleted') && isOfCopy(arrived) && !isSameVersion(row, arrived);
 
 /** False if the message is unreadable, or has not been parsed yet. */
-export const isOfCopy = ({ content }: Message): boolean =>
+const isOfCopy = ({ content }: Message): boolean =>
   content !== undefined && 'kind' in content && content.kind.sink === 'copy';
 
 function newestOf(members: readonly Member[]): Message | undefined {
@@ -148,3 +150,9 @@ const withBody = (row: KeptMessage, arrived: Message | undefined): KeptMessage =
   arrived && row.body() === undefined && isSameVersion(row, arrived)
     ? { ...row, body: arrived.body, content: arrived.content }
     : row;
+
+/** Tickets name messages that exist, and so do most changes of copies that arrive in large numbers. */
+export function probablyHasRow({ members }: Named): boolean {
+  const message = members[0]?.message;
+  return message === undefined || (message.version?.isWalk === false && isOfCopy(message));
+}

@@ -10,8 +10,10 @@ import { openEndput } from '../test/harness/databases.ts';
 import { deliveryOf, ticketOf } from '../test/harness/deliveries.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { createFakeBroker } from '../test/harness/fake-broker.ts';
+import { stored } from '../test/harness/settlements.ts';
 import { readDelivery } from './deliveries.ts';
-import { checkUnsettled, noteStart } from './late-attempts.ts';
+import { attemptOf } from './handlers.ts';
+import { repeatAfterLateAttempts } from './late-attempts.ts';
 
 const { pool } = await openEndput();
 
@@ -86,9 +88,14 @@ test('a handler that outlasts the retention does not bring its message back', as
   const late = readDelivery(versionOf(1, 'old'), kinds, new Set(['us'])).members.flatMap(
     ({ message }) => message ?? [],
   );
-  late.forEach(noteStart);
+  const context = { pool, kinds, hold: (operation) => operation() } as Parameters<typeof repeatAfterLateAttempts>[0];
+  const extension = repeatAfterLateAttempts(context);
+  for (const message of late) await extension.aroundHandler?.(() => attemptOf(message, stored().outcome))(message);
   onTestFinished(() => void vi.useRealTimers());
   vi.setSystemTime(Date.now() + 2 * 86_400_000);
-  await checkUnsettled(late, { pool, kinds, hold: (operation) => operation() } as Parameters<typeof checkUnsettled>[1]);
+  await extension.afterSettling?.(
+    [],
+    late.map(({ messageId }) => messageId),
+  );
   expect(await readMessages(pool, [messageId])).toEqual(new Map());
 });

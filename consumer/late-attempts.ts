@@ -12,6 +12,7 @@ import type { Logger } from '../runtime/logger.ts';
 import type { Task } from '../runtime/tasks.ts';
 import type { Member } from './deliveries.ts';
 import type { PublishContext } from './after-settling.ts';
+import type { Extension, RunHandler } from './extension.ts';
 import type { Named } from './in-flight.ts';
 import type { OutageHold } from './outage/hold.ts';
 import { recordBeforeNewCycle } from './supersede.ts';
@@ -24,15 +25,49 @@ interface RepeatContext extends PublishContext {
 }
 
 /** Whether a late attempt of this message causes a repeat. */
-export const isMirrored = ({ kind, version }: Message, kinds: Kinds): boolean =>
+const isMirrored = ({ kind, version }: Message, kinds: Kinds): boolean =>
   version !== undefined && kinds.get(kind)?.onDelete !== undefined;
 
 const startedAt = new WeakMap<Message, number>();
-/** Call this when an attempt of such a message starts. */
-export const noteStart = (message: Message): void => void startedAt.set(message, Date.now());
+
+/** Watches the attempts of mirrored rows in one lane, from the start of their handlers until they are settled or checked. */
+export function repeatAfterLateAttempts(
+  context: RepeatContext & { strays?: Strays | undefined; cutOff: AbortSignal },
+): Extension {
+  const { kinds, strays, cutOff } = context;
+  const watched = new Map<string, Message>();
+  async function check(messageIds: readonly string[]): Promise<void> {
+    const unsettled = messageIds.flatMap((messageId) => watched.get(messageId) ?? []);
+    if (unsettled.length > 0) await checkUnsettled(unsettled, context);
+    for (const { messageId } of unsettled) watched.delete(messageId);
+  }
+  async function watch(message: Message, next: RunHandler) {
+    startedAt.set(message, Date.now());
+    watched.set(message.messageId, message);
+    const running = next(message);
+    if (running instanceof Promise) strays?.track(message, running);
+    const end = await running;
+    // The handler may have had an effect before it found a service unavailable or lost its lease. Such an attempt is never settled.
+    if (end ? 'unavailable' in end : !cutOff.aborted) await check([message.messageId]);
+    return end;
+  }
+  return {
+    beforeJudging: (messages, rows) => checkRedeliveries(messages, rows, context),
+    aroundHandler: (next) => (message) => (isMirrored(message, kinds) ? watch(message, next) : next(message)),
+    afterSettling(settled, unsettled) {
+      if (watched.size === 0) return undefined;
+      for (const { message } of settled) watched.delete(message.messageId);
+      return check(unsettled);
+    },
+    close() {
+      for (const message of watched.values()) strays?.add(message);
+      watched.clear();
+    },
+  };
+}
 
 /** Call this after attempts have ended without being settled. It repeats the messages whose content has changed since they were read. */
-export async function checkUnsettled(attempted: readonly Message[], context: RepeatContext): Promise<void> {
+async function checkUnsettled(attempted: readonly Message[], context: RepeatContext): Promise<void> {
   const { pool, hold, kinds } = context;
   // After that time, retention may have deleted the message of a deleted row, which must not return.
   const isRecent = (one: Message) =>
@@ -52,9 +87,9 @@ export async function checkUnsettled(attempted: readonly Message[], context: Rep
 
 /**
  * Repeats the messages that a redelivery names at an older version or cycle, because its previous consumer may have called the service just
- * before it crashed. Returns undefined if there are none. `rows` may be outdated afterwards, as if another process had moved them.
+ * before it crashed. Returns undefined if there are none.
  */
-export function checkRedeliveries(
+function checkRedeliveries(
   messages: readonly Named[],
   rows: ReadonlyMap<string, KeptMessage>,
   context: RepeatContext,

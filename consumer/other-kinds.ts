@@ -2,9 +2,10 @@
 // they wait in the destination without using up attempts, and a ticket takes them to their lane.
 import type { ConsumeMessage } from 'amqplib';
 import { CONFIRM_INTERVAL, readKinds, type RegisteredKind, registerKinds } from '../db/destination/kinds.ts';
-import { insertAllWaiting, postponeMessages } from '../db/destination/messages/messages.ts';
+import { insertAllWaiting, postponeMessages, withLargeBody } from '../db/destination/messages/messages.ts';
 import type { Pool } from '../db/pool.ts';
 import { fieldsOf, parsedOf } from '../messages/body.ts';
+import { contentOf, mayNeedOtherKind } from '../messages/content.ts';
 import { timeIn } from '../messages/later.ts';
 import { NO_GROUP, NO_LANE } from '../messages/placement.ts';
 import type { Message, Placement } from '../messages/message.ts';
@@ -14,6 +15,7 @@ import { TICKET_TYPE, ticketsFor } from '../rabbitmq/tickets.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { Task } from '../runtime/tasks.ts';
 import type { PublishContext } from './after-settling.ts';
+import type { Extension } from './extension.ts';
 import { createWarningLimit } from './scheduler/warnings.ts';
 import type { OutageHold } from './outage/hold.ts';
 
@@ -93,6 +95,26 @@ export function createOtherKinds(context: Context, ownLane?: string) {
   };
 }
 export type OtherKinds = ReturnType<typeof createOtherKinds>;
+
+/** Passes on the messages whose kinds only other consumers have, instead of running them. */
+export const passOnOtherKinds = ({ pool, hold, kinds }: Context, otherKinds: OtherKinds): Extension => ({
+  async beforeRunning(verdicts, messages) {
+    await otherKinds.refreshFor(verdicts.run);
+    const passed: Message[] = [];
+    for (const message of verdicts.run) {
+      if (!otherKinds.has(message.kind)) continue;
+      // Reading a row adds its kind if a pattern matches its table.
+      const content = contentOf(await hold(() => withLargeBody(pool, message)), kinds);
+      if (otherKinds.has(message.kind) && mayNeedOtherKind(content)) passed.push(message);
+    }
+    if (passed.length === 0) return;
+    verdicts.run = verdicts.run.filter((message) => !passed.includes(message));
+    const named = new Map(messages.map((one) => [one.messageId, one]));
+    const missed = await otherKinds.passOn(passed, ({ messageId }) => named.get(messageId)?.redelivered === true);
+    verdicts.claimed.push(...missed.flatMap(({ messageId }) => named.get(messageId) ?? []));
+    verdicts.passedOn = passed.filter((message) => !missed.includes(message));
+  },
+});
 
 /** Keeps only the send time of a message. A consumer that has its kind gives it a place in the line, or refuses it. */
 export function placeUnread({ body }: Message): Placement {

@@ -111,8 +111,18 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   }
 
   async function judgeAndStart(messages: readonly Named[]): Promise<void> {
-    const { run, claimed, finish, early, newer, accept, wakeUps, stale, unknown, passedOn } =
-      await attempts.examine(messages);
+    const {
+      run,
+      claimed,
+      finish,
+      early,
+      newer,
+      accept,
+      wakeUps,
+      stale,
+      unknown,
+      passedOn = [],
+    } = await attempts.examine(messages);
     deferred.push(...claimed.filter(({ messageId }) => !isReturned(messageId)));
     done(claimed.map(idOf).filter(isReturned));
     const isHere = (message: Message) => isLeased(message) || lanes.of(message.kind) === lane.name;

@@ -3,6 +3,7 @@ import { createStorePool } from '../db/destination/pool.ts';
 import { type Job, type StoreOptions, storeSome } from '../db/destination/sinks/store/transaction.ts';
 import { failureOf, requestedDelay } from '../messages/failure.ts';
 import type { Attempt } from '../messages/message.ts';
+import { ALL_SINKS } from '../tables/copy/write.ts';
 import { holdOf } from './handlers.ts';
 import type { OutageHold } from './outage/hold.ts';
 import type { Decide } from './outcome.ts';
@@ -24,7 +25,7 @@ export const needsStore = ({ outcome }: Attempt): boolean =>
 export function openStores(
   url: string,
   name: string,
-  context: Omit<StoreOptions, 'onFailure'> & { hold: OutageHold; decide: Decide; concurrency: number },
+  context: Omit<StoreOptions, 'onFailure' | 'sinks'> & { hold: OutageHold; decide: Decide; concurrency: number },
 ) {
   const { hold, decide, cutOff, timeout, logger } = context;
   const max = Math.min(STORE_CONNECTIONS, context.concurrency);
@@ -45,7 +46,8 @@ export function openStores(
         failed.push({ ...attempt, outcome, endedAt: new Date(), hold: holdOf(attempt.message, error) });
       };
       const hasWork = () => queue.length > 0 && !cutOff.aborted;
-      const transact = () => (hasWork() ? hold(() => storeSome(pool, queue, { ...context, onFailure })) : []);
+      const transact = () =>
+        hasWork() ? hold(() => storeSome(pool, queue, { ...context, sinks: ALL_SINKS, onFailure })) : [];
       const work = async () => {
         while (hasWork()) settled.push(...(await inTurn(transact)));
       };

@@ -7,6 +7,7 @@ import type { KeptMessage } from '../messages/message.ts';
 import { recordLastAttempts } from '../messages/record.ts';
 import { recordInQueue } from '../rabbitmq/attempt-records.ts';
 import type { PublishContext } from './after-settling.ts';
+import type { Extension } from './extension.ts';
 import type { Named } from './in-flight.ts';
 import { isSameVersion, type NewerVersion } from './judge.ts';
 import type { OutageHold } from './outage/hold.ts';
@@ -57,3 +58,12 @@ export const recordBeforeNewCycle = (messages: readonly KeptMessage[], context: 
     { ...context, record: recordInQueue(context.publish, context.ttl) },
     Math.min(context.ttl, ON_ITS_WAY),
   );
+
+/** Settling a newer version overwrites the row of the previous one, whose last attempt may not be on record yet. */
+export const recordReplacedVersions = (context: Parameters<typeof recordBeforeNewCycle>[1]): Extension => ({
+  beforeSettling(attempts) {
+    const replaced: KeptMessage[] = [];
+    for (const { message } of attempts) if (message.replaces) replaced.push(message.replaces);
+    return replaced.length > 0 ? recordBeforeNewCycle(replaced, context) : undefined;
+  },
+});

@@ -8,6 +8,7 @@ import type { Lanes } from '../../messages/lanes.ts';
 import { placeInScheduler } from '../../messages/placement.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Member } from '../deliveries.ts';
+import type { Extension } from '../extension.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
 import type { OutageHold } from '../outage/hold.ts';
 
@@ -18,6 +19,13 @@ export interface CanceledContext {
   logger: Logger;
   hold: OutageHold;
 }
+
+export const replaceCanceledMessages = (context: CanceledContext, others: OtherKinds): Extension => ({
+  async beforeJudging(messages, rows) {
+    for (const { messageId, members } of messages)
+      if (rows.get(messageId)?.reason === 'canceled') await replaceIfNewer(members, context, others);
+  },
+});
 
 /**
  * Takes the members of deliveries that name a canceled message. One that was issued after the cancel takes its place in the line. The

@@ -2,6 +2,7 @@ import pLimit from 'p-limit';
 import { type GrantedLease, type Lease, readClock, pollLane } from '../../db/destination/scheduler/poll.ts';
 import type { Pool } from '../../db/pool.ts';
 import type { GroupHold } from '../../messages/group-hold.ts';
+import type { Extension } from '../extension.ts';
 import type { LeaseKeeper } from './keeper.ts';
 
 /**
@@ -159,3 +160,14 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   };
 }
 export type Leases = ReturnType<typeof createLeases>;
+
+/** Holds the group of a message whose handler or `store` has asked for that. */
+export const holdGroups = (leases: Pick<Leases, 'holdGroup'>): Extension => ({
+  afterInterruption(message, end) {
+    if (end?.holdsGroup) leases.holdGroup(message.messageId, { service: end.unavailable });
+  },
+  afterSettling(settled) {
+    for (const { message, hold } of settled) if (hold) leases.holdGroup(message.messageId, hold);
+    return undefined;
+  },
+});

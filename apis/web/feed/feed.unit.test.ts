@@ -281,7 +281,7 @@ describe('the task that sends frames', () => {
   });
 
   test('sends fewer frames if sending is slow, so that it takes at most a fifth of the time', async () => {
-    expect(run(10_000, 100).length).toBeLessThanOrEqual(10_000 / 500);
+    expect((await run(10_000, 100)).length).toBeLessThanOrEqual(10_000 / 500);
   });
 });
 

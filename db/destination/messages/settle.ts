@@ -17,13 +17,16 @@ import type { PlanOptions } from '../sinks/sink.ts';
 import { noteSuccessors } from './stale-rows.ts';
 
 type SettleOptions = PlanOptions & { sinks: Sinks };
-const WITHOUT_COPIES: SettleOptions = { kinds: new Map(), sinks: createSinks() };
 
 /**
  * Settles attempts of different messages in one transaction. Resolves with the attempts whose messages it moved. Another process had already
  * moved the others. If it rejects, nothing is settled, unless the connection was lost during the commit.
  */
-export async function settle(pool: Pool, attempts: readonly Attempt[], options = WITHOUT_COPIES): Promise<Attempt[]> {
+export async function settle(
+  pool: Pool,
+  attempts: readonly Attempt[],
+  options: SettleOptions = { kinds: new Map(), sinks: createSinks() },
+): Promise<Attempt[]> {
   const settleBy = (way: Way) => {
     const began = Date.now();
     return withClient(pool, (client, keep) =>
@@ -40,8 +43,8 @@ export async function settle(pool: Pool, attempts: readonly Attempt[], options =
 }
 
 /** Like `settle` for attempts that have succeeded, in a transaction that the caller has begun and has to end. No savepoint may be open. */
-export const settleSuccesses = (client: PoolClient, attempts: readonly Attempt[]): Promise<Attempt[]> =>
-  write(client, attempts, { ...WITHOUT_COPIES, way: 'insert', began: Date.now(), hasBegun: true });
+export const settleSuccesses = (client: PoolClient, attempts: readonly Attempt[], sinks: Sinks): Promise<Attempt[]> =>
+  write(client, attempts, { kinds: new Map(), sinks, way: 'insert', began: Date.now(), hasBegun: true });
 
 /** How new messages are written. COPY is faster, but fails with a unique violation if one of them exists. */
 type Way = 'copy' | 'insert';

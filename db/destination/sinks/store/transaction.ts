@@ -9,6 +9,7 @@ import { escapeAttempt } from '../../messages/encoding.ts';
 import { probeDestination } from '../../probes.ts';
 import { settleSuccesses } from '../../messages/settle.ts';
 import { readSessionSettings } from '../../access/user-sessions.ts';
+import type { Sinks } from '../sinks.ts';
 import { ignoredError, isInFailedTransaction, type RunOptions, runStore } from './run.ts';
 
 /** An attempt whose `store` has to run. */
@@ -25,6 +26,7 @@ export interface Job {
 export interface StoreOptions extends RunOptions {
   /** Another pool than that of the transactions, for canceling their statements. */
   pool: Pool;
+  sinks: Sinks;
   onFailure: (attempt: Attempt, error: unknown) => void;
 }
 
@@ -148,7 +150,7 @@ async function commit(client: pg.PoolClient, written: Job[], options: StoreOptio
   const attempts = written.map(completedOf);
   let settled: Attempt[];
   try {
-    settled = await settleSuccesses(client, attempts);
+    settled = await settleSuccesses(client, attempts, options.sinks);
   } catch (error) {
     if (!lacksCharacter(error)) throw error;
     if (second) separate();
