@@ -30,6 +30,13 @@ export function documentAt(path: string): Document {
   return found;
 }
 
+/** The part of a document from this second-level heading to the next one. */
+export function sectionOf({ path, text }: Document, heading: string): Document {
+  const section = text.split(/^## /m).find((part) => part.startsWith(`${heading}\n`));
+  if (section === undefined) throw new Error(`${path} has no section "${heading}"`);
+  return { path, text: section };
+}
+
 /** The relative links of a document, with the path of their target from the root. */
 export const linksOf = ({ path, text }: Document): { path: string; anchor: string | undefined }[] =>
   [...text.matchAll(/\]\((?!https?:|mailto:)([^)\s]+)\)/g)].map(([, target = '']) => {

@@ -107,7 +107,7 @@ describe.each(documents)('$path', (document) => {
 });
 
 test('the manual lists every port with its default', () => {
-  const rows = ['docs/getting-started.md', 'docs/orders/demonstration.md']
+  const rows = ['docs/getting-started.md', 'docs/orders/README.md']
     .map(documentAt)
     .flatMap(rowsOf)
     .filter(([, , variables = '']) => /^`\w+_PORT`/.test(variables));
@@ -125,8 +125,8 @@ test('the manual lists every port with its default', () => {
   for (const [name, port] of documented) expect(port, name).toBe(settings.get(name) ?? portsOfCompose.get(name));
 });
 
-test('docs/orders/operations.md lists the Compose files and profiles', () => {
-  const operations = documentAt('docs/orders/operations.md');
+test('docs/orders/README.md lists the Compose files and profiles', () => {
+  const operations = documentAt('docs/orders/README.md');
   const profiles = Object.values((parse(compose, { merge: true }) as { services: object }).services).flatMap(
     (service) => (service as { profiles?: string[] }).profiles ?? [],
   );
@@ -156,7 +156,7 @@ describe('docs/operations.md', () => {
     );
     const source = files.join('\n').replaceAll(/'\s*\+\s*'/g, '');
     // Numbers and `...` stand for variable parts. The message that quotes a variable comes from Docker Compose.
-    const parts = [operations, documentAt('docs/orders/operations.md')]
+    const parts = [operations, documentAt('docs/orders/README.md')]
       .flatMap((page) => tableOf(page, 'what you see', 'what to do'))
       .flatMap(([seen = '']) => spansOf(seen))
       .filter((span) => span.includes(' ') && !span.includes('"'))

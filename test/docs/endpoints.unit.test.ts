@@ -22,12 +22,12 @@ function endpointsIn(text: string): string[] {
 }
 
 test('documents only name endpoints that exist', async () => {
-  // Swagger UI and the feed are not part of the document, nor is the kinds in the examples.
-  const there = [...(await documentedEndpoints()), 'GET /docs', 'GET /ws', 'POST /readings', 'POST /bookings'];
+  // Swagger UI and the feed are not part of the document, nor is the route of the example kind.
+  const there = [...(await documentedEndpoints()), 'GET /docs', 'GET /ws', 'POST /readings'];
   const named = documents.flatMap((document) =>
     codeOf(document).flatMap((code) => endpointsIn(code).map((endpoint) => `${document.path}: ${endpoint}`)),
   );
-  expect(named).toContain('docs/orders/demonstration.md: POST /v0/process/run');
-  expect(named).toContain('docs/orders/demonstration.md: POST /v0/orders/import');
+  expect(named).toContain('docs/orders/README.md: POST /v0/process/run');
+  expect(named).toContain('docs/orders/README.md: POST /v0/orders/import');
   expect(named.filter((one) => !there.includes(one.slice(one.indexOf(': ') + 2)))).toEqual([]);
 });

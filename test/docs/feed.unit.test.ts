@@ -15,9 +15,9 @@ import {
   Snapshot,
   SNAPSHOT_ATTEMPTS,
 } from '../../apis/web/feed/messages.ts';
-import { blocksOf, documentAt, spansOf, tableOf } from './documents.ts';
+import { blocksOf, documentAt, sectionOf, spansOf, tableOf } from './documents.ts';
 
-const feed = documentAt('docs/feed.md');
+const feed = sectionOf(documentAt('docs/events.md'), 'Live feed');
 const firstSpans = (rows: string[][]) => rows.map(([cell = '']) => spansOf(cell)[0]);
 
 test('lists the frames of the schema', () => {
@@ -58,6 +58,6 @@ test('states the limits in the code', () => {
   ]) {
     expect(text).toContain(sentence);
   }
-  const codes = tableOf(feed, 'code', 'reason').map(([code]) => Number(code));
+  const codes = tableOf(feed, 'code', 'reason for closing').map(([code]) => Number(code));
   expect(codes).toEqual(expect.arrayContaining(Object.values(CLOSE_CODES)));
 });

@@ -26,6 +26,13 @@ test('the index lists every page of the manual', () => {
   expect(pages.filter((page) => !listed.some(({ path }) => path === page))).toEqual([]);
 });
 
+test.each(general.filter(({ path }) => /^docs\/(?!README|architecture|performance)/.test(path)))(
+  '$path shows an example before its first section',
+  ({ text }) => {
+    expect(text.split(/^## /m)[0]).toContain('```');
+  },
+);
+
 describe.each(general)('$path', (document) => {
   test('does not use the words of the demonstration', () => {
     // Code spans and alerts have released names, such as the exchange `orders`. The glossary explains them.

@@ -16,7 +16,7 @@ import { createPublisher } from '../../rabbitmq/publisher.ts';
 import { MAX_NAMED, readTicket, TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { consumerTopology, kafkaRelayTopology, ORDER_ROUTING_KEY, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
 
-import { blocksOf, documentAt, spansOf, tableOf } from './documents.ts';
+import { blocksOf, documentAt, sectionOf, spansOf, tableOf } from './documents.ts';
 
 const reading = defineKind({ name: 'reading', data: Type.Object({ sensor: Type.String() }), handle: () => undefined });
 const message = documentAt('docs/message.md');
@@ -66,7 +66,7 @@ test('shows a valid envelope and a valid ticket, and states the limits', () => {
     `up to ${MAX_IN_LIST} messages`,
     `type \`${TICKET_TYPE}\``,
     `up to ${MAX_NAMED} messages`,
-    `Exchange \`${ORDERS_EXCHANGE.unprefixed}\`, routing key \`${ORDER_ROUTING_KEY}\``,
+    `exchange \`${ORDERS_EXCHANGE.unprefixed}\` with routing key \`${ORDER_ROUTING_KEY}\``,
   ]) {
     expect(message.text.replaceAll(/\s+/g, ' ')).toContain(sentence);
   }
@@ -92,11 +92,13 @@ test('lists the reasons of dead letters', () => {
   );
 });
 
-describe('docs/kafka.md', () => {
-  const kafka = documentAt('docs/kafka.md');
+describe('the section on Kafka', () => {
+  const kafka = sectionOf(documentAt('docs/events.md'), 'Kafka');
 
   test('shows events as the relay publishes them, and names their topic', () => {
-    const events = blocksOf(kafka).map(({ code }) => JSON.parse(code) as { type: string; data: AttemptRecord });
+    const events = blocksOf(kafka)
+      .filter(({ language }) => language === 'json')
+      .map(({ code }) => JSON.parse(code) as { type: string; data: AttemptRecord });
     expect(events.map(({ type }) => type)).toEqual(['attempt.succeeded', 'attempt.advanced']);
     for (const shown of events) {
       const { message_id, kind, cycle, processing, processed_at, outcome, consumer, duration_ms, ...content } =
@@ -124,7 +126,8 @@ test('names exchanges and queues that exist', () => {
   const there = [...exchanges, ...queues, ...kafkaRelayTopology({ major: 4, prefix: '' }).queues].map(
     ({ name }) => name,
   );
-  const documented = [...message.text.matchAll(/(?:[Ee]xchange|[Qq]ueue) `(\w+)`/g)].map(([, name = '']) => name);
+  const text = `${message.text} ${documentAt('docs/events.md').text}`.replaceAll(/\s+/g, ' ');
+  const documented = [...text.matchAll(/(?:[Ee]xchange|[Qq]ueue) `(\w+)`/g)].map(([, name = '']) => name);
   expect(documented).toContain('dlq_queue');
   expect(documented.filter((name) => !there.includes(name))).toEqual([]);
 });

@@ -18,7 +18,7 @@ import { createVhost, type RunningBroker } from '../../../test/harness/vhosts.ts
 
 /** The example of the manual, which is for the queues `billing` and `billing.dlq`, and the exchange `events`. */
 function documentedPermissions() {
-  const manual = readFileSync(new URL('../../../docs/foreign-dead-letters.md', import.meta.url), 'utf8');
+  const manual = readFileSync(new URL('../../../docs/queues.md', import.meta.url), 'utf8');
   const [, configure, write, read] = /set_permissions .*? '(.*)' '(.*)' '(.*)'/.exec(manual) ?? [];
   return { configure, write, read };
 }
