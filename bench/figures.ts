@@ -58,6 +58,9 @@ const TABLES = {
   desk: 'Redriving a group of dead letters',
 } as const;
 
+/** docs/performance.md has a marker for each of these tables. */
+const IN_PERFORMANCE: readonly TableResult['name'][] = ['groups', 'intake', 'copy', 'costs', 'growth'];
+
 const TITLES = {
   full: 'From source rows to stored orders',
   quick: 'From source rows to stored orders, small sizes',
@@ -130,13 +133,19 @@ export function shortfallsOf(scenarios: readonly ScenarioResult[]): string[] {
   });
 }
 
-const circumstances = (at: Surroundings & { rabbitmq?: string; postgres?: string }): string =>
+const machineOf = (at: Surroundings & { rabbitmq?: string; postgres?: string }): string =>
   [
-    `Measured on ${at.date.slice(0, 10)} on ${at.cores} cores (${at.cpu}) with ${at.memoryGigabytes} GB of memory, shared by all processes and servers: Node ${at.node}`,
+    `${at.cores} cores (${at.cpu}) with ${at.memoryGigabytes} GB of memory, shared by all processes and servers: Node ${at.node}`,
     ...(at.rabbitmq === undefined ? [] : [`RabbitMQ ${at.rabbitmq}`, `PostgreSQL ${at.postgres ?? '?'}`]),
-    ...(at.commit === undefined ? [] : [`commit ${at.commit}`]),
-    `load average before the run ${at.loadBefore.toFixed(1)}.`,
   ].join(', ');
+
+const runOf = ({ date, commit, loadBefore }: Surroundings): string =>
+  [date.slice(0, 10), commit && `commit ${commit}`, `initial load ${loadBefore.toFixed(1)}`].filter(Boolean).join(', ');
+
+const titleOf = (result: BenchResult | TableResult): string =>
+  'name' in result ? TABLES[result.name] : `${TITLES[result.kind]}, RabbitMQ ${result.surroundings.rabbitmq}`;
+
+const paragraphs = (...parts: string[]): string => parts.filter((part) => part !== '').join('\n\n');
 
 export const tableOfResult = ({ head, rows }: Pick<TableResult, 'head' | 'rows'>): string =>
   tableOf(
@@ -144,26 +153,34 @@ export const tableOfResult = ({ head, rows }: Pick<TableResult, 'head' | 'rows'>
     rows.map((row) => row.map((cell) => (typeof cell === 'number' ? inWords(cell, 1) : cell))),
   );
 
-/** A result as Markdown. */
-export function sectionOf(result: BenchResult | TableResult): string {
-  if ('name' in result) {
-    const { name, of, surroundings } = result;
-    return [`### ${TABLES[name]}`, `${of}. ${circumstances(surroundings)}`, tableOfResult(result)].join('\n\n');
-  }
-  const { kind, surroundings, scenarios, failures } = result;
+/** The main table of a result, followed by its notes, missed goals and failures. */
+function figuresOf(result: BenchResult | TableResult): string {
+  if ('name' in result) return tableOfResult(result);
+  const { scenarios, failures } = result;
   const notes = scenarios.flatMap(({ scenario, note }) => (note === undefined ? [] : [`* ${scenario}: ${note}.`]));
   // The other lines are the log of a process, which was printed when it failed.
   const failed = failures.map(({ scenario, message }) => `* FAILED ${scenario}: ${message.split('\n', 1).join('')}`);
-  const parts = [
-    `### ${TITLES[kind]}, RabbitMQ ${surroundings.rabbitmq}`,
-    circumstances(surroundings),
-    tableOfScenarios('scenario', COLUMNS, scenarios),
+  const remarks = [...notes, ...shortfallsOf(scenarios), ...failed];
+  return paragraphs(tableOfScenarios('scenario', COLUMNS, scenarios), remarks.join('\n'));
+}
+
+const captionOf = (result: BenchResult | TableResult): string =>
+  `**${titleOf(result)}** (${runOf(result.surroundings)})${'name' in result ? `: ${result.of}.` : ''}`;
+
+/** A result with all its details, as a benchmark prints it. */
+export function sectionOf(result: BenchResult | TableResult): string {
+  const scenarios = 'name' in result ? [] : result.scenarios;
+  return paragraphs(
+    captionOf(result),
+    `Measured on ${machineOf(result.surroundings)}.`,
     tableOfScenarios('CPU µs per order', cpuColumns(scenarios), scenarios),
     tableOfScenarios('orders/s and consumer memory in each tenth of the run', TENTHS, scenarios),
-    [...notes, ...shortfallsOf(scenarios), ...failed].join('\n'),
-  ];
-  return parts.filter((part) => part !== '').join('\n\n');
+    figuresOf(result),
+  );
 }
+
+const isOfPeers = (result: BenchResult | TableResult): result is TableResult =>
+  'name' in result && result.name.startsWith('peers');
 
 /** The figures in the README and docs/performance.md: the latest full run and the comparison with other libraries. */
 function summaryOf(results: readonly (BenchResult | TableResult)[]): string {
@@ -178,7 +195,7 @@ function summaryOf(results: readonly (BenchResult | TableResult)[]): string {
     ['how late retries run at 1,000 messages/s', lag && `${inWords(lag.p50)} ms (p50), ${inWords(lag.p99)} ms (p99)`],
   ].filter((cells): cells is [string, string] => cells[1] !== undefined);
   const own = tableOf([`on ${surroundings.cores} cores, shared by all processes and servers`, ''], rows);
-  const peers = results.filter((result): result is TableResult => 'name' in result && result.name.startsWith('peers'));
+  const peers = results.filter(isOfPeers);
   const [first] = peers;
   if (!first) return own;
   // A column for each library, and a row for each rate.
@@ -228,15 +245,28 @@ export function latestRun(results: readonly (BenchResult | TableResult)[] = read
 
 export const withSummary = (readme: string, results = readLatest()): string =>
   between('figures', readme, [summaryOf(results)]);
-/** Puts the table of a result between the comments with its name. */
-export const withTable = (name: TableResult['name'], document: string, results = readLatest()): string =>
-  between(
-    name,
-    document,
-    results.flatMap((result) => ('name' in result && result.name === name ? tableOfResult(result) : [])),
-  );
-export const withResults = (document: string, results = readLatest()): string =>
-  between('figures', document, results.map(sectionOf));
+
+/** Updates the summary and the tables of docs/performance.md. */
+export const withPerformance = (document: string, results = readLatest()): string =>
+  results
+    .filter((result) => 'name' in result)
+    .filter(({ name }) => IN_PERFORMANCE.includes(name))
+    .reduce((text, result) => between(result.name, text, [tableOfResult(result)]), withSummary(document, results));
+
+/** Lists all results by machine, without the tables that docs/performance.md shows. */
+export function withResults(document: string, results = readLatest()): string {
+  const entryOf = (result: BenchResult | TableResult) =>
+    ('name' in result && IN_PERFORMANCE.includes(result.name)) || isOfPeers(result)
+      ? `${captionOf(result)} See [Performance](../performance.md).`
+      : paragraphs(captionOf(result), figuresOf(result));
+  const machines = [...new Set(results.map(({ surroundings }) => machineOf(surroundings)))];
+  const parts = machines.flatMap((machine, index) => [
+    `### Setup ${index + 1}`,
+    `Measured on ${machine}.`,
+    ...results.filter(({ surroundings }) => machineOf(surroundings) === machine).map(entryOf),
+  ]);
+  return between('figures', document, parts);
+}
 
 type Bar = [label: string, value: number, unit: string];
 

@@ -11,6 +11,7 @@ import {
   sectionOf,
   shortfallsOf,
   type TableResult,
+  withPerformance,
   withResults,
   withSummary,
 } from './figures.ts';
@@ -48,10 +49,19 @@ const peers: TableResult = {
 describe('the documents', () => {
   it('contain the latest figures from bench/results; update them with npm run bench-figures', () => {
     const read = (file: string) => readFileSync(file, 'utf8');
-    for (const text of ['README.md', 'docs/performance.md'].map(read)) expect(text).toBe(withSummary(text));
+    expect(read('README.md')).toBe(withSummary(read('README.md')));
+    expect(read('docs/performance.md')).toBe(withPerformance(read('docs/performance.md')));
     const document = read('docs/orders/benchmarks.md');
     expect(document).toBe(withResults(document));
     expect(read('docs/orders/benchmarks.svg')).toBe(chartOf(latestRun()));
+  });
+
+  it('name each machine once, and do not repeat the tables of docs/performance.md', () => {
+    const feed: TableResult = { ...peers, name: 'feed', rows: [['frames', 1, 2]] };
+    const text = withResults(EMPTY, [peers, run('4.3.6', row('flow')), { ...peers, name: 'copy' }, feed]);
+    expect(text.match(/Measured on/g)).toHaveLength(2);
+    expect(text).toMatch(/other libraries[^]*Copying a table[^]*\| frames \|[^]*PostgreSQL 18.0[^]*\| flow \|/);
+    expect(text).not.toContain('BullMQ');
   });
 
   it('cannot be updated without a marker for the figures or without a full run', () => {
@@ -92,8 +102,8 @@ describe('the section about a run', () => {
     const flow = row('flow', { ratio: 0.5, cpu: { consumer: 20.04, rabbitmq: 30 } });
     const failures = [{ scenario: 'expiry', round: 1, message: 'it stood still\nlast lines' }];
     const text = sectionOf({ ...run('4.3.6', flow, row('lateness_ttl_500', late(34))), failures });
-    expect(text).toContain('### From source rows to stored orders, RabbitMQ 4.3.6');
-    expect(text).toContain('commit abc1234, load average before the run 0.3.');
+    expect(text).toContain('From source rows to stored orders, RabbitMQ 4.3.6');
+    expect(text).toContain('2026-01-02, commit abc1234, initial load 0.3');
     expect(text).toContain(
       '| scenario |  | orders | orders/s | share of ceiling | retry lateness p50 | retry lateness p99 |',
     );
@@ -112,7 +122,7 @@ describe('the section about a run', () => {
   });
 
   it('is a table for results of make bench-pages and make bench-peers', () => {
-    expect(sectionOf(peers)).toContain('2,000 orders. Measured on 2026-01-02 on 2 cores (A & B)');
+    expect(sectionOf(peers)).toContain('2,000 orders.\n\nMeasured on 2 cores (A & B)');
     expect(sectionOf(peers)).toContain('|  | orders/s | attempts/s |\n| --- | --- | --- |\n| ours | 9,000 | 4,000.1 |');
   });
 

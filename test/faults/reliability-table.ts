@@ -10,7 +10,7 @@ import type { Measured } from './results.ts';
  * document has no markers.
  */
 export function withMeasurements(document: string, results: readonly Measured[], faults: readonly Named[]): string {
-  const parts = results.length === 0 ? [] : [sumsOf(results), effectsOf(results, faults), measurementsOf(results)];
+  const parts = results.length === 0 ? [] : [sumsOf(results), effectsOf(results, faults)];
   const missing = GROUNDS.map((ground) => missingOn(ground, results, faults));
   return between('measured', document, [...parts, ...missing.filter((text) => text !== undefined)]);
 }
@@ -47,11 +47,6 @@ export function withClusterMeasurements(document: string, results: readonly Clus
   ]);
 }
 
-const MEASURES = [
-  ...['fault', 'transport, RabbitMQ', 'orders', 'attempts', 'run', 'fault lasted', 'longest standstill'],
-  ...['next order after', 'redelivered', 'duplicates', 'swept'],
-];
-
 const once = (values: readonly string[]) => [...new Set(values)].sort().join(', ');
 
 /** Describes the machine and the dates, which may differ between measurements. */
@@ -69,27 +64,22 @@ function sumsOf(results: readonly Measured[]): string {
   return [
     surroundingsOf(results.map(({ surroundings }) => surroundings)),
     `${results.length} scenarios, ${inWords(sum(results, 'orders'))} orders, ${inWords(sum(results, 'attempts'))} attempts.`,
+    `RabbitMQ ${once(results.map(({ broker }) => broker))}, with transports ${once(results.map(({ transport }) => transport))}.`,
     `Seeds: ${once(results.map(({ seed }) => String(seed)))}.`,
   ].join('\n');
 }
 
-/** Lists the effects of all measured faults. */
+/** Lists each measured fault with its effect, and with its worst times on any broker and transport. */
 function effectsOf(results: readonly Measured[], faults: readonly Named[]): string {
-  const measured = faults.filter(({ name }) => results.some(({ fault }) => fault === name));
-  const rows = measured.map((fault) => [`${fault.name}${settingsOf(fault)}`, fault.sees]);
-  return tableOf(['fault', 'what a user sees'], rows);
-}
-
-function measurementsOf(results: readonly Measured[]): string {
-  const rows = results.map((one, at) => [
-    results[at - 1]?.fault === one.fault ? '' : one.fault,
-    `${one.transport}, ${one.broker}`,
-    ...[one.orders, one.attempts].map((count) => inWords(count)),
-    ...[one.seconds, one.faultSeconds, one.standstillSeconds].map((seconds) => `${seconds} s`),
-    one.recoverySeconds === undefined ? 'none left' : `${one.recoverySeconds} s`,
-    ...[one.redelivered, one.stale, one.swept].map((count) => inWords(count)),
-  ]);
-  return tableOf(MEASURES, rows);
+  const rows = faults.flatMap((fault) => {
+    const runs = results.filter((one) => one.fault === fault.name);
+    const times = (['standstillSeconds', 'recoverySeconds'] as const).map((field) => {
+      const seconds = runs.flatMap((one) => one[field] ?? []);
+      return seconds.length === 0 ? '' : String(Math.max(...seconds));
+    });
+    return runs.length === 0 ? [] : [[`${fault.name}${settingsOf(fault)}`, fault.sees, ...times]];
+  });
+  return tableOf(['fault', 'what a user sees', 'standstill, s', 'recovery, s'], rows);
 }
 
 /** The settings that differ for this fault. Some of them cause most of the measured standstill. */

@@ -5,14 +5,24 @@ import { MATRIX } from './matrix.ts';
 import { withClusterMeasurements, withMeasurements } from './reliability-table.ts';
 import { readResults } from './results.ts';
 
-const document = readFileSync('docs/orders/faults.md', 'utf8');
+const document = readFileSync('docs/orders/benchmarks.md', 'utf8');
 const results = readResults();
 const names = MATRIX.map(({ name }) => name);
 
-describe('docs/orders/faults.md', () => {
+describe('docs/orders/benchmarks.md', () => {
   it('contains the results of make faults; update it with npm run reliability-table', () => {
     expect(document).toBe(withMeasurements(document, results, MATRIX));
-    for (const { attempts } of results) expect(document).toContain(`| ${attempts.toLocaleString('en')} |`);
+  });
+
+  it('shows the worst times of a fault, and no recovery if no order was left', () => {
+    const tableFor = (...times: object[]) => {
+      const runs = times.flatMap((time) => results.slice(0, 1).map((one) => ({ ...one, ...time })));
+      return withMeasurements('<!-- measured --><!-- /measured -->', runs, MATRIX);
+    };
+    const drained = { standstillSeconds: 12, recoverySeconds: undefined };
+    const recovered = [0.5, 0].map((recoverySeconds) => ({ standstillSeconds: 3, recoverySeconds }));
+    expect(tableFor(...recovered, drained)).toContain('| 12 | 0.5 |');
+    expect(tableFor(drained)).toContain('| 12 |  |');
   });
 
   it('contains the measurements of a cluster', () => {

@@ -1,4 +1,4 @@
-/** `npm run reliability-table`: writes the results of `make faults` to docs/orders/faults.md. */
+/** `npm run reliability-table`: writes the results of `make faults` to docs/orders/benchmarks.md. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { readClusterMeasurements } from './cluster-results.ts';
@@ -6,6 +6,6 @@ import { MATRIX } from './matrix.ts';
 import { withClusterMeasurements, withMeasurements } from './reliability-table.ts';
 import { readResults } from './results.ts';
 
-const document = join(import.meta.dirname, '..', '..', 'docs', 'orders', 'faults.md');
+const document = join(import.meta.dirname, '..', '..', 'docs', 'orders', 'benchmarks.md');
 const measured = withMeasurements(readFileSync(document, 'utf8'), readResults(), MATRIX);
 writeFileSync(document, withClusterMeasurements(measured, readClusterMeasurements()));
