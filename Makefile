@@ -79,7 +79,7 @@ bench-sizing: ## measures what a message costs in each store, and sends 10,000,0
 bench-retention: ## checks for 20 minutes that every store levels off under a short retention, and that the books balance
 	@npm run --silent bench-retention
 
-faults: ## injects every fault while processing 20,000 orders, takes hours; results in docs/orders/faults.md
+faults: ## injects every fault while processing 20,000 orders, takes hours; results in docs/orders/benchmarks.md
 	@npm run --silent faults && npm run --silent reliability-table
 
 soak: ## processes orders at a steady rate for 20 minutes, with failures, to detect slowdowns and memory leaks

@@ -33,7 +33,7 @@ export async function readPolicies({ get, vhost }: Management): Promise<Policy[]
 
 export const UNCHECKED =
   'the policies of RabbitMQ cannot be checked without its management API. Make sure that none of them lets our queues drop messages: ' +
-  'see "RabbitMQ policies" in docs/operations.md';
+  'see "Policies" in docs/rabbitmq.md';
 
 /** Returns a function that logs the conflicts with a topology. It logs each of them once, however often a process reconnects. */
 export function createPolicyCheck(management: Management): (topology: Topology, logger: Logger) => Promise<void> {

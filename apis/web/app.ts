@@ -48,7 +48,7 @@ export async function createApp(
     api: {
       title: parts.find(({ api }) => api?.title !== undefined)?.api?.title ?? 'Messages',
       description:
-        'Shows what happened to each message. The page is at `/`, the live feed at `/ws` (see docs/feed.md).',
+        'Shows what happened to each message. The page is at `/`, the live feed at `/ws` (see docs/events.md#live-feed).',
       version: '0',
       tags: [
         {

@@ -123,7 +123,7 @@ function adviceOnMissing({ source, sent, verified: tables }: Balance['sources'][
   const ofSent = (count: number | string) =>
     'The outbox keeps no copy once the broker has confirmed a message, so your application has to send them again. ' +
     `Then correct the count in the source database: update ingestion.outbox_sent set messages = messages - ${count}. ` +
-    'docs/backup.md says how to find them.';
+    'docs/operations.md#backup says how to find them.';
   if (!sent) return `${source}: ${missing} rows are unaccounted for. ${ofRows}`;
   if (!tables) return `${source}: ${missing} messages of ingestion.send are unaccounted for. ${ofSent(missing)}`;
   return `${source}: ${missing} rows or messages are unaccounted for. ${ofRows} Any that remain are messages of ingestion.send. ${ofSent('<their number>')}`;
@@ -137,9 +137,9 @@ function faultsOfReceived({ source, received }: Balance['sources'][number]): str
   const { unaccounted = 0, queues = [] } = received ?? {};
   return [
     unaccounted > 0 &&
-      `${source}: ${unaccounted} received messages are unaccounted for. Their rows were deleted from ingestion.messages. docs/balance.md says how to correct the books.`,
+      `${source}: ${unaccounted} received messages are unaccounted for. Their rows were deleted from ingestion.messages. docs/monitoring.md#balance says how to correct the books.`,
     unaccounted < 0 &&
-      `${source}: the destination has ${-unaccounted} more messages than were received. Another sender may use this name. docs/balance.md says how to correct the books.`,
+      `${source}: the destination has ${-unaccounted} more messages than were received. Another sender may use this name. docs/monitoring.md#balance says how to correct the books.`,
     ...queues.map(
       ({ name, state }) =>
         state === 'missing' && `${source}: queue ${name} does not exist. Create it, or correct its name in the config.`,

@@ -27,7 +27,7 @@ export const UnaccountedPage = named('UnaccountedPage', {
 });
 
 const NOTE_ON_SENT =
-  'Messages of ingestion.send cannot be listed, because the outbox keeps no copy. docs/backup.md says how to find lost ones and send them again.';
+  'Messages of ingestion.send cannot be listed, because the outbox keeps no copy. docs/operations.md#backup says how to find lost ones and send them again.';
 
 /** `GET /v0/balance/{source}/unaccounted`: the rows that are missing in the balance. */
 export function registerUnaccounted(

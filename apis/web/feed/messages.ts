@@ -1,7 +1,7 @@
 import Type, { type Static } from 'typebox';
 import { AttemptEvent, named, nullable, OutcomeCounts, strict, Time, Totals } from '../schemas.ts';
 
-/** The frames of the feed at `/ws`, each a JSON text. `docs/feed.md` explains them, and a test compares it with this file. */
+/** The frames of the feed at `/ws`, each a JSON text. `docs/events.md#live-feed` explains them, and a test compares it with this file. */
 const place = {
   copy_id: Type.String({ description: 'Identifies the process that sends the feed. Changes with every restart.' }),
   seq: Type.Integer({

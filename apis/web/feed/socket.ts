@@ -56,7 +56,11 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
     },
     handler: (_request, reply) => {
       void reply.header('upgrade', 'websocket');
-      throw new ApiError(426, 'UPGRADE_REQUIRED', 'The feed at /ws needs a WebSocket connection. See docs/feed.md.');
+      throw new ApiError(
+        426,
+        'UPGRADE_REQUIRED',
+        'The feed at /ws needs a WebSocket connection. See docs/events.md#live-feed.',
+      );
     },
     wsHandler: (socket, request) => {
       serve(socket, services);
