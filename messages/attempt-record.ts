@@ -80,6 +80,6 @@ export function withoutContent(record: AttemptRecord): AttemptRecord {
 export const stepRecordOf = (record: StepRecord): StepRecord =>
   Object.fromEntries(Object.entries(record).filter(([name]) => name in StepRecord.properties));
 
-/** Whether a message ended before its last step, so without what its sender wanted. */
+/** Whether a message ended before its last step, for example because a payment was declined. */
 export const endedEarly = ({ outcome, step_number, steps }: StepRecord & { outcome: AttemptOutcome | null }): boolean =>
   outcome === 'succeeded' && step_number !== undefined && steps !== undefined && step_number < steps;

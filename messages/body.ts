@@ -9,9 +9,9 @@ export { DEEPEST_NESTING };
 export const MAX_BODY_BYTES = 256 * 1024;
 /** The limit for the payload of a received message, such as a webhook. Such bodies do not pass through our queues. */
 export const MAX_PAYLOAD_BYTES = 32 * 1024 * 1024;
-/** The limit for its whole body, which may contain the payload a second time, in Base64. */
+/** The limit for the stored body of a received message, which may contain the payload a second time, in Base64. */
 export const MAX_KEPT_BYTES = 3 * MAX_PAYLOAD_BYTES;
-/** The limit for the `text` and `bytea` columns of a source row. It leaves room for some of them beside a file of 8 MiB. */
+/** The limit for the `text` and `bytea` columns of a source row. It allows a file of 8 MiB plus some smaller columns. */
 export const MAX_ROW_BYTES = 8 * 1024 * 1024 + MAX_BODY_BYTES;
 /** The limit for a row as JSON, which takes six bytes for a control character. */
 export const MAX_ROW_JSON = 50 * 1024 * 1024;
@@ -35,8 +35,8 @@ export const isBodyError = (thrown: unknown): thrown is BodyError =>
   thrown instanceof Error && 'code' in thrown && thrown.code === 'BODY_INVALID';
 
 /**
- * Numbers that JavaScript would round become strings. Throws a `BodyError` if the body is too large, not UTF-8, not JSON or nested too deeply.
- * A text must be ASCII.
+ * Numbers that JavaScript would round become strings. Throws a `BodyError` if the body is too large, not UTF-8, not JSON or nested too deeply. If
+ * `body` is a string, it must be ASCII.
  */
 export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES): unknown {
   if (body.length > limit) throw new BodyTooLargeError(`the body has ${body.length} bytes, the limit is ${limit}`);
@@ -54,8 +54,8 @@ export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES): unknow
 }
 
 /**
- * The limit for a body that the destination has stored. Only the body of a received message or a row may be large, and it begins with the ID
- * of that message. A delivery that was too large is stored under the hash of its bytes, which it cannot contain.
+ * The size limit for a stored body. Only received messages and rows may be large, and their bodies begin with their message ID. An oversized
+ * delivery cannot pass this test: its ID is the hash of its bytes, so the body cannot contain it.
  */
 export function limitOfKept(messageId: string, body: Buffer | string): number {
   if (body.length <= MAX_BODY_BYTES) return MAX_BODY_BYTES;
@@ -135,7 +135,7 @@ export const fieldsOf = (value: unknown): Record<string, unknown> =>
 export const timeOrderedId = (time: number, name: string): string =>
   uuidOf(hexOf(Math.max(0, time)) + hash('sha256', name, 'hex'));
 
-/** Twelve digits. V8 converts two small integers several times faster than one large number. */
+/** Returns twelve hex digits. V8 converts two small integers several times faster than one large number. */
 const hexOf = (number: number): string =>
   Math.floor(number / 2 ** 24)
     .toString(16)
@@ -144,7 +144,7 @@ const hexOf = (number: number): string =>
 /** A UUIDv8 of the SHA-512 of `name`, for messages without a timestamp. It can never equal an `idOfBytes`, which uses SHA-256. */
 export const idOfName = (name: string): string => uuidOf(hash('sha512', name, 'hex'));
 
-/** A hash of a text in the form of a UUID, which PostgreSQL stores in 16 bytes. */
+/** Hashes a string into a UUID, which PostgreSQL stores in 16 bytes. */
 export function hashOf(text: string): string {
   const hex = hash('md5', text, 'hex');
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;

@@ -47,7 +47,7 @@ const HTTP_STATUS = new RegExp(
   [
     String.raw`(?<=(?:\bHTTP(?:/[\d.]+)?(?: error)?|\b(?:http_?)?status(?:[ _]?code)?|\bresponse code)[ :=(]{1,2})[1-5]\d\d(?![.,]?\w)`,
     String.raw`"status(?:_?code)?": ?[1-5]\d\d\b`,
-    // Here, it could be an amount if a unit follows.
+    // In these positions, a number that is followed by a unit is a quantity, not a status.
     String.raw`(?<=^|\b(?:answered|answers|respond(?:ed|s)|returned|replied|failed|error)(?: with)?[ :]{1,2})[45]\d\d` +
       String.raw`(?![.,]?\w| ?(?:ms|s|bytes|rows|items|results|times)\b)`,
     String.raw`(?<![\w.,])[45]\d\d(?= \(?(?:Bad (?:Request|Gateway)|Unauthorized|Forbidden|Not Found|Conflict|Unprocessable|Too Many Requests|` +
@@ -78,7 +78,7 @@ type Rule = readonly [pattern: RegExp, replacement: string];
 const applied = (rules: readonly Rule[], text: string): string =>
   rules.reduce((rest, rule) => rest.replace(...rule), text);
 
-/** Removes what surrounds an error, and takes the error itself out of quotes. */
+/** Strips stack frames and other noise around an error, and unquotes nested error messages. */
 const UNWRAPPING: Rule[] = [
   [/\n[ \t]+(?:at [\w$<].*[\d)\]]|\.\.\. \d+ (?:more|common frames omitted))(?=\r?\n|$)/g, ''],
   // Prisma quotes the source code and the arguments before its reason.
@@ -91,7 +91,7 @@ const UNWRAPPING: Rule[] = [
   [/^([\w.]+(?:Error|Exception))\((['"])(.* .*)\2,?\)$/, '$1: $3'],
   [/"(https?:\/\/[^\s"]+)"/g, '$1'],
 ];
-/** Values that their place gives away. */
+/** Values that are recognized by their context, such as query strings, `name=value` pairs and file names. */
 const PARAMETERS: Rule[] = [
   [/(?<=[\p{L}\p{N}/#…])\?[^\s=]+=\S*/gu, '…'],
   [
@@ -109,7 +109,7 @@ const PARAMETERS: Rule[] = [
   // The beginning of an address such as o'brien@example.com.
   [/\b[\w.]+'…/g, '…'],
 ];
-/** A list or an object that has only values left says the same, whatever its size. */
+/** Collapses lists and objects that contain only placeholders, so that their size does not affect the cause. */
 const LISTS: Rule[] = [
   [/(?<=[#…])(?:, ?[\w$-]*[#…]+(?![\w#…]|: ?[#…]))+/g, ''],
   [/(\([^()]*\))(?:, ?\1)+/g, '$1'],
@@ -129,8 +129,8 @@ function routeOf(path: string): string {
 }
 
 /**
- * Replaces values, times, IDs and numbers in an error message, so that occurrences of the same error have the same text. It keeps the names
- * of tables, columns, constraints, types and fields, and HTTP statuses. Of a chain, it keeps the outermost and the innermost error.
+ * Replaces values, times, IDs and numbers in an error message, so that occurrences of the same error have the same text. It keeps the names of
+ * tables, columns, constraints, types and fields, and HTTP statuses. For a chain of errors, it keeps the outermost and the innermost error.
  */
 export function causeOf(errorMessage: string): string {
   const text = errorMessage.length < LONGEST_MESSAGE ? errorMessage : withoutCutItem(errorMessage);
@@ -143,13 +143,13 @@ export function causeOf(errorMessage: string): string {
     : storableError(causes.join(CAUSED_BY), LONGEST).replaceAll('\n', ' ');
 }
 
-/** The last item of a list that was cut off cannot be recognized. */
+/** Drops the last item of a truncated list, because the patterns would not match a partial value. */
 const withoutCutItem = (text: string): string => text.replace(/, ?[\w@.$-]*$/, '');
 
 function causeOfOne(error: string): string {
   const parts = applied(UNWRAPPING, `${error}\n`.endsWith(OMISSION) ? withoutCutItem(error) : error).split(OMISSION);
   const complete = parts.map((part, n) => (n < parts.length - 1 ? withoutCutItem(part) : part));
-  // If a quotation has lost its end in an omission, it must not swallow what follows.
+  // If truncation removed a closing quote, the parts are processed separately, so that the open quote does not swallow the rest.
   const isBalanced = error.split(/(?<!\\)"/).length % 2 === 1;
   const causes = (isBalanced ? [complete.join(': ')] : complete).map((part) =>
     keepingNames(part, ALL_NAMES, (rest) => applied(PARAMETERS, withoutIds(rest).replace(PATH, routeOf))),
@@ -175,7 +175,10 @@ function keepingNames(errorMessage: string, names: RegExp, withoutParameters = (
   );
 }
 
-/** The cause under which a stored dead letter is counted. A key of an earlier release keeps its text, which all of its letters share. */
+/**
+ * The cause under which a stored dead letter is counted. For a key from an earlier release, it returns that release's wording, which all dead
+ * letters with the key share.
+ */
 export function causeUnder(key: string, death: { reason: string; errorKind: string; errorMessage: string }): string {
   const { reason, errorKind, errorMessage } = death;
   const causes = [causeOf(errorMessage), outlineOf(errorMessage)];

@@ -23,7 +23,7 @@ export interface WebhookChannelOptions extends ChannelOptions {
 export interface Channel {
   readonly type: 'slack' | 'webhook';
   readonly options: ChannelOptions;
-  /** This is a function, so that a config that is logged or printed does not show them. */
+  /** This is a function, so that a config that is logged or printed does not reveal the credentials. */
   readonly credentials: () => { url: string | undefined; secrets: readonly (string | undefined)[] };
 }
 
@@ -93,7 +93,7 @@ export const configureChannels = (channels: readonly Channel[]): ConfiguredChann
   });
 
 /**
- * Finds the mistakes in the URL and the secrets of a channel, and never quotes them. They come from the environment, so only processes
+ * Finds the mistakes in the URL and the secrets of a channel, and never quotes them. These values come from the environment, so only processes
  * that send check them.
  */
 export function faultsOfCredentials({ type, name, credentials }: ConfiguredChannel): string[] {

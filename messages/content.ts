@@ -25,7 +25,7 @@ const UNTRUSTED =
   'it brings a change of a table, but only the RabbitMQ users in SOURCE_USERS, and that of the consumer, can change what is stored. ' +
   'If it came through RabbitMQ federation, set trust-user-id on the upstream, which otherwise clears the user_id';
 
-/** `isVersion`: the message brings a version of a source row. Never throws. */
+/** `isVersion` is true if the message carries a version of a source row. Never throws. */
 export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersion = false): Content {
   const content = readFields(name, parsed, kinds, isVersion);
   if ('kind' in content && content.kind.hide)
@@ -44,7 +44,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
     refused_by_source: unsendable,
     send_at: sendAt,
   } = fieldsOf(parsed);
-  // An entry of an outbox that could not be sent as it was. It may not even have a kind.
+  // The source refused this outbox entry. It may not even have a kind, so this check comes first.
   if (typeof unsendable === 'string') return { unreadable: unsendable };
   const kind = kindOfBody(name, fieldsOf(origin), kinds, isVersion);
   if (typeof kind === 'string') return { unreadable: kind };
@@ -64,7 +64,7 @@ function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: bool
   try {
     const message = kind.read(parsed);
     if (description) return { kind, message, description };
-    // A kind that decodes the payload again may only now have found the type.
+    // Prefer the metadata from `read`: a kind that decodes the payload again may find a type that was missing before.
     const received = receivedOf(parsed) && (receivedOf(message) ?? receivedOf(parsed));
     const content: Content = received ? { kind, message, metadata: metadataOf(received) } : { kind, message };
     if (hasLongNumbers(parsed, 'data')) content.withLongNumbers = parsed;
@@ -106,7 +106,7 @@ function kindOfBody(
   return typeof target === 'object' ? target.kind : (target ?? unknown);
 }
 
-/** Whether a consumer with more kinds might be able to read a message that this one cannot. None accepts a copy from an untrusted sender. */
+/** Whether a consumer with more kinds might be able to read a message that this one cannot. No consumer accepts a copy from an untrusted sender. */
 export const mayNeedOtherKind = (content: Content): boolean =>
   'unreadable' in content && content.unreadable !== UNTRUSTED;
 
@@ -124,7 +124,7 @@ function readKept({ messageId, kind, body, asciiBody, largeBytes = 0, version }:
     if (claimed === undefined) return { unreadable: 'message_id is missing or not a UUID in lower case' };
     const content = readContent(kind, parsed, kinds, version !== undefined);
     if (claimed === messageId || 'unreadable' in content) return content;
-    // It was unreadable when it arrived, so its ID is the hash of its bytes. Storing it under that ID could store the message twice.
+    // The message was unreadable when it arrived, so its ID is the hash of its bytes. Storing it under that ID could store the message twice.
     return { unreadable: `its message_id is ${claimed}: edit it, or have its source publish it again` };
   } catch (error) {
     return { unreadable: textOf(error) };
@@ -142,9 +142,9 @@ export function maskOfMessage(message: Message, kinds: Kinds): Mask | undefined 
 }
 
 /**
- * A message that was unreadable when it arrived has the hash of its bytes as its ID. Finds the messages that their kinds can read by now,
- * for example through `upgrade`, and maps them to the IDs that their senders gave them. Kinds with `identify` are left out, because their
- * row may be stored under a third ID, which only an edit checks.
+ * A message that was unreadable when it arrived has the hash of its bytes as its ID. This finds such messages that have become readable, for
+ * example through `upgrade`, and maps them to the IDs that their senders gave them. Kinds with `identify` are left out, because their row may be
+ * stored under a third ID, which only an edit checks.
  */
 export function ownIdsOf(messages: readonly Message[], kinds: Kinds): Map<string, string> {
   const ownIds = new Map<string, string>();
@@ -157,17 +157,17 @@ export function ownIdsOf(messages: readonly Message[], kinds: Kinds): Map<string
   return ownIds;
 }
 
-/** These fields belong to the envelope, whatever the kind. They can change while the row stays the same, for example after a restore. */
-const NO_CONTENT = new Set(['schema_version', 'message_id', 'origin', 'processing']);
+/** The digest excludes these envelope fields, because they can change while the row stays the same, for example after a restore. */
+const ENVELOPE_FIELDS = new Set(['schema_version', 'message_id', 'origin', 'processing']);
 
 /** A hash of the content of a source row's message, as 32 hexadecimal digits. Destinations store it, so it must never change. */
 export function digestOf(fields: Record<string, unknown>): string {
   let text = '';
-  for (const name in fields) if (!NO_CONTENT.has(name)) text += `${name}:${JSON.stringify(fields[name])}\n`;
+  for (const name in fields) if (!ENVELOPE_FIELDS.has(name)) text += `${name}:${JSON.stringify(fields[name])}\n`;
   return hash('md5', text, 'hex');
 }
 
-/** The digest of a row that is outside the filter of its kind. It is treated as deleted, but the books of its source still count it. */
+/** The digest of a row that is outside the filter of its kind. It is treated as deleted, but it still counts in the balance of its source. */
 export const FILTERED = 'f'.repeat(32);
 
 /** In characters. */

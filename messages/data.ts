@@ -1,5 +1,5 @@
 // Reads the `data` of a message with the schema of its kind. Bodies are stored and published as their senders wrote them, so defaults,
-// transformations and upgrades apply at every reading, and never change the body.
+// transformations and upgrades apply on every read, and never change the body.
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec';
 import Type, { type Static, type TObject } from 'typebox';
 import { Compile } from 'typebox/compile';
@@ -91,7 +91,7 @@ export function checkerOf(schema: DataSchema, convert?: Read): Checker {
   };
 }
 
-/** A function in a schema may throw. Reading the message reports that. */
+/** A function in a schema may throw. The error is ignored here, because reading the message reports it. */
 const orElse =
   <Result>(check: (data: unknown) => Result, fallback: Result) =>
   (data: unknown): Result => {

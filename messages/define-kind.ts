@@ -35,7 +35,7 @@ import { warningsOfHidden, warningsOfSchema } from './schema-check.ts';
 import { type HandlerContext, type Row, runSteps, type Step } from './steps.ts';
 import type { Store, StoreContext } from './store.ts';
 
-/** A message whose kind was created by `defineKind`. `data` is what the schema has made of the sender's input. */
+/** A message whose kind was created by `defineKind`. `data` is the sender's input after the schema's defaults and transformations. */
 export interface DataMessage<Data, Input = Data> {
   message_id: string;
   origin?: { system: string };
@@ -61,10 +61,10 @@ type Passed =
 
 type RowWith<Column extends string> = Pick<Row, NoInfer<Column>>;
 
-/** It has the type of a method, so that a handler may declare the narrower data of its own type of event. */
+/** Declared as a method, whose parameters are bivariant, so that a handler may narrow `data` to its event type. */
 type TypeHandler<Data, Result> = { handle(data: Data, context: HandlerContext): Result }['handle'];
 
-/** The result of whichever handler a kind has. `Results` has those of `on`, by type. */
+/** The result of whichever handler a kind has. `Results` maps each event type in `on` to the result of its handler. */
 type ResultOf<Result, Results> = Awaited<[keyof Results] extends [never] ? Result : Results[keyof Results]>;
 
 /** The options of `defineKind`. A kind needs `handle`, `on`, `steps` or `store`. */
@@ -118,16 +118,16 @@ export interface KindDefinition<
   store?: Store<ResultOf<Result, Results>>;
   /**
    * Runs instead of `handle` when a row of a source table is deleted. `key` has the columns of the row's key, as the handler sees them, and
-   * reading another field throws an error. With it, a late attempt for an older version makes the current version run again.
+   * reading another field throws an error. If this is set, a late attempt for an older version makes the current version run again.
    */
   onDelete?: (key: Readonly<OutputOf<Schema>>, context: HandlerContext) => unknown;
-  /** Runs instead of `store` when a row of a source table is deleted, in the transaction that settles the message. `key` is that of `onDelete`. */
+  /** Runs instead of `store` when a row of a source table is deleted, in the transaction that settles the message. `key` is the same as in `onDelete`. */
   storeDeletion?: (key: Readonly<OutputOf<Schema>>, context: StoreContext) => unknown;
   /** The columns of `table` that the handler returns, without `message_id`. */
   columns?: readonly Column[];
-  /** Columns that identify a row. If such a row exists, it is replaced. By default, each message has a row of its own. */
+  /** Columns that identify a row. If such a row exists, it is replaced. By default, each message has its own row. */
   key?: readonly NoInfer<Column>[];
-  /** Makes consumers fetch its messages from a queue of another program. */
+  /** Makes consumers fetch the kind's messages from another program's queue. */
   from?: From<InputOf<Schema>>;
   /** Accepts messages of this kind with `POST` requests. */
   http?: Omit<HttpRoute, 'data' | 'isValidatedByKind'>;
@@ -226,13 +226,13 @@ export function defineKind(given: object): AnyKind {
       try {
         return titleOf(convert(unchecked), body);
       } catch {
-        // Only TypeBox gives `title` the same form of data that the sender wrote.
+        // Only a TypeBox schema leaves the shape of the data unchanged, so only then can `title` read unvalidated data.
         return isStandard(data) ? defaultTitle(receivedOf(body)) : titleOf(unchecked, body);
       }
     },
     record(message) {
       const whole: unknown = titleOf(message.data, message);
-      // Records pass through the broker, and a title could be as large as a received payload or a row.
+      // Truncate the title: records pass through the broker, and it could be as large as a received payload or a row.
       const text =
         typeof whole === 'string' && (receivedOf(message) || 'key' in message)
           ? storableText(whole, LONGEST_TITLE)
@@ -281,7 +281,7 @@ function deletersOf(definition: AnyDefinition, data: DataSchema): Pick<AnyKind, 
   };
 }
 
-/** TypeBox would take a list of fields for a schema that allows everything. */
+/** Rejects a missing schema, and a bare object of fields, which TypeBox would treat as a schema that allows everything. */
 function requireSchema(name: string, data: DataSchema | undefined): asserts data is DataSchema {
   if (data === undefined) throw new TypeError(`kind "${name}" needs data: the schema of its messages`);
   if (!isStandard(data) && Object.values(fieldsOf(data)).some(isStandard))

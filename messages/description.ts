@@ -27,11 +27,11 @@ export interface Collation extends Named {
 }
 
 export interface DescribedColumn extends Field {
-  /** Only columns of the key have one, and only if it is not the default. */
+  /** Only set for key columns with a non-default collation. */
   collation?: Collation;
 }
 
-/** Its JSON text stays the same as long as the table does. */
+/** The structure of a table. Its JSON text changes only when the table does. */
 export interface Description {
   /** The published columns, including those of the key, in the order of the table. */
   columns: readonly DescribedColumn[];

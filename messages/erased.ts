@@ -11,7 +11,7 @@ export type ErasedCycles = ReadonlyMap<string, number>;
 export const isErasedIn = (erased: ErasedCycles, { message_id, cycle }: { message_id: string; cycle: number }) =>
   cycle <= (erased.get(message_id) ?? -1);
 
-/** The fields that stay are listed, because a kind can add any others to its records. */
+/** An allowlist, because a kind can add arbitrary fields to its records. */
 const KEPT = new Set([
   ...[
     'message_id',

@@ -39,7 +39,7 @@ export class InvalidResultError extends StacklessError {
   override readonly name = 'InvalidResultError';
 }
 
-/** Throws if a function of the user has returned an error, which would otherwise count as a success. */
+/** Throws if a user-defined function has returned an error, which would otherwise count as a success. */
 export function refuseError(returned: unknown, by: string): void {
   if (returned instanceof Error)
     throw new InvalidResultError(`${by} returned an error instead of throwing it`, { cause: returned });
@@ -70,7 +70,7 @@ export class RetryLater extends StacklessError {
 
   /**
    * `delay` is a duration such as `30s`, a number of seconds, or a point in time: a `Date`, an HTTP date, ISO 8601 with a time zone, or a Unix
-   * time. Throws a `RangeError` for other texts. A delay of more than a year is shortened, and the message says so.
+   * time. Throws a `RangeError` for any other string. A delay of more than a year is shortened, and the message says so.
    */
   constructor(delay: string | Date, message?: string, options?: HoldOptions);
   constructor(delay: string | Date, options: HoldOptions);
@@ -112,10 +112,10 @@ export const LONGEST_DELAY = 2 ** 32 - 1;
 /** How far ahead a message can be due, in milliseconds: a year, with room for a leap day and for clocks that differ. */
 export const MAX_TIME_AHEAD = parseDuration('367d');
 
-/** As a delay, this many seconds would be 31 years. As a Unix time, they are in 2001. */
+/** Numbers from here on are read as Unix times: as a delay, this many seconds would be 31 years, while as a time it is in 2001. */
 const MIN_UNIX_TIME = 1e9;
 
-/** Converts a duration, a number of seconds or a point in time to milliseconds from `now`. Returns undefined for other texts. */
+/** Converts a duration, a number of seconds or a point in time to milliseconds from `now`. Returns undefined for any other string. */
 export function parseRetryAfter(text: string, now = Date.now()): number | undefined {
   if (isDuration(text)) return parseDuration(text);
   let time: number;
@@ -137,7 +137,7 @@ export const CAUSED_BY = '\nCaused by: ';
 export const isInvalidMessage = (thrown: unknown): thrown is InvalidMessageError =>
   thrown instanceof Error && 'code' in thrown && thrown.code === 'INVALID_MESSAGE';
 
-/** The error if a handler threw `code`, also from another copy of this package. */
+/** Returns the error if it has this `code`. Unlike `instanceof`, this also recognizes errors from another copy of this package. */
 const withCode = <Thrown extends Error & { code: string }>(
   thrown: unknown,
   code: Thrown['code'],
@@ -181,7 +181,7 @@ export function textOf(thrown: unknown): string {
   }
 }
 
-/** A thrown value and its causes. Errors of `fetch` nest the interesting one. */
+/** A thrown value and its causes. For example, `fetch` reports the real reason in `cause`. */
 function chainOf(thrown: unknown): unknown[] {
   const chain = [thrown];
   while (chain.length <= MAX_CAUSES) {
@@ -235,11 +235,11 @@ function stackOf(thrown: unknown): string | undefined {
 /** True if PostgreSQL can store the text unchanged: it has no NUL and no half of a surrogate pair. */
 export const isPlain = (text: string): boolean => !text.includes('\0') && text.isWellFormed();
 
-/** Makes a text fit for the destination and for message headers: well-formed, without NUL, at most `longest` characters. */
+/** Makes a string safe for the destination and for message headers: well-formed, without NUL, at most `longest` characters. */
 export const storableText = (text: string, longest = LONGEST_MESSAGE): string =>
   text.length <= longest && isPlain(text) ? text : text.replaceAll('\0', '').slice(0, longest).toWellFormed();
 
-/** A shortened error resumes only after one of these, so a mask knows which ends of a value can appear without its beginning. */
+/** After its omitted middle, a shortened error resumes only at one of these separators. Masks rely on this to find the tail of a hidden value. */
 export const RESUMES_AFTER = /: |\n| - /;
 /** Stands for the middle of a shortened error. It is ASCII, which a database with any encoding can store. */
 export const OMISSION = '...\n';

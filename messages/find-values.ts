@@ -1,5 +1,5 @@
-// Finds values in a text, however it spells them. Encodings combine in too many ways to list the spellings of a value, so this decodes
-// the text layer by layer, and searches each layer. The number of layers is limited, so the time is proportional to the length of the text.
+// Finds values in text, however they are encoded. Encodings combine in too many ways to list all forms of a value, so this decodes the text layer
+// by layer, and searches each layer. The number of layers is limited, so the time is proportional to the length of the text.
 import { isUtf8 } from 'node:buffer';
 import { decodeHTMLStrict } from 'entities/decode';
 
@@ -8,22 +8,22 @@ export interface Span {
   to: number;
 }
 
-/** A beginning of a value, or all of it. `length` counts the characters that were compared. */
+/** A match of a whole value or of its prefix. `length` counts the characters that were compared. */
 type Match = Span & { length: number; isWhole: boolean };
 type Rewrite = readonly [pattern: RegExp, convert: (part: string) => string];
 
-/** In characters. A shorter value only counts as a word of its own. */
+/** Values with fewer characters than this only match as whole words. */
 export const SHORT = 4;
-/** This many characters give a value away, even if the rest differs. */
-const TELLING = 16;
+/** A prefix of this many characters reveals a value, so it matches even if the rest differs. */
+const REVEALING_LENGTH = 16;
 const MAX_LAYERS = 5;
 const WORD = /[\p{L}\p{N}]/u;
 /** Errors are shortened, by us and by others, so a value may end early, even inside an escape. */
-const CUT = /^\ufffd?(?:[%\\&][#\w]{0,6})?(?:$|\n|\.\.\.|…)/;
+const TRUNCATION = /^\ufffd?(?:[%\\&][#\w]{0,6})?(?:$|\n|\.\.\.|…)/;
 
 /** Returns a function that finds the values in a text. The spans may overlap, and have no order. */
 export function createFinder(values: Iterable<string>): (text: string) => Span[] {
-  // A value may contain something that looks like an escape, and is decoded with the text around it.
+  // A value may contain something that looks like an escape, which gets decoded with the surrounding text. So search for its decoded forms, too.
   const exact = [...values].flatMap((value) => layersOf(value).map((layer) => lowered(plainLetters(layer)))).sort();
   // Without their punctuation, short numbers would match unrelated ones.
   const bare = exact
@@ -34,13 +34,13 @@ export function createFinder(values: Iterable<string>): (text: string) => Span[]
   const inFolded = (text: string): Match[] => {
     const startsWord = ({ from }: Match) => !WORD.test(text.charAt(from - 1));
     const counts = (match: Match) =>
-      match.length >= TELLING ||
+      match.length >= REVEALING_LENGTH ||
       (match.isWhole && startsWord(match) && !WORD.test(text.charAt(match.to))) ||
-      (match.length >= SHORT && CUT.test(text.slice(match.to, match.to + 12)));
+      (match.length >= SHORT && TRUNCATION.test(text.slice(match.to, match.to + 12)));
     return [
       ...matchesIn(text, exact).filter((match) => (match.isWhole && match.length >= SHORT) || counts(match)),
       ...through(PUNCTUATION, text, (letters) => matchesIn(letters, bare)).filter(
-        (match) => (startsWord(match) || match.length >= TELLING) && counts(match),
+        (match) => (startsWord(match) || match.length >= REVEALING_LENGTH) && counts(match),
       ),
     ];
   };
@@ -97,7 +97,7 @@ function matchesIn(text: string, sorted: readonly string[]): Match[] {
     const rest = text.slice(from);
     const place = placeOf(rest);
     const longest = Math.max(sharedLength(rest, sorted[place - 1]), sharedLength(rest, sorted[place]));
-    if (longest >= TELLING) {
+    if (longest >= REVEALING_LENGTH) {
       matches.push({ from, to: from + longest, length: longest, isWhole: false });
       from += longest - SHORT;
       continue;
@@ -125,7 +125,7 @@ const plainLetters = (text: string): string =>
     .toLowerCase()
     .toUpperCase();
 const LETTER_FORMS: Rewrite = [/\P{M}\p{M}+|\P{ASCII}/gu, plainLetters];
-/** Keeps every character in its place. Forms write a space as a plus sign, and the lower case of Σ depends on its neighbors. */
+/** Lowercases without shifting positions. Forms write a space as a plus sign, and the lower case of Σ depends on its neighbors. */
 const lowered = (text: string): string => text.toLowerCase().replace(/[+ς]/g, (one) => (one === '+' ? ' ' : 'σ'));
 
 /** Quoting for SQL, CSV or a shell, wrapping lines and formatting a phone number only change the punctuation. */

@@ -13,18 +13,18 @@ import { envelopeOf, idOfKey } from './outgoing.ts';
 import type { FollowUpOptions, Send } from './send.ts';
 import { keptTitleOfBody } from './title.ts';
 
-/** The source of all follow-ups in the books. */
+/** The source of all follow-ups in the balance. */
 export const FOLLOW_UP_SOURCE = 'follow-up';
 
 /** A kind, or its name. */
 type Named = Pick<AnyKind, 'name'> | string;
 
-/** What `send` has to know about its consumer. */
+/** The parts of the consumer that `send` depends on. */
 export interface Sending {
   /** Returns undefined if the config lacks the kind. */
   kindOf: (given: Named) => AnyKind | undefined;
   laneOf: (kind: string) => string;
-  /** Names the span of the message's current attempt. */
+  /** Returns the `traceparent` of the message's current attempt. */
   spanOf: (message: Message) => string;
 }
 
@@ -52,7 +52,7 @@ export function withFollowUps(outcome: Outcome, followUps: readonly FollowUp[]):
   return isPostponed ? outcome : { ...outcome, followUps };
 }
 
-/** Collects the follow-ups of one attempt of `parent`. A `store` continues after the `earlier` ones of its handler. */
+/** Collects the follow-ups of one attempt of `parent`. For `store`, `earlier` holds the follow-ups that the handler has already sent. */
 export function collectFollowUps(parent: Message, sending: Sending, earlier = NONE) {
   const followUps = [...earlier];
   let bytes = earlier.reduce((sum, { body }) => sum + body.length, 0);
@@ -121,8 +121,8 @@ function checkOptions(options: unknown): void {
 }
 
 /**
- * With a key, it is the ID that a publisher would give the message if its system were `FOLLOW_UP_SOURCE`. Without one, it depends on the version
- * of a source row, because its cycles begin again if the row returns after retention has deleted its message.
+ * With a key, a follow-up gets the ID that a publisher would give it if its system were `FOLLOW_UP_SOURCE`. Without one, the ID includes the
+ * version of a source row, because cycles start over if the row returns after retention has deleted its message.
  */
 function idOf(parent: Message, index: number, kind: AnyKind, key: string | undefined): string {
   if (key !== undefined) return idOfKey({ system: FOLLOW_UP_SOURCE, kind: kind.aliases?.[0] ?? kind.name, key });

@@ -1,4 +1,4 @@
-// The types of the option `from` and of `deadLettersOf`, which the plugin in `queues/` implements.
+// The types of the option `from` and of `deadLettersOf`, which the plugin in `plugins/queues/` implements.
 import type { Bytes } from './bytes.ts';
 import type { Metadata } from './received.ts';
 
@@ -27,7 +27,7 @@ export type From<Data = unknown> = FromOptions<Data> &
 export interface FromOptions<Data> {
   /** The broker and virtual host. By default, `RABBITMQ_URL`. */
   url?: string | undefined;
-  /** Replaces the name of the queue in the books. */
+  /** The source name in the balance. By default, the name of the queue. */
   source?: string;
   /** Turns the body into data that JSON can represent. It has to be synchronous. By default, the body is parsed as JSON. */
   decode?: (body: Bytes, delivery: QueueDelivery) => unknown;
@@ -42,7 +42,7 @@ export interface FromOptions<Data> {
 
 export type ReturnTo = string | ((letter: Metadata & { diedIn: string | undefined }) => string | undefined);
 
-/** The options of `deadLettersOf` that apply to each letter. */
+/** The options of `deadLettersOf` that apply to each dead letter. */
 export interface SendingBack {
   errorHeader?: string;
   returnTo?: ReturnTo;

@@ -1,6 +1,6 @@
 import { requestedDelay, unavailableService } from './failure.ts';
 
-/** A handler asks that the group of its message waits: until a service is back, or for a number of milliseconds. */
+/** A handler's request to pause its message's group, either until a service is available again or for a number of milliseconds. */
 export type GroupHold = { service: string; delay?: undefined } | { service?: undefined; delay: number };
 
 /** Returns the hold that a handler asks for by throwing `Unavailable` or `RetryLater` with `scope: 'group'`. */

@@ -6,7 +6,6 @@ import { type Failure, LONGEST_STACK, RESUMES_AFTER, storableError } from './fai
 import { createFinder, SHORT, type Span } from './find-values.ts';
 import { inheritLongNumbers, parseJson, writeJson } from './json.ts';
 
-/** What is shown instead of a hidden value. */
 export const HIDDEN = '[hidden]';
 
 /** Names such as `email` or `card.number`. They match at any depth and in any case, and lists do not count as a level. */
@@ -14,12 +13,12 @@ export type Hide = readonly string[];
 /** Replaces the hidden values of one message in a text. */
 export type Mask = (text: string) => string;
 
-/** These names belong to the envelope of a body, even if a hidden field has the same one. */
+/** These paths belong to the envelope, so they stay visible even if `hide` lists a field with the same name. */
 const ENVELOPE = /^\.(?:message_id|schema_version|origin(?:\..*)?|data|key|key_data|received)$/;
 /** Metadata that can repeat values of the payload, such as a header with an error or with the arguments of a task. */
 const REPEATING = /^\.received\.(?!(?:bytes|rawproperties|type|action|queue|exchange)$)/;
 
-/** Finds the mistakes in the option. */
+/** Validates the option `hide`. */
 export function faultsOfHidden({ hide, verbatim }: { hide?: unknown; verbatim?: true }): string[] {
   if (hide === undefined) return [];
   if (!Array.isArray(hide) || !hide.every((name): name is string => typeof name === 'string' && name !== ''))
@@ -35,7 +34,7 @@ export function faultsOfHidden({ hide, verbatim }: { hide?: unknown; verbatim?: 
 
 const isObject = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null;
 
-/** The object or list in a text of JSON, even if it was encoded several times. */
+/** Parses the object or array in a JSON string, even if it was encoded several times. */
 export function jsonIn(text: string): object | undefined {
   if (!/^\s*["[{]/.test(text)) return undefined;
   try {
@@ -150,13 +149,13 @@ export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
   };
 }
 
-/** A payload that is a text has no fields that we know. Anything between the delimiters of forms, XML or CSV may be a value. */
+/** Splits a plain-text payload into possible values. Its fields are unknown, so anything between the delimiters of forms, XML or CSV counts. */
 export const valuesOfText = (text: string): string[] =>
   jsonIn(text)
     ? [text]
     : [text, ...text.split(/<\/?[\w:]*|[&=>",;|\p{Cc}]/u).filter((part) => part.trim().length >= SHORT)];
 
-/** Returns the mask for all texts and numbers in `values`, at any depth. */
+/** Returns the mask for all strings and numbers in `values`, at any depth. */
 export function maskOfValues(values: unknown): Mask {
   const found = new Set<string>();
   collect(values, found);
@@ -165,7 +164,7 @@ export function maskOfValues(values: unknown): Mask {
   return (text) => maskSpans(text, find(text));
 }
 
-/** The mask for a message whose data cannot be read. Its errors may quote any part of it, so all quotations and values go. */
+/** The mask for a message whose data cannot be read. Its errors may quote any part of it, so all quotations and values are removed. */
 export const maskUnknown: Mask = outlineOf;
 
 /** Returns the mask for texts about a parsed body, which may have no readable data. */

@@ -1,4 +1,4 @@
-// Tells generated IDs from names. Their formats are countless, but names consist of words, and random characters do not.
+// Distinguishes generated IDs from names. There are too many ID formats to list, so this checks whether a token looks like words.
 
 /** The pairs of letters that are common in English words and identifiers. */
 const COMMON_PAIR = new RegExp(

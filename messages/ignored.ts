@@ -6,7 +6,7 @@ import { maskOf } from './hide.ts';
 import type { AnyKind } from './message-kind.ts';
 import { fullTypeOf, type Metadata } from './received.ts';
 
-/** The limit for each source. Senders choose the types, and a routing key may contain an ID. */
+/** The number of types to track per source. It is capped because senders choose the types, and a routing key may contain an ID. */
 export const MAX_IGNORED_TYPES = 100;
 const MAX_TYPE_LENGTH = 100;
 

@@ -30,7 +30,7 @@ export type Payload = { json: string; data: unknown } | { data: unknown } | { er
 /** A webhook, or a delivery from the queue of another program. */
 export interface Incoming {
   kind: AnyKind;
-  /** Its name in the books, with at most `MAX_SYSTEM_LENGTH` characters. */
+  /** The source name in the balance, with at most `MAX_SYSTEM_LENGTH` characters. */
   source: string;
   /** Messages of a kind with the same key are one message. Without a key or an ID, each one is new. */
   key?: string | undefined;
@@ -42,25 +42,25 @@ export interface Incoming {
   keepsBytes?: boolean | undefined;
   metadata: Metadata;
   traceparent?: string | undefined;
-  /** The process that received it before may have crashed between its commit and its ticket. */
+  /** An earlier receiver may have crashed after committing the message, but before publishing its ticket. */
   redelivered?: boolean | undefined;
-  /** Stores it as a dead letter, without an attempt. */
+  /** Stores the message as a dead letter, without an attempt. */
   dead?: (Omit<Dead, 'title'> & Partial<Dead>) | undefined;
 }
 
-/** A message that is ready to be stored. Storing the same arrival again, for example after an outage, does not double it. */
+/** A message that is ready to be stored. Storing it again, for example after an outage, creates no duplicate. */
 export interface ReceivedMessage extends Arrived {
-  /** The IDs that its key had under the aliases of its kind. */
+  /** The IDs that the same key yields under each alias of the kind. */
   formerIds: readonly string[];
-  /** Its kind has no handler for its type, so it is only counted. */
+  /** True if the kind has no handler for this event type, so the message is only counted. */
   isIgnored: boolean;
-  /** The name under which it is counted then. */
+  /** The type under which an ignored message is counted. */
   ignoredType: string | undefined;
   redelivered: boolean;
   dead: Dead | undefined;
 }
 
-/** It drops a byte order mark. */
+/** This decoder strips a byte order mark. */
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 /** The envelope adds a level. */
 const DEEPEST_DATA = DEEPEST_NESTING - 1;
@@ -93,7 +93,7 @@ export function receivedMessageOf(incoming: Incoming): ReceivedMessage {
   const isIgnored = !dead && metadata.type !== undefined && kind.handles?.(described) === false;
   const body = isIgnored ? undefined : bodyOf(messageId, incoming);
   const isTooLarge = body !== undefined && body.length > MAX_KEPT_BYTES;
-  const death = dead ?? (isTooLarge ? deathBySize(incoming.bytes.length) : undefined);
+  const death = dead ?? (isTooLarge ? invalid(tooLarge(incoming.bytes.length)) : undefined);
   // A title may need the schema of the kind, so a large payload gets its title from its first attempt.
   const hasTitle = body !== undefined && body.length <= MAX_BODY_BYTES && !death && 'data' in payload;
   return {
@@ -112,21 +112,20 @@ export function receivedMessageOf(incoming: Incoming): ReceivedMessage {
 }
 
 /**
- * Like `receivedMessageOf`, and places the message in the line if its kind asks for that. Only then is its data validated here. An invalid message
- * gets no place, so it blocks nothing.
+ * Like `receivedMessageOf`, but adds a placement if the kind uses the scheduler. Only then is its data validated here. An invalid message gets no
+ * placement, so it blocks nothing.
  */
 export function placedMessageOf(incoming: Incoming, lanes: Lanes): ReceivedMessage {
   const { kind } = incoming;
-  const arrival = receivedMessageOf(incoming);
-  if (arrival.isIgnored || arrival.dead || !(kind.later !== undefined || usesScheduler(kind, lanes))) return arrival;
-  const content = contentOf(newMessage(arrival), new Map([[kind.name, kind]]));
-  if (!('message' in content)) return arrival;
+  const received = receivedMessageOf(incoming);
+  if (received.isIgnored || received.dead || !(kind.later !== undefined || usesScheduler(kind, lanes))) return received;
+  const content = contentOf(newMessage(received), new Map([[kind.name, kind]]));
+  if (!('message' in content)) return received;
   try {
-    return { ...arrival, placement: placementOf(content, lanes, timeByKind(kind, content.message)) };
+    return { ...received, placement: placementOf(content, lanes, timeByKind(kind, content.message)) };
   } catch (error) {
-    const message = `the function later has failed: ${textOf(error)}`;
-    const death = { reason: 'invalid_message', error: { kind: 'invalid_message', message } } as const;
-    return { ...arrival, dead: storableDeath(death, incoming) };
+    const death = invalid(`the function later has failed: ${textOf(error)}`);
+    return { ...received, dead: storableDeath(death, incoming) };
   }
 }
 
@@ -139,9 +138,10 @@ function timeByKind(kind: AnyKind, message: unknown): Date | undefined {
   return time;
 }
 
-function deathBySize(bytes: number): Omit<Dead, 'title'> {
-  return { reason: 'invalid_message', error: { kind: 'invalid_message', message: tooLarge(bytes) } };
-}
+const invalid = (message: string): Omit<Dead, 'title'> => ({
+  reason: 'invalid_message',
+  error: { kind: 'invalid_message', message },
+});
 
 function bodyOf(id: string, incoming: Incoming): Buffer {
   const { kind, source, payload, bytes, keepsBytes, metadata } = incoming;

@@ -9,8 +9,8 @@ export interface Batch<Message> {
   size: number;
   /** Creates the messages. If the batch kept them until it is confirmed, collecting them would cost a quarter of a source's CPU. */
   messages: () => Message[];
-  /** Removes them from the inlet. It is repeated during an outage, so it must be idempotent. */
+  /** Removes the messages from the inlet. It is retried during an outage, so it must be idempotent. */
   confirm: () => Promise<void>;
-  /** Returns an error once the batch can no longer be confirmed, so that its messages will come again. */
+  /** Returns an error once the batch can no longer be confirmed, which means that its messages will be redelivered. */
   failure?: () => Error | undefined;
 }

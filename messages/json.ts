@@ -1,7 +1,7 @@
 /** Reads and writes JSON without rounding its numbers. */
 import { randomUUID } from 'node:crypto';
 
-/** Matches every number that a double may not hold: one with 16 digits or more, or with an exponent of three. It may also match in a string. */
+/** Matches every number that a double may not hold: one with 16 digits or more, or with a three-digit exponent. It may also match in a string. */
 const LONG_NUMBER = /[:,[]\s*-?\d(?:[\d.]{15}|[\d.]*[eE][+-]?\d{3})/;
 const NUMBER = /^-?(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 /** JavaScript writes larger numbers with an exponent. */
@@ -18,8 +18,8 @@ export interface LongNumber {
 
 const shared = globalThis as Record<symbol, WeakMap<object, Map<string, string>> | undefined>;
 /**
- * Tells long numbers from the strings that a sender has quoted. Each object or array that contains one, at any depth, maps to the digits of
- * its own by key. The map is global, because a kind may come from another copy of this package.
+ * Distinguishes long numbers from the strings that a sender has quoted. Each object or array that contains one, at any depth, maps to the digits
+ * of its direct children, by key. The map is global, because a kind may come from another copy of this package.
  */
 const marks = (shared[Symbol.for('order-ingestion: long numbers')] ??= new WeakMap<object, Map<string, string>>());
 const marksOf = (value: unknown) => marks.get(value as object);
@@ -76,7 +76,7 @@ export function longNumbersIn(holder: unknown, key: string): readonly LongNumber
   return found;
 }
 
-/** Lets the long numbers that a shallow copy has taken from `original` still count as numbers. Returns the copy. */
+/** Carries the long-number marks of `original` over to its shallow copy, so that they are still written as numbers. Returns the copy. */
 export function inheritLongNumbers<Copy extends object>(
   copy: Copy,
   original: unknown,
@@ -120,13 +120,13 @@ export function exactNumber(name: string, value: unknown): unknown {
 
 export class UnrepresentableError extends TypeError {}
 
-/** For an error about a field. Explains why the field is a string, if the sender has probably sent a number. Otherwise empty. */
+/** Returns a note for a validation error if the value is probably a long number that became a string. Otherwise, it returns ''. */
 export const noteOnDigits = (value: unknown): string =>
   typeof value === 'string' && value.length <= 100 && isRounded(value)
     ? ` (JavaScript would round ${value}, so it arrives as a string: send fewer digits, or allow strings in the schema)`
     : '';
 
-/** A regular expression for whole strings would overflow its stack if a string has millions of escapes. */
+/** Skips strings with `endOfString`, because a regular expression would overflow its stack if a string has millions of escapes. */
 function replaceRounded(json: string, replace: (number: string) => string): string {
   if (!LONG_NUMBER.test(json)) return json;
   const quoteOrNumber = /"|-?\d[\d.eE+-]*/g;
@@ -163,8 +163,8 @@ function isRounded(text: string): boolean {
 }
 
 /**
- * Many libraries print doubles with 16 or 17 digits, such as 21.100000000000001 for 21.1. In a large number, these digits may be cents, so
- * it does not count.
+ * Many libraries print doubles with 16 or 17 digits, such as 21.100000000000001 for 21.1. In a large number, these digits may be cents, so only
+ * small numbers qualify.
  */
 const isPrintedDouble = (text: string, number: number): boolean =>
   Math.abs(number) < 1e9 && [16, 17].some((digits) => canonical(number.toPrecision(digits)) === canonical(text));

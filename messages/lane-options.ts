@@ -53,7 +53,7 @@ function faultOfLane(kind: AnyKind): string | undefined {
   if (shape !== undefined) return shape;
   const options = optionsOfLane(kind);
   if (options.name !== undefined && !NAME.test(options.name))
-    return `the name of a lane has 1 to 100 letters, digits, dots, hyphens and underscores, which "${options.name}" has not`;
+    return `the name of a lane has 1 to 100 letters, digits, dots, hyphens and underscores, but "${options.name}" does not`;
   const shared = SHARED.map((part) => faultOfShared(`lane.${part}`, options[part]));
   return faultOfLimits('lane', options) ?? shared.find((fault) => fault !== undefined);
 }

@@ -11,7 +11,7 @@ export interface Lane extends Limits {
   ordered: boolean;
   /** Whether a dead letter holds up its ordered group. */
   deadBlocks: boolean;
-  /** The limits for all consumers together. Those of the lane itself apply to each consumer. */
+  /** The limits for all consumers together. The lane's own `concurrency` and `rate` apply to each consumer. */
   total: Limits;
   perGroup: Limits;
 }
@@ -42,13 +42,13 @@ export interface Lanes {
   of: (kind: string) => string;
   /** Returns the names of the kinds that use a lane. */
   kindsIn: (lane: string) => string[];
-  /** The same, including their aliases. */
+  /** Like `kindsIn`, but includes aliases. */
   namesIn: (lane: string) => string[];
   /** Returns the names and aliases of the ordered kinds of a lane. */
   orderedIn: (lane: string) => string[];
   /** Returns undefined if the config lacks the kind. */
   isOrdered: (kind: string) => boolean | undefined;
-  /** Returns those of the given kinds that the config lacks. Their lane may belong to consumers with another config. */
+  /** Returns the given kinds that the config lacks. Their lane may belong to consumers with another config. */
   unknownAmong: (kinds: readonly string[]) => string[];
 }
 
@@ -80,7 +80,7 @@ export function lanesOf(kinds: Kinds): Lanes {
   };
 }
 
-/** Only a whole config says whether a kind is the primary one without having `primary: true`. */
+/** Pass `isPrimary` if the config is available, because its first kind can be primary without `primary: true`. */
 export const laneNameOf = (kind: AnyKind, isPrimary = kind.primary === true): string =>
   (typeof kind.lane === 'string' ? kind.lane : kind.lane?.name) ?? (isPrimary ? PRIMARY_LANE : kind.name);
 

@@ -7,7 +7,7 @@ import { MAX_TIME_AHEAD } from './failure.ts';
 export interface When {
   /** A duration such as `30s`, `15m`, `2h` or `3d`. At most a year. */
   delay?: string | undefined;
-  /** At most a year from now. A text needs a time zone, as in `2027-03-01T09:00:00+01:00`. A time in the past means at once. */
+  /** At most a year from now. A string needs a time zone, as in `2027-03-01T09:00:00+01:00`. A time in the past means at once. */
   at?: Date | string | undefined;
 }
 
@@ -18,7 +18,7 @@ export function timeOf({ delay, at }: When, now = Date.now()): Date | undefined 
   return time === undefined ? undefined : withinAYear(delay === undefined ? 'at' : 'delay', time, now);
 }
 
-/** Like `timeOf`, for a field with another name than `at`. */
+/** Like `timeOf`, for a field that is not named `at`. */
 export const timeIn = (field: string, given: unknown, now = Date.now()): Date =>
   withinAYear(field, readTime(field, given), now);
 

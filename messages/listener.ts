@@ -7,7 +7,7 @@ import type { Attempt, Message } from './message.ts';
 export interface Listener {
   /** These messages have arrived, and their next attempt runs as soon as their lane allows it. */
   received?: (messages: readonly Message[]) => unknown;
-  /** An attempt starts. It has no `ended` if it does not count, for example because a service is unavailable. */
+  /** An attempt starts. No `ended` event follows if the attempt does not count, for example because a service is unavailable. */
   started?: (message: Message) => unknown;
   /** An attempt has ended. Its outcome is not committed yet, and the destination may still reject it. */
   ended?: (attempt: Attempt) => unknown;

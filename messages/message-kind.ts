@@ -20,7 +20,7 @@ export type Handler<Message, Context extends AttemptContext = AttemptContext> = 
   context: Context,
 ) => Promise<Row | StepDone> | Row | StepDone;
 
-/** A text of up to 255 bytes, or an integer, which names the same group as its digits. */
+/** A string of up to 255 bytes, or an integer, which names the same group as its digits. */
 export type GroupKey = string | number | bigint | null;
 
 /** A kind of message. The rest of the system uses kinds only through this interface. */
@@ -49,15 +49,18 @@ export interface Kind<Message, Result = Row> extends KindOptions {
 
 /** The members of a kind that do not depend on the type of its messages. */
 export interface KindOptions {
-  /** Its earlier names, oldest first. Messages that still have one of them are processed as messages of this kind. */
+  /** The kind's earlier names, oldest first. Messages that still have one of them are processed as messages of this kind. */
   aliases?: readonly string[];
-  /** It uses `primary_queue`, unless it names a lane, and it handles messages without a type. By default, the first kind of a config does. */
+  /**
+   * The primary kind uses `primary_queue`, unless it names a lane, and it handles messages without a type. By default, the first kind of a config
+   * is primary.
+   */
   primary?: true;
   /** The sink that gets the results of the handler. By default, it follows from `store` and `table`. */
   sink?: SinkName;
   /** The names of its steps, in order. */
   steps?: readonly string[];
-  /** Whether it has a handler for this type of received message. If not, the message is counted and ignored. By default, it handles all. */
+  /** Whether the kind has a handler for this type of received message. If not, the message is counted and ignored. By default, it handles all. */
   handles?(metadata: Metadata & { error?: string | undefined }): boolean;
   /** @internal The names in `on`. */
   handledTypes?: readonly string[];
@@ -68,7 +71,7 @@ export interface KindOptions {
   /** Whether a dead letter holds up the rest of its ordered group until it is redriven or discarded. By default `block`. */
   onDead?: 'block' | 'pass';
   retries?: RetryOptions;
-  /** How long its finished messages stay. What is not set comes from `keep` of the config. */
+  /** How long finished messages are kept. Missing fields come from `keep` of the config. */
   keep?: KeepOptions | 'forever' | undefined;
   /** Fields that the desk, the feed, notifications and logs never show, such as `email` or `card.number`. Names match at any depth. */
   hide?: readonly string[];
@@ -83,12 +86,12 @@ export interface KindOptions {
   columns?: readonly string[];
   hasNoMessageId?: true;
   /**
-   * Columns of the table that identify a row. If such a row exists, it is replaced. By default, each message has a row of its own, which
-   * `message_id` identifies.
+   * Columns of the table that identify a row. If such a row exists, it is replaced. By default, each message has its own row, which `message_id`
+   * identifies.
    */
   key?: readonly string[];
   /**
-   * Its messages are rows of source tables with the `columns` of the kind, and all values are text, as PostgreSQL writes them. Only sources
+   * Set if the messages are rows of source tables with the `columns` of the kind, and all values are text, as PostgreSQL writes them. Only sources
    * may send them.
    */
   verbatim?: true;
@@ -101,7 +104,7 @@ export interface KindOptions {
   migrations?: URL;
   /** A message to fill in, for an operator who has to replace an unreadable one. */
   template?(messageId: string, source: string): Record<string, unknown>;
-  /** A shell command that sends messages for a first try. The live page shows it as long as there are none. */
+  /** A shell command that sends messages for a first try. The live page shows it until the first message arrives. */
   sample?: string;
   /** Undefined if such messages only arrive through the broker. */
   http?: HttpRoute;
@@ -113,22 +116,22 @@ export interface KindOptions {
   schemaChecker?: Checker;
   /** @internal The options of `copyOf`. */
   copying?: Copying;
-  /** @internal Set if it is the placeholder of a pattern. Returns the target that the pattern gives to a table of a source. */
+  /** @internal Set if the kind is the placeholder of a pattern. Returns the target that the pattern gives to a table of a source. */
   standsFor?: (source: string, table: string) => AttachedTable | undefined;
-  /** @internal Set if a pattern gave it to this table. */
+  /** @internal Set if a pattern created the kind for this table. */
   matched?: { source: string; table: string };
 }
 
-/** A row of a source table. Its values are texts, as PostgreSQL writes them. */
+/** A row of a source table. Its values are strings, as PostgreSQL writes them. */
 export type TextRow = Readonly<Record<string, string | null>>;
 
 /** How `copyOf` copies a table. */
 export interface Copying {
-  /** It has no list of columns. `columns` of the kind is then empty, and a row has the columns of its message. */
+  /** True if `copyOf` was given no list of columns. `columns` of the kind is then empty, and a row has the columns of its message. */
   hasAllColumns: boolean;
   /** Creates the table in the destination, and keeps it up to date with the migrations of the source. By default false. */
   create: boolean;
-  /** The attempts that the attempt log gets. `failures` records only those that fail, and their successors. By default `all`. */
+  /** Which attempts are logged. `failures` records only failed attempts and the ones that follow them. By default `all`. */
   record: 'all' | 'failures';
   /** Columns that never leave the source. */
   except?: readonly string[] | undefined;
@@ -173,7 +176,7 @@ export const sinkNameOf = (kind: AnyKind): SinkName =>
 
 /** How consumers work through the messages of a kind. */
 export interface LaneOptions {
-  /** Kinds that name the same lane share it. By default, each kind has a lane of its own. */
+  /** Kinds that name the same lane share it. By default, each kind has its own lane. */
   name?: string;
   /** The largest number of handlers that a consumer runs at the same time. By default, one for each message in flight. */
   concurrency?: number;
@@ -187,7 +190,7 @@ export interface LaneOptions {
 
 export type LimitOptions = Pick<LaneOptions, 'concurrency' | 'rate'>;
 
-/** How often and when a kind of messages is retried. What is not set comes from the settings `MAX_ATTEMPTS` and `RETRY_DELAYS`. */
+/** How often and when a kind of messages is retried. Missing fields come from the settings `MAX_ATTEMPTS` and `RETRY_DELAYS`. */
 export interface RetryOptions {
   /** How many attempts a message gets before it is dead-lettered. */
   attempts?: number;
@@ -221,13 +224,13 @@ export interface HttpRoute {
   /** The text of the response to an accepted request. By default, it says that the message was accepted. */
   answer?: string;
   /**
-   * Fills in what the sender of a request does not decide, such as names and times. The result is stored instead of the request.
-   * `acceptLanguage` is the request's header.
+   * Fills in the fields that the server sets, such as names and times. The result is stored instead of the request. `acceptLanguage` is the
+   * request's header.
    */
   complete?(data: object, context: { query: Query; acceptLanguage: string | undefined }): Promise<object>;
   /**
-   * Resolves with true if a message did not bring its sender what was asked for and never will, for example because a payment was
-   * declined. The same request then starts a new message. Without this function, that applies to dead and discarded messages.
+   * Resolves with true if a message has failed for good from its sender's point of view, for example because a payment was declined. The same
+   * request then starts a new message. Without this function, that applies to dead and discarded messages.
    */
   hasFailed?: (messageId: string, query: Query) => Promise<boolean>;
 }
@@ -262,7 +265,7 @@ export const mapKinds = (kinds: Kinds, change: (kind: AnyKind) => AnyKind): Kind
 /** All names that the messages of a kind may have. */
 export const namesOf = ({ name, aliases = [] }: AnyKind): string[] => [name, ...aliases];
 
-/** The same for a name or an alias. A kind that the config lacks has only the given name. */
+/** Like `namesOf`, given a name or an alias. A kind that the config lacks has only the given name. */
 export function namesFor(name: string, kinds: Kinds): string[] {
   const known = kinds.get(name);
   return known ? namesOf(known) : [name];

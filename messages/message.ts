@@ -23,7 +23,7 @@ export type Content =
       metadata?: Metadata;
       description?: string | undefined;
       group?: string;
-      /** The field `send_at`. It only counts when the message is accepted. */
+      /** The field `send_at`. It only has an effect when the message is accepted. */
       sendAt?: Date;
       /** @internal The parsed body, if its data has numbers that became strings. */
       withLongNumbers?: unknown;
@@ -37,13 +37,13 @@ export interface Deletion {
   isFollowed: boolean;
   /** The names and values of the primary key. */
   key: Readonly<Record<string, string>>;
-  /** The same with the values as handlers get them. Only sent for kinds that handle deletions. */
+  /** Like `key`, but with the values as handlers get them. Only sent for kinds that handle deletions. */
   keyData?: RowKey;
   /** The row that the source has under another spelling of this key. The deletion must not remove it. */
   successor?: { messageId: string; key: Deletion['key'] };
 }
 
-/** The version of a source row that a message brings. */
+/** The version of a source row that a message carries. */
 export interface Version {
   /** A version with a higher number was read later. */
   number: number;
@@ -51,9 +51,9 @@ export interface Version {
   digest: string | undefined;
   /** The names and values of the row's primary key, as JSON text. The sources of plugins may leave it out. */
   key: string | undefined;
-  /** All rows were read, and this one has not necessarily changed. */
+  /** True if the row comes from a snapshot of the whole table, so it has not necessarily changed. */
   isWalk?: boolean;
-  /** It replaces a version below this number even if their content is the same. */
+  /** Stored versions below this number are replaced even if their content is the same. */
   rerun?: number;
 }
 
@@ -67,11 +67,11 @@ export interface Chunk {
   bytes: Buffer;
 }
 
-/** Where a message waits in the destination for its turn. */
+/** The lane and group in which a message waits in the scheduler. */
 export interface Placement {
   lane: string;
   group: string;
-  /** When it is due, if it is scheduled. */
+  /** When a scheduled message is due. */
   at?: Date | undefined;
 }
 
@@ -83,20 +83,20 @@ export interface Arrived {
   source: string;
   traceparent: string | undefined;
   /**
-   * Its bytes. Undefined if the destination has deleted them, which it does some time after the message was stored. For a message that came
-   * in a list they are serialized on demand.
+   * Returns the raw bytes. Undefined if the destination has deleted them, which it does some time after the message was stored. For a message that
+   * came in a list they are serialized on demand.
    */
   body: () => Buffer | undefined;
   /** Undefined if the message cannot change, because its source does not number versions. */
   version?: Version | undefined;
-  /** Undefined unless the message uses the line. Once it has a row, only a lease runs it. */
+  /** Only set if the message uses the scheduler. Once such a message has a row, it only runs under a lease. */
   placement?: Placement | undefined;
-  /** Only set if its sender has worked it out. See `keptTitleOf`. */
+  /** The searchable title, if the sender has already computed it. See `keptTitleOf`. */
   keptTitle?: string | undefined;
 }
 
-interface Known extends Arrived, Position {
-  /** The body as text, if it is at hand and has only ASCII characters. Parsing it saves two copies. */
+interface MessageBase extends Arrived, Position {
+  /** The body as text, if it is already available and has only ASCII characters. Parsing it saves two copies. */
   asciiBody?: string | undefined;
   /** The size of a body that was too large to be read with its row. `body` returns undefined until it has been read separately. */
   largeBytes?: number | undefined;
@@ -108,7 +108,7 @@ interface Known extends Arrived, Position {
   followsFailure?: boolean | undefined;
   /** True if the content of its current cycle was erased. */
   isErased?: boolean | undefined;
-  /** Only set on a `new` version of a copy: the older version that the destination still has. Its first attempt takes that one's place. */
+  /** Only set on a `new` version of a copy: the older version that the destination still has. Settling the first attempt replaces it. */
   replaces?: KeptMessage | undefined;
 }
 
@@ -117,7 +117,7 @@ interface Known extends Arrived, Position {
  * last attempt, and `dueAt` the time of the next one, by the clock of this process. A message that waits without an error has finished a
  * step, or has not been attempted yet.
  */
-export type Message = Known &
+export type Message = MessageBase &
   (
     | { state: 'new'; settledAt?: undefined; dueAt?: undefined; reason?: undefined; error?: undefined }
     | { state: 'waiting'; settledAt: Date; dueAt: Date; reason?: undefined; error: Failure | undefined }
@@ -150,7 +150,7 @@ type NextState =
   | { state: 'stored'; kind: AnyKind; row: Row; result?: unknown; error?: undefined }
   /** The deletion of the source row took effect. */
   | { state: 'deleted'; kind: AnyKind; deletion: Deletion; error?: undefined }
-  /** The next attempt is due after `delay` ms. Without an error, a step is done or postponed, and `progress` says how far the message is. */
+  /** The next attempt is due after `delay` ms. Without an error, a step is done or postponed, and `progress` says how far the message has come. */
   | { state: 'waiting'; delay: number; error: Failure; progress?: undefined }
   | { state: 'waiting'; delay: number; error?: undefined; progress: Progress }
   /** `title` is the name under which the dead letter is shown to operators. */
@@ -167,7 +167,7 @@ export interface Attempt {
   endedAt: Date;
   /** Milliseconds spent in the handler. Undefined if no handler ran. */
   durationMs: number | undefined;
-  /** Increases with each handler that its lane starts. If several rows have the same key, the highest turn wins. */
+  /** A sequence number that increases with each handler that its lane starts. If several rows have the same key, the highest number wins. */
   turn?: number | undefined;
   /** Set if the attempt has failed with an error that makes its whole group wait. */
   hold?: GroupHold | undefined;

@@ -5,9 +5,9 @@ import { inheritLongNumbers, type LongNumber, longNumbersIn, type Path } from '.
 
 /** Below this limit, a double is exact to a tenth of a cent. */
 const LARGEST_FRACTION = 1e13;
-/** Below this limit, doubles lose their precision. */
+/** Below this limit, doubles are subnormal and lose precision. */
 const SMALLEST_FRACTION = 2 ** -1022;
-/** Amounts have up to six decimal places. PostgreSQL gives a quotient below a trillion at least eight. */
+/** Separates amounts of money, which have up to six decimal places, from quotients, to which PostgreSQL gives at least eight (below a trillion). */
 const PLACES_OF_AMOUNTS = 6;
 
 function isLongFraction({ digits }: LongNumber): boolean {
@@ -63,7 +63,7 @@ const keyOf = (path: Path): string => path.join('/');
 const MAX_COMBINED = 4;
 const MAX_RESTORED = 16;
 
-/** Searches for a selection that fits, and then drops the numbers that it does not need. The items of a long list are selected together. */
+/** Finds a set of numbers whose rounding makes the data valid, and then minimizes it. The items of a long list are selected together. */
 function fewestOf(numbers: readonly LongNumber[], fits: (chosen: LongNumber[]) => boolean): LongNumber[] | undefined {
   const byField = new Map<string, LongNumber[]>();
   for (const number of numbers) {

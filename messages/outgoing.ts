@@ -9,7 +9,7 @@ export interface Outgoing {
   id: string;
   /** The name of the system that sends it. */
   source: string;
-  /** The source row that it brings, with the names and values of the primary key, and the ID of the description that it needs. */
+  /** The source row that the message carries, with the names and values of the primary key, and the ID of the description that it needs. */
   row?: { table: string; key: Readonly<Record<string, string | undefined>>; description?: string };
   /** See `Version`. It is not part of the body. */
   rerun?: number | undefined;
@@ -17,13 +17,13 @@ export interface Outgoing {
   /** The data as JSON text. It is not parsed, so numbers keep all their digits. */
   json?: string | undefined;
   notice?: Notice;
-  /** The whole body, for the kind of a plugin that has a format of its own. */
+  /** The complete body, for a plugin's kind that has its own format. */
   body?: string;
   /** Only set if another program has written the message. */
   received?: Received | undefined;
   /** When its first attempt is due. Rows and received messages cannot have it. */
   sendAt?: Date | undefined;
-  /** Makes it a command for the message `id`, which was sent earlier. It has no data then. */
+  /** Turns this into a command, without data, for the earlier message with the same `id`. */
   command?: 'cancel';
 }
 
@@ -76,7 +76,7 @@ export function writeEnvelope(message: Outgoing): string {
   if (body !== undefined) return body;
   if (json === undefined) return JSON.stringify(envelopeOf(message));
   if (row) {
-    // This is the text of `envelopeOf`, in a third of the time.
+    // Produces the same text as serializing `envelopeOf`, in a third of the time.
     const description = row.description === undefined ? '' : `,"description":${descriptionText(row.description)}`;
     const origin = `{"system":${sourceText(source)},"table":${tableText(row.table)}${description}}`;
     return `{"message_id":"${id}","origin":${origin},"key":${JSON.stringify(row.key)},"data":${json}}`;

@@ -17,21 +17,21 @@ export interface Plugin {
   name: string;
   /** The schemas of its settings, which `start` and `doctor` check. */
   settings?: TProperties;
-  /** The options that it adds to `http` of its kinds. */
+  /** The options that the plugin adds to `http` of its kinds. */
   routeOptions?: readonly string[];
-  /** It serves `http` of its kinds itself, as public routes that the intake port has, too. */
+  /** Set if the plugin serves `http` of its kinds itself. These routes are public, and are also served on the intake port. */
   servesRoutes?: true;
-  /** It needs the messages of its kinds for as long as their rows exist, so retention deletes only their history. */
+  /** Set if the plugin needs the messages of its kinds for as long as their rows exist, so retention deletes only their history. */
   keepsMessages?: true;
   /** Finds mistakes that only keep the web process from starting, such as a missing secret that no other process needs. */
   webFaults?: (kinds: Kinds) => string[];
-  /** Finds names in a config that collide with ours. No process starts with them, because it would use what belongs to another program. */
+  /** Finds names in a config that collide with ours. They prevent startup, because we would otherwise use another program's queues or exchanges. */
   brokerFaults?: (kinds: Kinds, rabbitmq: OwnBroker) => string[];
   /** Finds mistakes in a config that concern several of its kinds. */
   faults?: (kinds: Kinds) => string[];
   /** @internal Prepares the private broker of `startForTest` for one of its kinds. Resolves with a kind that uses no other server. */
   forTest?: (kind: AnyKind, rabbitmqUrl: string) => Promise<AnyKind>;
-  /** What the sources without tables in a config run. It publishes the kind that brings the plugin. */
+  /** Implements the sources that have no `tables` in the config. It publishes the kind that declares the plugin. */
   source?: PluginSource;
 }
 
@@ -41,7 +41,7 @@ export interface OwnBroker {
   prefix: string;
 }
 
-/** A source with a database of its own, at `SOURCE_DATABASE_URL`. */
+/** A source with its own database, at `SOURCE_DATABASE_URL`. */
 export interface PluginSource {
   /** The names of its tables, with their schema. */
   tables: readonly string[];

@@ -37,7 +37,7 @@ export function recordOf(
   const { attempt, settledAt, dueAt, error, version } = message;
   const outcome = outcomeOf(message);
   const delay = dueAt ? Math.max(0, dueAt.getTime() - settledAt.getTime()) : 0;
-  // An object that grows field by field takes twice as much memory. The stores leave out undefined fields.
+  // All fields are set at once, because adding them one by one takes twice as much memory. The stores leave out undefined fields.
   const record = {
     message_id: message.messageId,
     kind: message.kind,
@@ -103,10 +103,10 @@ export interface RecordContext {
 }
 
 /**
- * Records the last attempt of each message from its row. Wait for this before anything that moves the row on, because the row then forgets
- * the attempt, and its consumer may have crashed before recording it. Attempts that are `maxAge` ms old or older are left out, as are
- * messages without an attempt in their cycle, and attempts that their kind does not record. The last attempt of a canceled message was
- * recorded before it was canceled. The record of an erased message would bring its content back.
+ * Records the last attempt of each message from its row. Await this before changing the row, because the change overwrites the attempt, and its
+ * consumer may have crashed before recording it. Attempts that are `maxAge` ms old or older are left out, as are messages without an attempt in
+ * their cycle, and attempts that their kind does not record. Canceled messages are skipped because they were recorded before the cancellation, and
+ * erased ones because a record would restore their content.
  */
 export function recordLastAttempts(
   messages: readonly KeptMessage[],
@@ -143,12 +143,12 @@ export function recordOfAttempt(
 export function recordedOf(message: KeptMessage, kinds: Kinds): RecordedContent | undefined {
   const { state, error, progress, cycle, attempt } = message;
   const content = contentOf(message, kinds);
-  // A finished step has changed the progress.
+  // The attempt ended a step and updated `progress`, which therefore names that step.
   if (state === 'waiting' && !error && progress) return recordedStep(content, progress.step);
   return recordedAttempt(content, progress, { cycle, attempt: attempt - 1 });
 }
 
-/** The same for an attempt of this process. `progress` and `before` are those before the attempt. */
+/** Like `recordedOf`, given the progress and the position from before the attempt. */
 export function recordedAttempt(
   content: Content,
   progress: Progress | undefined,

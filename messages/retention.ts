@@ -9,8 +9,8 @@ import { ordinaryRouteOf } from './plugin.ts';
 const FOREVER = 'forever';
 /** RabbitMQ refuses a longer expiration. */
 const LONGEST = '3650d';
-const OF_KIND = ['stored', 'discarded'] as const;
-const OF_PROJECT = [...OF_KIND, 'audit'] as const;
+const KIND_FIELDS = ['stored', 'discarded'] as const;
+const PROJECT_FIELDS = [...KIND_FIELDS, 'audit'] as const;
 
 /** How long finished messages stay, in milliseconds. `Infinity` means forever. */
 export type Retention = Record<keyof KeepOptions, number>;
@@ -32,7 +32,7 @@ export function auditRetentionOf(kinds: Kinds): number {
   return text === undefined ? Math.max(...Object.values(retentionOf(kinds))) : millisecondsOf(text);
 }
 
-/** The shortest of all times in a config. It is `Infinity` if everything is kept. */
+/** The shortest retention period in a config. It is `Infinity` if everything is kept. */
 export const shortestRetentionOf = (kinds: Kinds): number =>
   Math.min(
     auditRetentionOf(kinds),
@@ -60,10 +60,10 @@ export function expirationOf(kinds: Kinds, kind: string): number | undefined {
 
 /** Finds mistakes in the form of `keep`. A config in JavaScript can have anything in place of a kind. */
 export const faultsOfKeep = (ofProject: unknown, kinds: readonly unknown[]): string[] => [
-  ...faultsOfFields(ofProject, OF_PROJECT),
+  ...faultsOfFields(ofProject, PROJECT_FIELDS),
   ...kinds
     .map(fieldsOf)
-    .flatMap(({ name, keep }) => faultsOfFields(keep, OF_KIND).map((fault) => `kind "${String(name)}": ${fault}`)),
+    .flatMap(({ name, keep }) => faultsOfFields(keep, KIND_FIELDS).map((fault) => `kind "${String(name)}": ${fault}`)),
 ];
 
 function faultsOfFields(keep: unknown, fields: readonly string[]): string[] {
@@ -123,7 +123,7 @@ function faultsOfLateAttempts(kinds: Kinds, env: NodeJS.ProcessEnv): string[] {
 /** Describes the options that give some of these kinds less than `time` milliseconds. */
 function shorterThan(time: number, kinds: Kinds, some: readonly AnyKind[]): string[] {
   const options = some.flatMap((kind) =>
-    OF_KIND.filter((field) => retentionOf(kinds, kind)[field] < time).map((field) => {
+    KIND_FIELDS.filter((field) => retentionOf(kinds, kind)[field] < time).map((field) => {
       const own = textOf(kind.keep, field);
       return `${own === undefined ? '' : `kind "${kind.name}": `}keep.${field} is ${own ?? textOf(kinds.keep, field) ?? ''}`;
     }),

@@ -34,7 +34,7 @@ function fromText(value: unknown, type: unknown): unknown {
   return (type === 'integer' || type === 'number') && String(Number(value)) === value ? Number(value) : value;
 }
 
-/** Standard Schema cannot name a part of a schema. These are the ways of Zod, Valibot and ArkType. */
+/** Standard Schema has no way to access a field's schema, so this uses the APIs of Zod, Valibot and ArkType. */
 function fieldOf(schema: DataSchema, name: string): unknown {
   if (!isStandard(schema)) return undefined;
   const parts = schema as { shape?: unknown; entries?: unknown; get?: (name: string) => unknown };
@@ -45,7 +45,7 @@ function fieldOf(schema: DataSchema, name: string): unknown {
   }
 }
 
-/** A value that its schema refuses stays as it is, so that deleting an invalid row still heals its dead letter. */
+/** A value that its schema refuses stays as it is, so that deleting an invalid row still resolves its dead letter. */
 function transformed(field: unknown, value: unknown): unknown {
   if (!isStandard(field)) return value;
   const result = field['~standard'].validate(value);

@@ -1,14 +1,11 @@
 import { types } from 'node:util';
-import { fieldsOf } from './body.ts';
+import { DEEPEST_NESTING, fieldsOf } from './body.ts';
 import { InvalidResultError, textOf } from './failure.ts';
 import type { Row, TableKind } from './message-kind.ts';
 
-/** Objects that refer to themselves reach it, too. */
-const DEEPEST_NESTING = 500;
-
 /**
- * Checks what a handler has returned, which in JavaScript can be anything. Returns a row with only primitive values, dates, buffers, arrays
- * and plain objects, so that writing it runs no code of the user. Throws an `InvalidResultError` that names the column.
+ * Checks what a handler has returned, which in JavaScript can be anything. Returns a row with only primitive values, dates, buffers, arrays and
+ * plain objects, so that writing it runs no user code. Throws an `InvalidResultError` that names the column.
  */
 export function checkRow(result: unknown, { columns, table }: Pick<TableKind, 'columns' | 'table'>): Row {
   if (typeof result !== 'object' || result === null || Array.isArray(result))

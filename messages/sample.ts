@@ -23,7 +23,7 @@ function requestTo(kind: AnyKind): string | undefined {
   return `curl {origin}${path}${token} -H 'content-type: application/json' -d '${body}'`;
 }
 
-/** A JSON schema may leave out rules of the schema that it describes. */
+/** Checks the example with the kind itself, because its JSON schema may lack some rules of the original schema. */
 function accepts(kind: AnyKind, data: unknown): boolean {
   try {
     kind.read(envelopeOf({ id: idOfName('example'), source: 'example', data }));

@@ -3,7 +3,7 @@
 const SECRET =
   /(^|_)((passw(or)?d|pwd?|jwt|cvv|cvc|(credit_?)?card_?number|(t?otp|mfa)_?seed|(access|refresh|auth|api|session|client)(token|secret)|passphrase|secret|token|salt|t?otp|credential|(api|private|secret|access|encryption|signing|session)_?key|(backup|recovery)_code)s?)(_?(hash|hashed|digest|encrypted|enc|ciphertext|pem))?$/;
 
-/** The words with which migrations name a second version of something. */
+/** Words that migrations add to the name of an old or temporary version of a column or table. */
 const VERSION = /^(old|new|tmp|temp|legacy|prev|previous|orig|original|backup|bak|copy|v?\d*)$/;
 
 const wordsOf = (name: string): string[] =>

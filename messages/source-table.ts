@@ -7,11 +7,11 @@ export type { AttachedTable };
 
 /** What happens to the rows of a table in a source database. */
 export interface SourceTable<OfKind extends AnyKind = AnyKind> {
-  /** The kind of the messages that bring its rows. `copyOf` stores them as they are. */
+  /** The kind of the messages that carry its rows. `copyOf` stores them as they are. */
   kind: OfKind | ((table: string) => OfKind);
   /**
-   * What happens in the destination when a row is deleted: `keep` leaves it there, and `follow` deletes it too. By default `keep`, unless the
-   * kind has no table, but `onDelete` or `storeDeletion`. These are called in either case.
+   * What happens in the destination when a row is deleted: `keep` leaves it there, and `follow` deletes it too. The default is `keep`, or `follow`
+   * if the kind has `onDelete` or `storeDeletion` and no table. Both functions are called with either value.
    */
   deletes?: 'keep' | 'follow';
   /** The columns that handlers get. By default all. `copyOf` has its own list. */
@@ -37,30 +37,30 @@ export interface TablePattern {
 
 /** The options of a source for the data that migrations add or move. */
 export interface Decisions {
-  /** With `wait`, a new column or table whose name suggests a secret is only published once the config has decided about it. By default `publish`. */
+  /** With `wait`, a new column or table whose name suggests a secret is only published once the config explicitly allows it. By default `publish`. */
   newSecrets?: 'wait' | 'publish' | undefined;
-  /** What may be published although the source has doubts, such as `public.users.shareToken`. Each doubt names the text to add. */
+  /** Tables and columns to publish although the source would hold them back, such as `public.users.shareToken`. Each warning names the entry to add. */
   allow?: readonly string[] | undefined;
 }
 
 /** The tables of a source in the config. `tablesOf` applies the patterns. */
 export interface ConfiguredTables extends Decisions {
-  /** The targets of the exact names. */
+  /** The targets of the tables that the config names explicitly. */
   tables: readonly AttachedTable[];
-  /** The first one that matches a table applies. */
+  /** The first pattern that matches a table applies. */
   patterns?: readonly TablePattern[];
-  /** The exact names that have an empty list. */
+  /** The tables that the config excludes with an empty list. */
   leftOut?: readonly string[];
 }
 
-/** A source of the config, with its tables completed. */
+/** A source of the config, with defaults applied to its tables. */
 export interface ConfiguredSource {
   port?: number;
   /** Undefined if a plugin provides the source. */
   attached?: ConfiguredTables & { url: string | undefined };
 }
 
-/** The body of a message that brings a row. */
+/** The body of a message that carries a row. */
 interface RowMessage {
   message_id: string;
   origin: { system: string; table: string };
@@ -70,7 +70,7 @@ interface RowMessage {
 }
 
 interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns'>> {
-  /** The columns to copy. By default all, including those that are added later. Those of the key are always copied. */
+  /** The columns to copy. By default all, including those that are added later. Key columns are always copied. */
   columns?: readonly string[];
   /** The table in the destination. By default, it has the same name. `*` stands for the name of the source table, as in `replica.*`. */
   table?: string;
@@ -130,7 +130,7 @@ export const copyOf =
       ...(retries && { retries }),
       ...(options.keep !== undefined && { keep: options.keep }),
       ...(options.hide !== undefined && { hide: options.hide }),
-      // It is not an option, but the config has to refuse it instead of ignoring it.
+      // `copyOf` does not support `ordered`. It is passed on so that the config check rejects it instead of ignoring it.
       ...(fieldsOf(options).ordered === true && { ordered: true }),
       ...(schema && { schema }),
       warnings: warningsOfCopy({ ...options }),

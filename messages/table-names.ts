@@ -1,6 +1,6 @@
 // The names of source tables as a config writes them, which is as in SQL. Outside of double quotes, `*` stands for any characters.
 
-/** The schema and the table, without quotes. Each is a list of the texts between its asterisks. */
+/** The schema and the table, without quotes. Each is a list of the strings between its asterisks. */
 type Parts = [schema: string[], table: string[]];
 
 function partsOf(name: string): Parts {
@@ -19,7 +19,7 @@ const lowerCase = (text: string): string => text.toLowerCase();
 
 export const isPattern = (name: string): boolean => partsOf(name).some(({ length }) => length > 1);
 
-/** The same text for all spellings of a name or a pattern, such as `users` and `public."users"`. */
+/** Returns a canonical form that is the same for all spellings of a name or a pattern, such as `users` and `public."users"`. */
 export const identityOf = (name: string): string => JSON.stringify(partsOf(name));
 
 /** The number of characters other than `*`. If several patterns match a table, the one with the most applies. */
@@ -39,7 +39,7 @@ const quoted = (name: string): string => (/^[a-z_][a-z0-9_]*$/.test(name) ? name
 /** The name of a table without its schema and without quotes. */
 export const plainNameOf = (name: string): string => partsOf(name)[1].join('');
 
-/** Puts a text in place of each `*`. For example, `replica.*` and `Line items` result in `replica."Line items"`. */
+/** Replaces each `*` with `text`. For example, `replica.*` and `Line items` result in `replica."Line items"`. */
 export const filledIn = (pattern: string, text: string): string =>
   partsOf(pattern)
     .map((part) => quoted(part.join(text)))

@@ -7,7 +7,7 @@ import { filledIn, identityOf, isPattern, matches, specificityOf } from './table
 
 export const entriesOf = (given: SourceTables[string]): readonly SourceTable[] => [given].flat();
 
-/** Completes an entry of the config. A config in JavaScript may lack the kind, which `checkConfig` reports. */
+/** Applies the defaults to an entry of the config. A config in JavaScript may lack the kind, which `checkConfig` reports. */
 export function targetOf(table: string, { kind: given, deletes, ...entry }: SourceTable): AttachedTable {
   const kind = typeof given === 'function' ? given(table) : given;
   const { copying, verbatim, columns, table: destination } = fieldsOf(kind) as Partial<AnyKind>;
@@ -47,8 +47,8 @@ export function patternOf(
 }
 
 /**
- * All targets of a source: those of its exact names, and then those of the given tables that a pattern matches. `names` are the tables of
- * the database as in SQL, with their schemas.
+ * All targets of a source: first the explicitly named tables, and then the given tables that a pattern matches. `names` are the tables of the
+ * database as in SQL, with their schemas.
  */
 export const tablesOf = (configured: ConfiguredTables, names: readonly string[]): AttachedTable[] => [
   ...configured.tables,
