@@ -30,7 +30,7 @@ export function orderRow({ order, origin }: OrderMessage): Row {
   };
 }
 
-/** The first rule that a source row breaks. A source API checks it too, so that an import does not accept what ends as a dead letter. */
+/** The first rule that a source row breaks. A source API checks it too, so that an import does not accept a row that would end up as a dead letter. */
 export function brokenRule(order: Pick<Order, 'product' | 'price'> & { created_at?: string }): string | undefined {
   if (order.product.trim() === '') return 'product is empty';
   // Counts code points instead of UTF-16 units, like the limit in the source.
@@ -46,7 +46,7 @@ export function brokenRule(order: Pick<Order, 'product' | 'price'> & { created_a
     : `created_at ${quoted(order.created_at)} is not an ISO 8601 time`;
 }
 
-/** Rows that were inserted together have the same time. */
+/** The last result is cached, because rows that were inserted together have the same time. */
 export const isTime = rememberingLast(
   (text: string): boolean => TIMESTAMP.test(text) && !Number.isNaN(Date.parse(text)),
 );

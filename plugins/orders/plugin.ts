@@ -1,4 +1,4 @@
-// Every file of kinds loads this one, so it imports its parts lazily.
+// Every file that defines kinds loads this module, so it imports the plugins' parts lazily.
 import type { Plugin, PluginSource } from '../../messages/plugin.ts';
 import { ordersLauncher, shopLauncher, sourceLauncher } from './local/launcher.ts';
 import { ORDER_TYPE } from './message.ts';
@@ -7,7 +7,7 @@ import { orderLauncherSettings, orderSourceSettings, shopSettings } from '../../
 /** Products, revenue and the search in orders. The `schema` of its kind has to count products, as `table.sql` does. */
 export const ordersPlugin: Plugin = {
   name: 'orders',
-  // The lists of orders show their messages, too.
+  // Order listings join each order with its message, so retention must keep the messages.
   keepsMessages: true,
   launcher: ordersLauncher,
   faults: (kinds) =>
@@ -35,10 +35,10 @@ export const ORDER_SOURCE: PluginSource = {
   format: async () => (await import('./source/verification.ts')).ORDER_FORMAT,
 };
 
-/** The source of orders. It is a plugin of its own, because a project may store orders in a table that counts no products. */
+/** The source of orders. It is a separate plugin, because a project may store orders in a table that counts no products. */
 export const orderSourcePlugin: Plugin = {
   name: 'source of orders',
-  // Orders from before release 1.2.0 have no version, although their source still has them.
+  // Orders from before release 1.2.0 have no version, so retention could not tell that their source still has them.
   keepsMessages: true,
   settings: { ...orderSourceSettings, ...orderLauncherSettings },
   launcher: sourceLauncher,

@@ -21,7 +21,7 @@ function findEdited(file: string, target: string): string | undefined {
 /** Returns the path of `consumer/main.ts` if it starts the consumer itself, for example with the user's own handler. */
 export const findOwnConsumer = (): string | undefined => findEdited('consumer/main.ts', '../../cli/main.ts');
 
-/** Adds the kinds that `messages/kinds.ts` lists to a config, and warns of what an edited `consumer/main.ts` does not get. */
+/** Adds the kinds that `messages/kinds.ts` lists to a config, and warns about the parts of the config that an edited `consumer/main.ts` ignores. */
 export async function withEditsOfClone(given: Config): Promise<Config> {
   const list = findEdited('messages/kinds.ts', '../ingestion.config');
   const warnings = [...given.warnings];
@@ -30,7 +30,7 @@ export async function withEditsOfClone(given: Config): Promise<Config> {
   try {
     if (list !== undefined) {
       const { KINDS: listed } = (await importFile(list)) as { KINDS: Kinds };
-      // The config is newer, so its kinds win, unless the list may have replaced the standard handler of orders.
+      // The config is newer, so its kinds win, except for the standard kind `order`, whose handler the list may have replaced.
       const newer = [...kinds].filter(([name, kind]) => !listed.has(name) || kind.handle !== order.handle);
       warnings.push(...[...listed.values()].filter(({ name }) => !kinds.has(name)).flatMap(warningsOfKind));
       ignored.push(...[...kinds.keys()].filter((name) => !listed.has(name)).map((name) => `kind "${name}"`));

@@ -21,11 +21,11 @@ import type { KindsOf } from './types.ts';
 declare module '../../messages/message-kind.ts' {
   interface KindOptions {
     /**
-     * Its rows are orders, and its `schema` also counts products and their sales, as that of the kind `order` does. The live page then
-     * shows products and revenue, and searches in orders.
+     * Set if the kind's rows are orders, and its `schema` also counts products and their sales, as that of the kind `order` does. The live page
+     * then shows products and revenue, and searches in orders.
      */
     hasProducts?: true;
-    /** It copies the rows of a source table. `copyOf` sets this. */
+    /** Set by `copyOf` on a kind that copies a source table. */
     isCopy?: true;
   }
 
@@ -44,7 +44,7 @@ declare module '../../messages/message-kind.ts' {
 /** The earlier name of `HttpRoute`. */
 export type HttpEntrance = HttpRoute;
 
-/** A config may list the same kind several times, and recognizes it by its identity. */
+/** Adapting a kind twice must return the same object, because a config may list it several times and compares kinds by identity. */
 const adapted = new WeakMap<AnyKind, AnyKind>();
 
 /** Gives a kind the sink and the plugins that its flags stand for. Returns the same object if it already has them. */
@@ -116,7 +116,7 @@ export const copyOf =
   (options: Parameters<typeof coreCopyOf>[0] = {}) =>
   (table: string): TableKind => {
     const kind = coreCopyOf(options)(table);
-    // The kind `order` has a format of its own, so a table with that name keeps its schema.
+    // The kind `order` has its own message format, so a table with that name keeps its schema.
     const isTaken = (options.name ?? '*') === '*' && kind.name === ORDER_TYPE;
     return { ...(isTaken ? coreCopyOf({ ...options, name: `public.${ORDER_TYPE}` })(table) : kind), isCopy: true };
   };

@@ -35,7 +35,7 @@ export async function loadConfig(): Promise<Config> {
   }
 }
 
-/** The first line of the stack that is in the project itself. That of a syntax error begins with the place. */
+/** The first line of the stack that is in the project itself. For a syntax error, the stack begins with the location. */
 const placeOf = (error: unknown): string | undefined =>
   (error instanceof Error ? (error.stack ?? '') : '')
     .split('\n')
@@ -57,7 +57,7 @@ const adviseOnPackage = (reason: string): string =>
   reason.replace(
     /^(Cannot find package '([^']+)')(?: imported from \S*\/(?:node_modules|compiled)\/\S*)?(.*)$/m,
     (_, start: string, name: string, rest: string) =>
-      // Installing a package with that name would run the code of a stranger.
+      // Do not suggest npm install for a path alias: a package with that name would be a stranger's code.
       isInProject(name)
         ? `${start}${rest}. This looks like a file of your project. Check that it exists, and that paths in tsconfig.json leads to it. Paths only apply to a config in TypeScript`
         : `${start}${rest}. Run npm install ${name} if it is a package, or else check paths in tsconfig.json`,

@@ -10,7 +10,7 @@ import { createUserPool } from '../../db/destination/pool.ts';
 import { destinationStore } from '../../db/destination/prepare.ts';
 import { namesOf, runSteps, type Store, withMigrationClient } from '../../db/migrate.ts';
 
-export interface MigrateOptions {
+interface MigrateOptions {
   env: NodeJS.ProcessEnv;
   kinds: Kinds;
   logger: Logger;
@@ -30,8 +30,8 @@ export const planMigrations = ({ env, kinds, logger }: MigrateOptions): Promise<
   );
 
 /**
- * Runs the migrations of each store that `env` names: the destination with the tables of `kinds`, the attempt log if it is in PostgreSQL,
- * and the source that a plugin brings. Waits while another process migrates. Calls `onStep` before each step. Rejects like `planMigrations`.
+ * Runs the migrations of each store that `env` names: the destination with the tables of `kinds`, the attempt log if it is in PostgreSQL, and the
+ * source that a plugin provides. Waits while another process migrates. Calls `onStep` before each step. Rejects like `planMigrations`.
  */
 export const runMigrations = ({
   env,

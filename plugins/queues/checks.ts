@@ -67,7 +67,7 @@ async function checkQueue(
     if (kind.sendsBack && (await findMissingToRoute(connection, redriveExchangeOf(name, '').name)).length > 0)
       report.warning(
         'redrive',
-        `user ${user} can only send back letters whose routing key is the name of their queue: give it all three permissions on ` +
+        `user ${user} can only send back dead letters whose routing key is the name of their queue: give it all three permissions on ` +
           'names that contain ingestion-redrive. The dry run of a redrive says what else it needs',
       );
     if (queue.binding) await checkExchange(report, connection, queue.binding.exchange, target);
@@ -79,7 +79,7 @@ async function checkQueue(
     else if (state) {
       report.ok('queue', `queue ${name} exists, and has ${state.ready} messages ready`);
       const own = state.consumers && (await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name)));
-      // Only one of ours reads the queue of an ordered kind, and none does while it has others.
+      // At most one of our consumers reads the queue of an ordered kind, and none does while other consumers are attached.
       const others = state.consumers - (kind.ordered ? Math.min(own, 1) : own);
       if (others > 0)
         report[kind.ordered ? 'problem' : 'warning'](

@@ -14,17 +14,17 @@ import { follow, inTime, pause, unlessAborted } from '../../runtime/abort.ts';
 import { keepRunning, retry } from '../../runtime/keep-running.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { createMeters } from '../../runtime/meters.ts';
-import { LOOK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
+import { CHECK_INTERVAL, openLaneAccess, type Room } from './lane-access.ts';
 import { brokerUrlOf, queuesOf, type ReadQueue, topologyOf } from './queue.ts';
 import { connectTo, orderedQueueInlet, queueInlet, refuseStream, StreamError, unlessRefused } from './reader.ts';
 import { createSoleReader } from './sole-reader.ts';
 import { storeDeliveries } from './store.ts';
 
-/** Milliseconds between checks of whether the lane was paused, and of whether a closed lane is open again. */
+/** How often to check whether the lane was paused or has reopened, in milliseconds. */
 const WATCH_INTERVAL = 500;
-/** Milliseconds between repetitions of our bindings. An exchange that is deleted and declared again has lost them. */
+/** How often to redeclare our bindings, in milliseconds. An exchange loses them if it is deleted and declared again. */
 const BIND_INTERVAL = 5_000;
-/** Milliseconds for which deliveries stay unacknowledged because the lane is full. The broker takes them back after its `consumer_timeout`. */
+/** How long to hold unacknowledged deliveries while the lane is full, in milliseconds. The broker takes them back after its `consumer_timeout`. */
 const LONGEST_HOLD = 10_000;
 
 export const consumeQueues: ConsumerPart = async (context) => {
@@ -42,7 +42,7 @@ export const consumeQueues: ConsumerPart = async (context) => {
     'source',
   );
   const problems = new Map<string, string | undefined>();
-  // The consumer is not ready before each queue was tried, because an exchange drops messages until our queue is bound.
+  // The consumer is not ready until it has tried each queue, because an exchange drops messages until our queue is bound.
   const report = () => {
     if (problems.size === served.length) onState([...problems.values()].find(Boolean));
   };
@@ -94,7 +94,7 @@ async function consumeQueue(
     onProblem([...problems.values()].at(-1));
   };
   const fails = (step: Step, err: unknown): void => {
-    // A stream that appears later must not stop the other kinds.
+    // Finding a stream is fatal only at startup. Later on, it must not stop the other kinds.
     if (isStarting && err instanceof StreamError) throw err;
     const problem = `${step} failed: ${reasonOf(err)}`;
     if (problems.get(step) !== problem) logger.error({ err }, `queue ${queueName}: ${step} failed and will be retried`);
@@ -135,7 +135,10 @@ async function consumeQueue(
     check === undefined || (await tryOnce('becoming its only reader', check)) === true;
 
   let reportedAt = -Infinity;
-  /** A delivery that was stored but not acknowledged returns to the head of its queue, so retention waits while that is not being read. */
+  /**
+   * Sends a heartbeat to retention, which pauses while the queue is not being read: a delivery that was stored but not acknowledged will be
+   * redelivered, and must still be recognized as a duplicate.
+   */
   async function reportReading(): Promise<void> {
     if (!hasRetention(kinds) || performance.now() - reportedAt < heartbeatIntervalOf(kinds)) return;
     reportedAt = performance.now();
@@ -157,7 +160,7 @@ async function consumeQueue(
     const { due, isRepeatable } = await store(batch.messages(), {
       ...options,
       retry: (work) => keepTrying('storing', work, batch.failure),
-      // Giving up any earlier would fetch the deliveries again during the outage.
+      // Only check just before the commit whether the broker took the deliveries back. An earlier check would refetch them throughout an outage.
       beforeCommit: () => {
         const failure = batch.failure?.();
         if (failure) throw failure;
@@ -165,7 +168,8 @@ async function consumeQueue(
     });
     const tickets = ticketsNow(due.map((id) => ({ id, cycle: 0, attempt: 0, lane: laneName })));
     const announce = () => keepTrying('publishing tickets', () => lane.publish(tickets));
-    // After a crash, a redelivery brings a missing ticket sooner than the sweeper does. But it would repeat a message without a key.
+    // Tickets normally go out before the acknowledgment, because after a crash a redelivery restores a lost ticket sooner than the sweeper.
+    // Messages without a key are acknowledged first, because a redelivery would duplicate them.
     const [first, second] = isRepeatable ? [announce, batch.confirm] : [batch.confirm, announce];
     try {
       await first();
@@ -185,11 +189,11 @@ async function consumeQueue(
         else if (!problems.has('reading') && !problems.has('storing')) await reportReading();
         await pause(WATCH_INTERVAL, signal);
       }
-      // The next reader still waits until this one has left the queue.
+      // Releasing early is safe, because the next reader waits until this one has unsubscribed.
       await soleReader?.release();
     };
     const untilRoom = async () => {
-      while (!signal.aborted && (await roomOfLane()) !== 'open') await pause(LOOK_INTERVAL, signal);
+      while (!signal.aborted && (await roomOfLane()) !== 'open') await pause(CHECK_INTERVAL, signal);
       return true;
     };
     const onOpen = () => {

@@ -24,8 +24,8 @@ export interface Decoded {
 }
 
 /**
- * Never throws. If anything fails, the payload is the error, and the rest is what was known until then. It uses `Object.assign`, because adding
- * a field to a spread object takes several microseconds per message. The key comes from `exact`; see `describeDelivery`.
+ * Never throws. If anything fails, the payload is the error, and the key and type are those found up to that point. It uses `Object.assign`,
+ * because adding a field to a spread object takes several microseconds per message. The key comes from `exact`; see `describeDelivery`.
  */
 export function decodeDelivery(
   bytes: Buffer,
@@ -36,7 +36,7 @@ export function decodeDelivery(
   const options = kind.reads?.decoding ?? {};
   let delivery = given;
   let keyed = exact;
-  // A function for the key or the type says that the properties cannot be relied on.
+  // If the user supplies `key` or `type`, the AMQP property is not trusted, even as a fallback.
   let key = options.key ? undefined : exact.properties.messageId || undefined;
   let type = options.type ? undefined : given.properties.type || undefined;
   let payload: Payload;
@@ -102,7 +102,7 @@ function openBody(
   const { data, data_base64: base64, ...attributes } = fieldsOf(body.data);
   if (typeof base64 === 'string') return { attributes, read: readerOf(Buffer.from(base64, 'base64')) };
   if (!decode) return { attributes, read: data === undefined || data === null ? noData : () => ({ data }) };
-  // `decode` gets the bytes that binary mode would have brought.
+  // Give `decode` the same bytes that it would get in binary mode.
   return { attributes, read: readerOf(Buffer.from(typeof data === 'string' ? data : writeJson(data ?? {}))) };
 }
 
@@ -124,11 +124,11 @@ function decodeWith(decode: NonNullable<Decoding['decode']>, bytes: Buffer, deli
   // A decoder that works in place must not change the bytes that a dead letter keeps.
   const data = call('decode', (copy: Buffer) => decode(copy, delivery), Buffer.from(bytes));
   if (data === undefined) throw new Error('from.decode returned nothing');
-  // The key and the handler then see the same data, before and after a redrive.
+  // A round trip through JSON gives `key` and the handler the same data, before and after a redrive.
   return parse(writeJson(data, exactNumber));
 }
 
-/** Calls a function of the user, and names it in errors. */
+/** Calls a user-defined function, and names it in errors. */
 function call<Argument>(option: string, run: (argument: Argument) => unknown, argument: Argument): unknown {
   let result: unknown;
   try {

@@ -15,7 +15,7 @@ export async function onPrivateBroker(kind: AnyKind, url: string): Promise<AnyKi
       else if (typeof queue.name === 'string') await channel.assertQueue(queue.name);
     });
   } catch (error) {
-    // It exists with other arguments, or is built in.
+    // A refusal is harmless: the queue or exchange already exists with other arguments, or is built in.
     if (replyCodeOf(error) === undefined) throw error;
   } finally {
     await connection.close();

@@ -7,7 +7,7 @@ import { rawPropertiesOf, rawRoutingKeyOf, splitProperties, splitTable } from '.
 
 /**
  * Describes a delivery for handlers (`shown`) and for its key (`exact`). amqplib rounds 64-bit integers and replaces bytes that are not UTF-8, so
- * such values are read again. Only `exact` keeps those bytes, because a database could not store its texts.
+ * such values are read again. Only `exact` keeps those bytes, because a database could not store the resulting strings.
  */
 export function describeDelivery(delivery: ConsumeMessage, queue: string): Record<'shown' | 'exact', QueueDelivery> {
   const { exchange, routingKey } = delivery.fields;
@@ -49,7 +49,7 @@ const rereadTable = (table: unknown, entries: [string, Buffer][], decode: Decode
     }),
   );
 
-/** `raw` begins with the type of the value. For texts, tables and arrays, four bytes of length follow. */
+/** `raw` begins with the type of the value. For strings, tables and arrays, four bytes of length follow. */
 function reread(value: unknown, raw: Buffer, decode: Decode): unknown {
   if (!mayHaveChanged(value)) return value;
   const [type, content] = [raw.toString('latin1', 0, 1), raw.subarray(5)];
@@ -77,7 +77,7 @@ function plain(value: unknown): unknown {
   return plainHeaders(value);
 }
 
-/** The year 9999, in seconds. Some clients send milliseconds instead of seconds, which stay a number. */
+/** The year 9999, in seconds. Some clients send milliseconds instead of seconds, so larger values are left as numbers. */
 const LATEST = 253_402_300_799;
 
 const timeOf = (seconds: number): string | number =>

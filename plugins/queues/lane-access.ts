@@ -9,10 +9,10 @@ import { shareReading } from '../../runtime/abort.ts';
 
 /** A lane is full while this many deliveries wait in its queue. A ticket names up to 200 messages. */
 const MAX_WAITING = 30;
-/** Milliseconds for which a look at the lane is reused. */
-export const LOOK_INTERVAL = 50;
+/** How long the result of checking the lane is cached, in milliseconds. */
+export const CHECK_INTERVAL = 50;
 
-/** `closed` means that it is paused, or that the consumer is waiting for a server. */
+/** `closed` means that the lane is paused, or that the consumer is waiting for a server. */
 export type Room = 'open' | 'full' | 'closed';
 
 /** Connects the reader of a queue with the lane of its kind. The connection to our broker is opened when it is needed. */
@@ -27,7 +27,7 @@ export function openLaneAccess(lane: string, name: string, { configuration, pool
     return { connection, publisher };
   });
 
-  const look = async (): Promise<Room> => {
+  const check = async (): Promise<Room> => {
     if (!isConsuming() || (await readPausedLanes(pool)).has(lane)) return 'closed';
     const { ready } = await broker.use(({ connection }) => readQueue(connection, laneQueue(lane)));
     return ready < MAX_WAITING ? 'open' : 'full';
@@ -40,7 +40,7 @@ export function openLaneAccess(lane: string, name: string, { configuration, pool
 
   return {
     /** Rejects if the destination or our broker is unavailable. */
-    room: shareReading(look, () => LOOK_INTERVAL),
+    room: shareReading(check, () => CHECK_INTERVAL),
     publish,
     close: broker.close,
   };

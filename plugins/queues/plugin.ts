@@ -1,4 +1,4 @@
-// Every file of kinds loads this one, so it imports its parts lazily.
+// Every file that defines kinds loads this module, so it imports the plugin's parts lazily.
 import type { Plugin } from '../../messages/plugin.ts';
 import { collisionsOf, faultsOfQueues } from './queue.ts';
 

@@ -1,4 +1,4 @@
-// Which queues of other programs a config reads, and what can be wrong with them.
+// Lists and validates the queues of other programs that a config reads.
 import { fieldsOf, hashOf, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
@@ -19,7 +19,7 @@ import type { StoreDeliveries } from './store.ts';
 
 /** A queue to which other programs publish. */
 export interface ForeignQueue {
-  /** Its name in the books. It depends neither on the URL nor on our prefix. */
+  /** The source name in the balance. It depends neither on the URL nor on our prefix. */
   source: string;
   name: Name;
   /** Undefined for the broker at `RABBITMQ_URL`. Empty if the option has no value, which only a process that connects has to refuse. */
@@ -47,7 +47,7 @@ export type ReadQueue = QueueReading & { kind: AnyKind };
 export const queuesOf = (kinds: Kinds): ReadQueue[] =>
   [...kinds.values()].flatMap((kind) => (kind.reads ? { ...kind.reads, kind } : []));
 
-/** The colon keeps it apart from the names of the sources in a config. */
+/** Returns the source name of a queue. The colon prevents collisions with the sources in a config. */
 export function sourceOfQueue(name: string): string {
   const source = `queue:${name}`;
   if (source.length <= MAX_SYSTEM_LENGTH) return source;
@@ -104,7 +104,7 @@ export function topologyOf({ name, binding }: ForeignQueue, broker: { major: num
   return { exchanges: [], queues: [queue], bindings };
 }
 
-/** Finds kinds that would compete for a queue, or share a line in the books. */
+/** Finds kinds that would compete for a queue, or share a source name in the balance. */
 export function faultsOfQueues(kinds: Kinds): string[] {
   const all = queuesOf(kinds);
   return all.flatMap(({ kind, queue }, index) =>

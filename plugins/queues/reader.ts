@@ -95,7 +95,7 @@ export const queueInlet = (
   },
 });
 
-/** Like `queueInlet`, for the only reader of a queue. It returns the deliveries that it has not yielded, which keeps their order. */
+/** Like `queueInlet`, for the only reader of a queue. On abort, it requeues the deliveries that it has not yielded, which keeps their order. */
 export const orderedQueueInlet = (
   connection: BrokerConnection,
   queue: Name,

@@ -10,7 +10,7 @@ import { inTime } from '../../runtime/abort.ts';
 import type { ForeignQueue } from './queue.ts';
 import { NO_COUNTS, unlessRefused } from './reader.ts';
 
-/** Milliseconds for which a claim lasts, after which it is renewed, and for which giving it up may delay a shutdown. */
+/** In milliseconds: how long a claim lasts, when it is renewed, and how long releasing it may delay a shutdown. */
 const CLAIM_TIME = 10_000;
 const RENEWED_AFTER = 2_000;
 const RELEASE_TIMEOUT = 1_000;

@@ -19,7 +19,7 @@ export interface StoreOptions {
   /** Publishes to our broker. */
   publish: Publish;
   attemptLogTtl: number;
-  /** Repeats a step until it succeeds. Rejects once the process stops. */
+  /** Retries a step until it succeeds. Rejects once the process stops. */
   retry: <T>(step: () => Promise<T>) => Promise<T>;
   /** Throws if the broker has taken the deliveries back. */
   beforeCommit?: (() => void) | undefined;
@@ -39,30 +39,30 @@ export type StoreDeliveries = (deliveries: readonly ConsumeMessage[], options: S
 export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
   const incoming = deliveries.map((delivery) => incomingOf(delivery, options.kind, options));
   // Messages without a key get their IDs here, so repeating the statement does not store them twice.
-  const arrivals = incoming.map((one) => placedMessageOf(one, options.lanes));
+  const messages = incoming.map((one) => placedMessageOf(one, options.lanes));
   const isRepeatable = incoming.every(({ key }) => key !== undefined);
-  const receipts = await receiveAll(arrivals, isRepeatable ? { ...options, beforeCommit: undefined } : options);
-  for (const { ignoredType } of arrivals) if (ignoredType !== undefined) options.logIgnored?.(ignoredType);
+  const receipts = await receiveAll(messages, isRepeatable ? { ...options, beforeCommit: undefined } : options);
+  for (const { ignoredType } of messages) if (ignoredType !== undefined) options.logIgnored?.(ignoredType);
   return { due: receipts.flatMap(({ messageId, needsTicket }) => (needsTicket ? messageId : [])), isRepeatable };
 };
 
-/** Resolves with a receipt for each arrival, in their order, once none of them is refused. */
+/** Stores messages, and retries those that the destination refuses. Resolves with their receipts, in the same order. */
 export async function receiveAll(
-  arrivals: readonly ReceivedMessage[],
+  messages: readonly ReceivedMessage[],
   { pool, retry, beforeCommit }: Pick<StoreOptions, 'pool' | 'retry' | 'beforeCommit'>,
 ): Promise<Receipt[]> {
   const done = new Map<ReceivedMessage, Receipt>();
   await retry(async () => {
-    const open = arrivals.filter((arrival) => !done.has(arrival));
+    const open = messages.filter((message) => !done.has(message));
     const receipts = await receive(pool, open, beforeCommit);
-    for (const [index, arrival] of open.entries()) {
+    for (const [index, message] of open.entries()) {
       const receipt = receipts[index];
-      if (receipt && receipt.status !== 'refused') done.set(arrival, receipt);
+      if (receipt && receipt.status !== 'refused') done.set(message, receipt);
     }
     const refused = receipts.find(({ status }) => status === 'refused');
     if (refused) throw new Error(`message ${refused.messageId} was refused: ${refused.error ?? ''}`);
   });
-  return arrivals.flatMap((arrival) => done.get(arrival) ?? []);
+  return messages.flatMap((message) => done.get(message) ?? []);
 }
 
 /** Decodes a delivery as the option `from` of the kind says. Never throws. */

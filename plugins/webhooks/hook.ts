@@ -69,7 +69,7 @@ export class InvalidSignatureError extends Error {
   }
 }
 
-/** Compares in constant time, also if the lengths differ. A missing or empty text matches nothing. */
+/** Compares in constant time, even if the lengths differ. A missing or empty string matches nothing. */
 export function isSameSignature(given: string | null | undefined, expected: string | undefined): boolean {
   if (!given || !expected) return false;
   const [theirs, ours] = [Buffer.from(given), Buffer.from(expected)];

@@ -1,4 +1,4 @@
-// Every file of kinds loads this one, so it imports its routes lazily.
+// Every file that defines kinds loads this module, so it imports the routes lazily.
 import { MAX_PAYLOAD_BYTES } from '../../messages/body.ts';
 import type { HttpRoute } from '../../messages/message-kind.ts';
 import type { Plugin } from '../../messages/plugin.ts';

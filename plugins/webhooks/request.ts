@@ -37,7 +37,7 @@ export async function runWebhook(
   const payloadOf = (): Payload => {
     if (data !== undefined) return { data };
     if (json !== undefined) return json === raw ? asJson() : decodeJson(json);
-    // curl and other clients announce a form by default, also if they send JSON.
+    // curl and other clients announce a form by default, even if they send JSON.
     if ('data' in asJson() || !FORM_TYPE.test(headers['content-type'] ?? '')) return asJson();
     const form = formOf(raw);
     return form ? { data: form } : { error: 'the body is not a form in UTF-8' };
@@ -57,7 +57,7 @@ export async function runWebhook(
 
 const FORM_TYPE = /^application\/x-www-form-urlencoded/i;
 
-/** The bytes of a percent-encoded text. */
+/** The bytes of a percent-encoded string. */
 const unescaped = (text: string): Buffer =>
   Buffer.from(
     text.replace(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16))),

@@ -43,7 +43,7 @@ interface Route {
   kind: AnyKind;
   http: HttpRoute;
   webhook: Webhook;
-  /** Its name in the books. */
+  /** The source name in the balance. */
   source: string;
 }
 
@@ -115,7 +115,7 @@ function registerRoute(app: FastifyInstance, route: Route, shared: Shared): void
       done();
     },
   });
-  // Handshakes.
+  // User-defined hooks also get GET requests, which some senders use for handshakes.
   if (!isOfSender(webhook)) app.route({ ...common, method: 'GET', config: { isPublic: true }, schema: { hide: true } });
 }
 
@@ -160,7 +160,7 @@ async function callWebhook(
   }
 }
 
-/** Node only makes a list of `set-cookie`, which requests do not have. */
+/** The cast is safe: Node only uses an array for `set-cookie`, which requests do not have. */
 const headersOf = (request: FastifyRequest) => request.headers as WebhookRequest['headers'];
 
 async function store(
@@ -172,10 +172,10 @@ async function store(
 ): Promise<Type.Static<typeof Receipt>> {
   const span = traceRequest(request, reply, kind, shared);
   const traceparent = span?.traceparent ?? readTraceparent(request.headers);
-  const arrival = placedMessageOf({ kind, source, key, payload, bytes, metadata, traceparent }, shared.lanes);
-  const { messageId, status, needsTicket, error } = await onDestination(() => shared.receive(arrival));
+  const message = placedMessageOf({ kind, source, key, payload, bytes, metadata, traceparent }, shared.lanes);
+  const { messageId, status, needsTicket, error } = await onDestination(() => shared.receive(message));
   if (status === 'refused') throw new Error(`the destination database rejects the message: ${String(error)}`);
-  if (arrival.ignoredType !== undefined) shared.logIgnored(arrival.ignoredType);
+  if (message.ignoredType !== undefined) shared.logIgnored(message.ignoredType);
   if (status === 'ignored') return { status };
   span?.set({ 'messaging.message.id': messageId });
   if (needsTicket) shared.tickets.send(messageId, kind.name);
@@ -186,7 +186,7 @@ async function store(
 const REASONS = ['signature', 'too_large', 'encoding', 'busy', 'error'] as const;
 type Reason = (typeof REASONS)[number];
 
-/** For each kind and reason. Anyone can send requests, and they must not fill the disk. */
+/** The log limit for each kind and reason. Anyone can send requests, so their refusals must not fill the disk. */
 const LOGGED_PER_MINUTE = 20;
 
 /** Counts and logs the requests that are refused. */
@@ -197,7 +197,7 @@ function createRefusals({ kinds, registry }: RouteContext) {
     'kind',
     'why',
   );
-  // A series that starts with its first event would hide that event from rate() and increase().
+  // Initialize each series. One that starts with its first event would hide that event from rate() and increase().
   for (const { kind } of routesOf(kinds)) for (const why of REASONS) refused.inc({ kind: kind.name, why }, 0);
   const count = (kind: AnyKind, why: Reason): void => refused.inc({ kind: kind.name, why });
   const logged = new Map<string, number>();

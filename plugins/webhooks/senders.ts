@@ -62,7 +62,7 @@ export const github = (options: UntimedSenderOptions): SenderWebhook =>
 export const shopify = (options: UntimedSenderOptions): SenderWebhook =>
   senderOf('shopify', options, ['keyFrom'], (request, secrets) => {
     const { headers } = request;
-    // A request may have the signature under both names, so the topic decides.
+    // A request may have the signature under both names, so the topic header decides which prefix applies.
     const brand = headers['shopify-topic'] && !headers['x-shopify-topic'] ? 'shopify' : 'x-shopify';
     checkSignature([headerOf(request, `${brand}-hmac-sha256`)], secrets, '', request, 'base64');
     return {
@@ -114,7 +114,8 @@ function senderOf(
 ): SenderWebhook {
   const ownFaults = new Set(secretsOf(options).flatMap((secret) => SECRET_FAULTS[name]?.(secret.trim()) || []));
   const faults = [...faultsOf(options, optional), ...ownFaults].map((fault) => `${name}(): ${fault}`);
-  // White space around a secret usually comes from a file or from echo, but it may have been pasted at the sender, too.
+  // Accept each secret with and without surrounding whitespace. That usually comes from a file or from echo, but it may have been pasted at the
+  // sender, too.
   const forms = new Set(secretsOf(options).flatMap((secret) => [secret.trim(), secret]));
   const secrets = [...forms].map((secret) => createSecretKey(secret, 'utf8'));
   const webhook = (request: WebhookRequest): WebhookEvent => {

@@ -66,11 +66,11 @@ export interface FoundOrders {
   leftOut: LeftOut[];
 }
 /** Orders that the result may lack. other_products: more products match than the search reads. */
-export type LeftOut = 'older_orders' | 'other_products';
+type LeftOut = 'older_orders' | 'other_products';
 
 /** Number of newest orders to scan. Comparing words takes longer than comparing names. */
-const LOOKED_AT_FOR_WORDS = 500;
-const LOOKED_AT_FOR_NAME = 5_000;
+const SCAN_LIMIT_FOR_WORDS = 500;
+const SCAN_LIMIT_FOR_NAME = 5_000;
 /** Largest number of products whose last orders are read. */
 const MAX_PRODUCTS = 200;
 /** Number of last orders that `product_sales` keeps for each product. */
@@ -78,7 +78,7 @@ const ORDERS_OF_A_PRODUCT = 10;
 
 export async function findOrders(pool: Pool, search: string, limit: number, after?: string): Promise<FoundOrders> {
   const { matches, value } = await matchOf(pool, search);
-  const newest = { condition: matches('o.product', '$1'), value, lookedAt: LOOKED_AT_FOR_WORDS };
+  const newest = { condition: matches('o.product', '$1'), value, scanLimit: SCAN_LIMIT_FOR_WORDS };
   return lookUp(pool, newest, () => findProducts(pool, search, MAX_PRODUCTS + 1), limit, after);
 }
 
@@ -90,7 +90,7 @@ export async function readOrdersOfProduct(
 ): Promise<FoundOrders> {
   const product = await readProduct(pool, key);
   if (product === undefined) return { orders: [], products: undefined, leftOut: [] };
-  const newest = { condition: 'o.product = $1', value: product.product, lookedAt: LOOKED_AT_FOR_NAME };
+  const newest = { condition: 'o.product = $1', value: product.product, scanLimit: SCAN_LIMIT_FOR_NAME };
   const found = await lookUp(pool, newest, () => Promise.resolve([product]), limit, after);
   return { ...found, products: undefined };
 }
@@ -98,21 +98,21 @@ export async function readOrdersOfProduct(
 /** If the newest orders do not fill the page and there are older ones, adds the last orders of the products of `readProducts`. */
 async function lookUp(
   pool: Pool,
-  { condition, value, lookedAt }: { condition: string; value: string; lookedAt: number },
+  { condition, value, scanLimit }: { condition: string; value: string; scanLimit: number },
   readProducts: () => Promise<ProductSales[]>,
   limit: number,
   after: string | undefined,
 ): Promise<FoundOrders> {
   const [end] = await rowsOf<{ id: string }>(
     pool,
-    `select o.message_id as id from public.orders o where ${isAfter('$1::uuid')} ${NEWEST_FIRST} offset ${lookedAt - 1} limit 1`,
+    `select o.message_id as id from public.orders o where ${isAfter('$1::uuid')} ${NEWEST_FIRST} offset ${scanLimit - 1} limit 1`,
     [after],
   );
   const newest = await rowsOf<OrderRow>(
     pool,
     `with newest as materialized (select * from public.orders o where ${isAfter('$2::uuid')} ${NEWEST_FIRST} limit $3)
      select ${ORDER_COLUMNS} from newest o join ingestion.messages m using (message_id) where ${condition} ${NEWEST_FIRST} limit $4`,
-    [value, after, lookedAt, limit],
+    [value, after, scanLimit, limit],
   );
   if (newest.length === limit || end === undefined) return { orders: newest, products: undefined, leftOut: [] };
 
@@ -137,7 +137,7 @@ async function lookUp(
 }
 
 /** Amounts are decimal strings. */
-export interface ProductSales {
+interface ProductSales {
   key: string;
   product: string;
   orders: number;
@@ -174,9 +174,9 @@ export const countProducts = async (pool: Pool): Promise<number> =>
   (await rowsOf<{ n: number }>(pool, 'select count(*)::float8 as n from public.products'))[0]?.n ?? 0;
 
 /**
- * Finds products by the beginnings of words in their names, best sold first. Every word in `search` has to match. If `search`
- * contains neither letters nor digits, it is compared with the beginning of the name. Frequent words are usually found among the
- * 500 best sold products, others by the index.
+ * Finds products by the beginnings of words in their names, best sellers first. Every word in `search` has to match. If `search` contains neither
+ * letters nor digits, it is compared with the beginning of the name. Frequent words are usually found among the 500 best-selling products, others
+ * by the index.
  */
 export async function findProducts(
   pool: Pool,

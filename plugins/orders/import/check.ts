@@ -1,19 +1,11 @@
 import { createHash } from 'node:crypto';
 import { brokenRule } from '../handler.ts';
-import type { NewOrder } from '../source/table.ts';
 import { parseAmount, toDecimal } from './amounts.ts';
+import type { KeyedOrder } from './records.ts';
 import { fitCells, type RejectedRow, type Row, shown, textOf } from './rows.ts';
 import { createTotalCheck } from './totals.ts';
 import { parseTime, toIsoTime } from './times.ts';
 import type { Understood } from './understand.ts';
-
-/** An order that can be inserted. `key` identifies its row, and `content` is a hash of its values. */
-export interface CheckedOrder extends NewOrder {
-  /** 1-based position among the rows of the file. */
-  row: number;
-  line: number;
-  key?: { id: string; content: string; text: string };
-}
 
 /** Spreadsheets translate these words into the user's language. */
 const BOOLEANS = new Map([
@@ -49,7 +41,7 @@ export function createRowCheck(understood: Understood, options: { importTotals?:
   const isTotal = options.importTotals ? undefined : createTotalCheck(understood);
 
   let count = 0;
-  return (row: Row | RejectedRow): CheckedOrder | RejectedRow => {
+  return (row: Row | RejectedRow): KeyedOrder | RejectedRow => {
     count += 1;
     if ('reason' in row) return row;
     const { line } = row;

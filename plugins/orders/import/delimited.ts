@@ -48,7 +48,7 @@ const withoutEnd = (text: string): string => text.replace(/\r?\n$|\r$/, '');
 const opensQuote = (text: string): boolean => text.split('"').length % 2 === 0;
 
 /** Splits a row by the rules of CSV (RFC 4180). Spaces around quotes are ignored. Undefined if a quote breaks the rules. */
-export function splitQuoted(text: string, delimiter: string, cell = cellPattern(delimiter)): string[] | undefined {
+function splitQuoted(text: string, delimiter: string, cell: RegExp): string[] | undefined {
   if (!text.includes('"')) return text.split(delimiter);
   cell.lastIndex = 0;
   const cells: string[] = [];

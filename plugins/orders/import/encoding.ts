@@ -23,15 +23,15 @@ export function encodingNamed(label: string): string | undefined {
 }
 
 /**
- * Finds the encoding of a text file. A byte order mark takes precedence, then `wished`, then the content: text in another
- * encoding is hardly ever valid UTF-8. Other files are decoded as `announced` by the client, or as Windows-1252.
+ * Finds the encoding of a text file. A byte order mark takes precedence, then `requested`, then the content: text in another encoding is hardly
+ * ever valid UTF-8. Other files are decoded as `announced` by the client, or as Windows-1252.
  */
-export async function detectEncoding(file: StoredFile, wished?: string, announced?: string): Promise<Encoding> {
+export async function detectEncoding(file: StoredFile, requested?: string, announced?: string): Promise<Encoding> {
   const head = file.head.toString('latin1');
   if (head.startsWith('\xff\xfe')) return { name: 'utf-16le' };
   if (head.startsWith('\xfe\xff')) return { name: 'utf-16be' };
   if (UTF8_MARK.test(head)) return { name: 'utf-8' };
-  if (wished !== undefined) return { name: wished };
+  if (requested !== undefined) return { name: requested };
   const zeros = [0, 0];
   for (const [index, byte] of file.head.entries()) if (byte === 0) zeros[index % 2] = (zeros[index % 2] ?? 0) + 1;
   const [even = 0, odd = 0] = zeros;
@@ -63,7 +63,7 @@ async function isUtf8(file: StoredFile): Promise<boolean> {
   return decoder.end() === '';
 }
 
-/** Counts lines with non-ASCII characters that are valid UTF-8, and those that are not, from which it collects words as Latin-1. */
+/** Counts the non-ASCII lines that are valid and invalid UTF-8, and collects words from the invalid ones as Latin-1. */
 async function inspectLines(file: StoredFile): Promise<{ valid: number; broken: number; words: string[] }> {
   const found = { valid: 0, broken: 0, words: [] as string[] };
   for await (const lines of readLines(decode(file, 'latin1'))) {
@@ -80,7 +80,7 @@ async function inspectLines(file: StoredFile): Promise<{ valid: number; broken: 
   return found;
 }
 
-/** Signs of Windows-1252 that hardly ever stand beside an accented letter, and are letters in other encodings. */
+/** Windows-1252 symbols that rarely appear next to an accented letter, but whose bytes are letters in other encodings. */
 const SIGNS =
   '\\x80-\\x84\\x86-\\x89\\x8b\\x8d\\x8f-\\x91\\x95\\x98\\x9b\\x9d\\xa2-\\xa8\\xac\\xb1-\\xb3\\xb5-\\xb9\\xbc-\\xbe';
 const LETTER = '[a-z\\xc0-\\xff]';
@@ -94,7 +94,7 @@ const isNotWestern = (word: string): boolean => NOT_WESTERN.test(word);
 
 /** The text of a file in pieces. Bytes that are not text in this encoding become U+FFFD. */
 export async function* decode(file: StoredFile, encoding: string): AsyncGenerator<string> {
-  // Several times faster than TextDecoder. For that one, latin1 is another name of Windows-1252.
+  // StringDecoder is several times faster than TextDecoder, which also treats latin1 as Windows-1252.
   const decoder = encoding === 'utf-8' || encoding === 'latin1' ? new StringDecoder(encoding) : undefined;
   const other = new TextDecoder(encoding);
   let isFirst = true;

@@ -1,6 +1,6 @@
 import { createRowCheck } from './check.ts';
 import { type StoredFile, UnreadableFileError } from './file.ts';
-import { readRows, understand, type Understood, type UnderstandingWishes } from './understand.ts';
+import { readRows, understand, type Understood, type FormatHints } from './understand.ts';
 
 /** A file that is read in pieces of these sizes, in bytes, which are taken in turn. */
 export function storedFile(content: Buffer | string, sizes: readonly number[] = [65_536]): StoredFile {
@@ -25,10 +25,10 @@ export type ReadRow = (string | number)[] | string;
 /** Rejects with an `UnreadableFileError` if the file is refused. */
 export async function readFile(
   content: Buffer | string,
-  wishes: Partial<UnderstandingWishes> = {},
+  hints: Partial<FormatHints> = {},
   sizes?: readonly number[],
 ): Promise<{ rows: ReadRow[]; understood: Understood }> {
-  const understood = await understand(storedFile(content, sizes), { columns: {}, ...wishes });
+  const understood = await understand(storedFile(content, sizes), { columns: {}, ...hints });
   const check = createRowCheck(understood);
   const rows: ReadRow[] = [];
   for await (const some of readRows(understood)) {

@@ -18,7 +18,7 @@ export interface Question {
   choices: string[];
 }
 
-/** The file as a whole cannot be imported. Nothing of it is in the database. */
+/** The file as a whole cannot be imported. No row was stored. */
 export class UnreadableFileError extends CodedError {
   readonly questions: Question[];
   constructor(message: string, questions: Question[] = [], options?: ErrorOptions) {

@@ -18,30 +18,30 @@ import { receive } from './file.ts';
 import { createUploadSpace } from './space.ts';
 import { storeOrders, tryOut } from './store.ts';
 import type { Format } from './table.ts';
-import { understand, type Understood, type UnderstandingWishes } from './understand.ts';
+import { understand, type Understood, type FormatHints } from './understand.ts';
 
 export interface ImportRequest {
   source: AsyncIterable<Buffer>;
-  wishes: UnderstandingWishes;
+  hints: FormatHints;
   importTotals: boolean;
   bytesTotal: number | null;
   idempotencyKey: string | undefined;
-  /** Gets what was understood of the file, also if it is refused. */
+  /** Receives the detected format, even if the file is then refused. */
   describe: (understood: Understood) => void;
 }
 
-/** An import that is being stored. `done` may reject with an `ApiError` that says how far it came. */
-export interface StartedImport {
+/** An import that is being stored. `done` may reject with an `ApiError` that says how far it got. */
+interface StartedImport {
   importId: string;
   isReplayed: boolean;
   done: Promise<ImportResult>;
 }
 
 /** Seconds without progress after which an import of another process counts as interrupted. */
-const SILENCE = 5;
+const MAX_IDLE_SECONDS = 5;
 const RECENT = 20;
 
-/** The imports of one process. Short commits keep memory constant, and let a run publish rows while the import goes on. */
+/** The imports of one process. Short commits keep memory constant, and let a run publish rows while the import continues. */
 export function createImports(options: {
   pool: Pool;
   metrics: OrderMetrics;
@@ -56,10 +56,10 @@ export function createImports(options: {
   const running = new Map<string, { progress: ImportProgress; done: Promise<ImportResult> }>();
   let isStopping = false;
 
-  const newProgress = ({ wishes, bytesTotal }: ImportRequest): ImportProgress => ({
+  const newProgress = ({ hints, bytesTotal }: ImportRequest): ImportProgress => ({
     import_id: randomUUID(),
     state: 'receiving',
-    format: wishes.announced?.format ?? 'csv',
+    format: hints.announced?.format ?? 'csv',
     started_at: new Date().toISOString(),
     seconds: 0,
     rows: 0,
@@ -71,7 +71,7 @@ export function createImports(options: {
     bytes_total: bytesTotal,
   });
 
-  /** Receives a file and finds out how it is written. `use` can read it again, and has to close it. */
+  /** Receives a file and detects its format. `use` can read it again, and has to close it. */
   async function withFile<T>(
     request: ImportRequest,
     use: (
@@ -95,7 +95,7 @@ export function createImports(options: {
       });
       const file = { ...stored, close: () => stored.close().finally(() => share.release()) };
       try {
-        return await use(await understand(file, request.wishes, request.describe), file, progress);
+        return await use(await understand(file, request.hints, request.describe), file, progress);
       } catch (error) {
         await file.close();
         throw error;
@@ -105,7 +105,7 @@ export function createImports(options: {
     }
   }
 
-  /** Without an idempotency key or a key of rows, a file that is sent twice is imported twice. */
+  /** Without an idempotency key or key columns, a file that is sent twice is imported twice. */
   async function warnOfRepetition({ table, warnings }: Understood, fingerprint: string): Promise<void> {
     const before = table.columns.key.length === 0 ? await findSameImport(pool, fingerprint) : undefined;
     if (before)
@@ -122,7 +122,7 @@ export function createImports(options: {
       }),
 
     /**
-     * Resolves as soon as the file has arrived and is understood. From then on the import does not need its client. Rejects with an
+     * Resolves as soon as the file has arrived and its format is detected. From then on the import does not need its client. Rejects with an
      * `UnreadableFileError` if nothing can be imported, and with an `ApiError` if the idempotency key belongs to another request.
      */
     start: (request: ImportRequest): Promise<StartedImport> =>
@@ -209,9 +209,9 @@ export function createImports(options: {
 }
 export type Imports = ReturnType<typeof createImports>;
 
-/** The same for the same file with the same parameters. */
-const fingerprintOf = ({ wishes, importTotals }: ImportRequest, sha256: string): string =>
-  uuidOf(JSON.stringify([sha256, { ...wishes, announced: undefined }, importTotals]));
+/** Identifies a file together with its import parameters. */
+const fingerprintOf = ({ hints, importTotals }: ImportRequest, sha256: string): string =>
+  uuidOf(JSON.stringify([sha256, { ...hints, announced: undefined }, importTotals]));
 
 const withSeconds = (one: ImportProgress): ImportProgress => ({
   ...one,
@@ -220,7 +220,7 @@ const withSeconds = (one: ImportProgress): ImportProgress => ({
 
 const toProgress = (record: Omit<ImportRecord, 'rejected' | 'result'>, isFinished: boolean): ImportProgress => ({
   import_id: record.import_id,
-  state: isFinished ? 'finished' : record.idle_seconds > SILENCE ? 'interrupted' : 'running',
+  state: isFinished ? 'finished' : record.idle_seconds > MAX_IDLE_SECONDS ? 'interrupted' : 'running',
   format: record.format as Format,
   started_at: record.started_at,
   seconds: Math.round(record.seconds * 10) / 10,

@@ -85,7 +85,7 @@ export async function* readObjects(
   const startValue = (at: number, sign: string) => {
     if (open.length !== around || start) return;
     if (isFirst && sign !== '{' && open.length > 1) {
-      // An array of texts or numbers beside the one with the rows.
+      // Skip an array of strings or numbers, which cannot hold the rows.
       around = undefined;
       return;
     }

@@ -3,12 +3,12 @@ import type { Question } from './file.ts';
 import { shown } from './rows.ts';
 import { parseTime, toIsoTime } from './times.ts';
 
-/** A parameter that decides between two readings, and why the client has to. */
+/** A parameter that the client must set to resolve an ambiguity, with the reason. */
 interface Undecided extends Question {
   reason: string;
 }
 
-/** Counts how the values of a column can be read, to decide about those that can be read in two ways. */
+/** Counts the formats of a column's unambiguous values, to decide how to read the ambiguous ones. */
 export function createReadings<Reading extends string>(one: Reading, other: Reading) {
   const counts = new Map<string, number>();
   let ambiguous: { line: number; text: string } | undefined;
@@ -17,13 +17,13 @@ export function createReadings<Reading extends string>(one: Reading, other: Read
       counts.set(reading, (counts.get(reading) ?? 0) + 1);
       if (reading === 'either') ambiguous ??= { line, text };
     },
-    /** The reading of nearly all values that allow only one. */
+    /** The format that nearly all unambiguous values share, or undefined. */
     decide(): Reading | undefined {
       const [ones = 0, others = 0] = [counts.get(one), counts.get(other)];
       if (others * 20 < ones) return one;
       return ones * 20 < others ? other : undefined;
     },
-    /** The first value that can be read in two ways, unless the other values decide beyond doubt. */
+    /** The first ambiguous value, unless the other values settle the format. */
     undecided(isDoubtful = false): { line: number; text: string } | undefined {
       return isDoubtful || this.decide() === undefined ? ambiguous : undefined;
     },

@@ -30,7 +30,7 @@ export interface ImportRecord<Result = unknown> extends ImportCounts {
   idle_seconds: number;
 }
 
-/** An order to import. In its key, `id` is the UUID that identifies the row, `content` is one that changes with the row, and `text` is for people. */
+/** An order to import. In its key, `id` is the UUID that identifies the row, `content` is a hash of its values, and `text` is for error messages. */
 export interface KeyedOrder extends NewOrder {
   /** 1-based position among the rows of the file. */
   row: number;
@@ -105,7 +105,7 @@ export async function finishImport(pool: Pool, importId: string, result: object)
 }
 
 /** The result of saving a batch of orders. */
-export interface SavedOrders {
+interface SavedOrders {
   inserted: number;
   alreadyImported: number;
   /** Rows that were imported before with different content. */
@@ -195,7 +195,7 @@ export async function findRepeated(
   return result;
 }
 
-/** PostgreSQL stores neither NUL characters nor halves of surrogate pairs, which the texts of a file may contain. */
+/** PostgreSQL stores neither NUL characters nor halves of surrogate pairs, which a file may contain. */
 const toJsonb = (value: object): string =>
   JSON.stringify(value, (_name, one: unknown) =>
     typeof one === 'string' ? one.replaceAll('\0', '\ufffd').toWellFormed() : one,

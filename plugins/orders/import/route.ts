@@ -16,7 +16,7 @@ import { encodingNamed } from './encoding.ts';
 import { UnreadableFileError } from './file.ts';
 import type { ImportRequest, Imports } from './import.ts';
 import { LISTED_REJECTIONS } from './store.ts';
-import type { Understood, UnderstandingWishes } from './understand.ts';
+import type { Understood, FormatHints } from './understand.ts';
 
 const description = `
 The body is the file itself: CSV, TSV, JSON, NDJSON or an Excel workbook (.xlsx). It can have any size, unless \`UPLOAD_SPACE\` is set.
@@ -140,7 +140,7 @@ export function registerImportOrders(
       const asked: ImportRequest = {
         // Leaving the body early must not close the connection, which still has to carry the answer.
         source: request.raw.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>,
-        wishes: wishesOf(query, announcedBy(request)),
+        hints: hintsOf(query, announcedBy(request)),
         importTotals: query.total_rows === 'import',
         bytesTotal: size === undefined ? null : Number(size),
         idempotencyKey: request.headers['idempotency-key'],
@@ -188,14 +188,14 @@ export function registerImportOrders(
   });
 }
 
-function wishesOf(query: Static<typeof Query>, announced: UnderstandingWishes['announced']): UnderstandingWishes {
+function hintsOf(query: Static<typeof Query>, announced: FormatHints['announced']): FormatHints {
   const { delimiter, quotes, header, decimal, dates, product, price, security_check, created_at, key } = query;
   const encoding = query.encoding === undefined ? undefined : encodingNamed(query.encoding);
   if (query.encoding !== undefined && encoding === undefined)
     throw invalidRequest(
       `Query parameter "encoding" is unknown: ${query.encoding}. Use for example utf-8 or windows-1252.`,
     );
-  const wishes = {
+  const hints = {
     encoding,
     decimal,
     dates,
@@ -204,21 +204,21 @@ function wishesOf(query: Static<typeof Query>, announced: UnderstandingWishes['a
     quotes: quotes === undefined ? undefined : quotes === 'double',
     header: header === undefined ? undefined : header === 'none' ? ('none' as const) : Number(header),
   };
-  return { ...defined(wishes), columns: defined({ product, price, security_check, created_at, key }) };
+  return { ...defined(hints), columns: defined({ product, price, security_check, created_at, key }) };
 }
 
-/** Without the properties that are undefined. */
+/** Drops the properties that are undefined. */
 const defined = <T extends object>(object: T) =>
   Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as {
     [K in keyof T]?: NonNullable<T[K]>;
   };
 
-/** Content types that a table may have. Those of `curl --data-binary` and of unknown files say nothing. */
+/** Content types that a table may have. This includes the generic types that `curl --data-binary` sends and that unknown files get. */
 const TABLES =
   /^(?:|text\/.*|application\/(?:csv|json|(?:x-)?ndjson|jsonl(?:ines)?|x-jsonlines|octet-stream|x-www-form-urlencoded|binary|vnd\.ms-excel.*|vnd\.openxmlformats.*|zip|gzip|x-gzip|pdf|xml))$/;
 
 /** Reads the encoding and the format of the file from the headers. Throws an `ApiError` (415) if it cannot be a table. */
-function announcedBy({ headers }: FastifyRequest): UnderstandingWishes['announced'] {
+function announcedBy({ headers }: FastifyRequest): FormatHints['announced'] {
   const [given = '', ...parameters] = (headers['content-type'] ?? '').toLowerCase().split(';');
   const type = given.trim();
   const refuse = (message: string) => new ApiError(415, 'UNSUPPORTED_MEDIA_TYPE', message);

@@ -31,11 +31,11 @@ export const isEmpty = (row: Row | RejectedRow): boolean =>
   'cells' in row && row.cells.every((cell) => textOf(cell) === '');
 
 /**
- * Fits a row to the header: removes surplus empty cells, and accepts missing ones in columns without a name. Returns undefined if the
- * number of columns still differs.
+ * Fits a row to the header: removes extra empty cells, and accepts missing ones in columns without a name. Returns undefined if the number of
+ * columns still differs.
  */
 export function fitCells(cells: readonly unknown[], names: readonly string[]): readonly unknown[] | undefined {
   if (cells.length === names.length) return cells;
-  const surplus = cells.length > names.length ? cells.slice(names.length) : names.slice(cells.length);
-  return surplus.every((cell) => textOf(cell) === '') ? cells.slice(0, names.length) : undefined;
+  const extra = cells.length > names.length ? cells.slice(names.length) : names.slice(cells.length);
+  return extra.every((cell) => textOf(cell) === '') ? cells.slice(0, names.length) : undefined;
 }

@@ -2,8 +2,8 @@ import { parseSize } from '../../../runtime/configuration.ts';
 import { ApiError } from '../../../apis/http/errors.ts';
 
 /**
- * Limits the bytes of all uploads that a process keeps at the same time. The files have no names, so Kubernetes does not count them
- * toward the `sizeLimit` of a volume. `setting` is `UPLOAD_SPACE`, and empty if there is no limit.
+ * Limits the bytes of all uploads that a process keeps at the same time. The files are unlinked, so Kubernetes does not count them toward the
+ * `sizeLimit` of a volume. `setting` is `UPLOAD_SPACE`, and empty if there is no limit.
  */
 export function createUploadSpace(setting: string) {
   const limit = setting === '' ? Infinity : parseSize(setting);

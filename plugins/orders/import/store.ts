@@ -13,7 +13,7 @@ import { ROWS_PER_COMMIT } from '../source/table.ts';
 import { ApiError } from '../../../apis/http/errors.ts';
 import type { OrderMetrics } from '../source/metrics.ts';
 import type { DryRun } from './answers.ts';
-import { type CheckedOrder, createRowCheck } from './check.ts';
+import { createRowCheck } from './check.ts';
 import type { RejectedRow, Row } from './rows.ts';
 import { readRows, type Understood } from './understand.ts';
 
@@ -27,8 +27,8 @@ const changedReason = ({ key }: KeyedOrder): string =>
   `${key?.text ?? 'the row'} was imported before with other content. If it is another row, add a column to the parameter key`;
 
 /**
- * Stores the orders of a file. If `record` belongs to an interrupted import, it continues after the last committed row. Resolves with the counts of the
- * whole import. Rejects with an `ApiError` that says how far it came if the database becomes unavailable or `isStopping` returns true.
+ * Stores the orders of a file. If `record` belongs to an interrupted import, it continues after the last committed row. Resolves with the counts
+ * of the whole import. Rejects with an `ApiError` that says how far it got if the database becomes unavailable or `isStopping` returns true.
  */
 export async function storeOrders(
   understood: Understood,
@@ -48,12 +48,12 @@ export async function storeOrders(
 ): Promise<ImportCounts> {
   const importId = record.import_id;
   let counts: ImportCounts = record;
-  let batch: CheckedOrder[] = [];
+  let batch: KeyedOrder[] = [];
   /** Rejected rows that are not recorded yet, with their positions. */
   let rejected: (RejectedRow & { row: number })[] = [];
 
   /** Records everything up to a row, in one transaction with these orders. */
-  async function save(orders: readonly CheckedOrder[], { row, line }: { row: number; line: number }): Promise<void> {
+  async function save(orders: readonly KeyedOrder[], { row, line }: { row: number; line: number }): Promise<void> {
     while (counts.done_rows < row) {
       const from = counts.done_rows;
       const isNext = (one: { row: number }) => one.row > from && one.row <= row;
@@ -90,7 +90,7 @@ export async function storeOrders(
   }
 
   /** Inserts orders. One that the database refuses is recorded as rejected. */
-  async function insert(orders: readonly CheckedOrder[]): Promise<void> {
+  async function insert(orders: readonly KeyedOrder[]): Promise<void> {
     const last = orders.at(-1);
     if (last === undefined) return;
     try {
@@ -159,7 +159,7 @@ export async function tryOut(pool: Pool, understood: Understood, options: RowChe
       ]),
     );
   for await (const rows of readRows(understood)) {
-    const orders: CheckedOrder[] = [];
+    const orders: KeyedOrder[] = [];
     for (const row of rows) {
       const checked = check(row);
       const isRejected = 'reason' in checked;
@@ -181,7 +181,7 @@ export async function tryOut(pool: Pool, understood: Understood, options: RowChe
       result.rows += orders.length;
       continue;
     }
-    // A file can also contain the same row twice.
+    // `keys` carries over between batches, because a file can contain the same row twice.
     const { fresh, alreadyImported, changed } = await findRepeated(pool, orders, keys);
     result.rows += fresh.length;
     result.already_imported += alreadyImported;

@@ -19,12 +19,12 @@ import { readWorkbook } from './workbook.ts';
 export type Format = 'csv' | 'tsv' | 'ndjson' | 'json' | 'xlsx';
 
 /** The request's parameters for reading the file. All are optional and override what is detected. */
-export interface Wishes {
+export interface TableHints {
   columns: WantedColumns;
   delimiter?: string;
   quotes?: boolean;
   encoding?: string;
-  /** From the content type. It is often wrong, so it only counts if the content is ambiguous. */
+  /** Hints from the content type. They are often wrong, so they only count if the content is ambiguous. */
   announced?: { charset?: string; format?: 'tsv' | 'ndjson' };
   /** Line of the column names, or `none`. */
   header?: number | 'none';
@@ -55,21 +55,21 @@ const LONGEST_NAME = 200;
 const DELIMITERS = [',', ';', '\t', '|'];
 
 /** Recognizes the format of a file and finds its header. Throws an `UnreadableFileError` if it is not a table. */
-export async function openTable(file: StoredFile, wishes: Wishes): Promise<Table> {
-  if (recognize(file) === 'xlsx') return openWorkbook(file, wishes);
-  const encoding = await detectEncoding(file, wishes.encoding, wishes.announced?.charset);
+export async function openTable(file: StoredFile, hints: TableHints): Promise<Table> {
+  if (recognize(file) === 'xlsx') return openWorkbook(file, hints);
+  const encoding = await detectEncoding(file, hints.encoding, hints.announced?.charset);
   const texts = () => decode(file, encoding.name);
   const head = await readHead(texts());
   if (head.some(({ text }) => text.includes('\0')) && !/[a-z]{3}/i.test(head[0]?.text ?? ''))
     throw new UnreadableFileError('the file is not text: send CSV, TSV, JSON or XLSX');
   const start = head.map(({ text }) => text).join('');
-  const form = jsonFormOf(start) ?? (wishes.announced?.format === 'ndjson' ? 'lines' : undefined);
-  if (form === undefined) return openDelimited(texts, head, encoding, wishes);
-  return openJson(texts, form === 'array' && isOrder(start, wishes) ? 'objects' : form, encoding, wishes);
+  const form = jsonFormOf(start) ?? (hints.announced?.format === 'ndjson' ? 'lines' : undefined);
+  if (form === undefined) return openDelimited(texts, head, encoding, hints);
+  return openJson(texts, form === 'array' && isOrder(start, hints) ? 'objects' : form, encoding, hints);
 }
 
 /** Whether the file is a single order. Its arrays are then not the list of orders. */
-function isOrder(json: string, { columns }: Wishes): boolean {
+function isOrder(json: string, { columns }: TableHints): boolean {
   const object = parseObject(json);
   const { positions } = findColumns(typeof object === 'string' ? [] : Object.keys(object), columns);
   return positions.product !== undefined && positions.price !== undefined;
@@ -91,7 +91,7 @@ async function openDelimited(
   texts: () => AsyncIterable<string>,
   head: Line[],
   encoding: Encoding,
-  wishes: Wishes,
+  hints: TableHints,
 ): Promise<Table> {
   // Excel adds this line to declare the delimiter.
   const named = /^"?sep=(.)"?\s*$/i.exec(head[0]?.text ?? '')?.[1];
@@ -99,12 +99,12 @@ async function openDelimited(
   if (lines.every(({ text }) => text.trim() === '')) {
     throw new UnreadableFileError('the file is empty: it needs a line with column names, and a line for each order');
   }
-  const asked = wishes.delimiter ?? named;
-  const usual = wishes.announced?.format === 'tsv' ? ['\t', ',', ';', '|'] : DELIMITERS;
+  const asked = hints.delimiter ?? named;
+  const usual = hints.announced?.format === 'tsv' ? ['\t', ',', ';', '|'] : DELIMITERS;
   let best: (ReturnType<typeof findHeader> & { delimiter: string; regular: number }) | undefined;
   for (const delimiter of asked === undefined ? usual : [asked]) {
-    const rows = await splitHead(lines, { delimiter, quotes: wishes.quotes ?? true });
-    const one = { delimiter, ...findHeader(rows, wishes), regular: regularity(rows) };
+    const rows = await splitHead(lines, { delimiter, quotes: hints.quotes ?? true });
+    const one = { delimiter, ...findHeader(rows, hints), regular: regularity(rows) };
     if (!best || one.found > best.found || (one.found === best.found && one.regular > best.regular)) best = one;
   }
   if (!best) throw new Error('no delimiter was tried');
@@ -146,7 +146,7 @@ function regularity(rows: readonly Row[]): number {
 }
 
 /** Finds the row with the column names: the first one with all wanted columns, else the one with the most. `found` counts them. */
-function findHeader(all: readonly Row[], { header, columns: wanted }: Wishes) {
+function findHeader(all: readonly Row[], { header, columns: wanted }: TableHints) {
   const rows = all.filter(({ cells }) => cells.length <= MAX_COLUMNS);
   const describe = (row: Row | undefined) => {
     const names = row?.cells.map((cell) => textOf(cell).slice(0, LONGEST_NAME)) ?? [];
@@ -173,16 +173,16 @@ function findHeader(all: readonly Row[], { header, columns: wanted }: Wishes) {
   return describe(filled.find((row) => widthOf(row) >= Math.min(widest, 2)));
 }
 
-async function openWorkbook(file: StoredFile, wishes: Wishes): Promise<Table> {
+async function openWorkbook(file: StoredFile, hints: TableHints): Promise<Table> {
   const sheet = await readWorkbook(file);
   // The header can follow any number of empty rows.
   const head: Row[] = [];
   for (const rows of sheet.read()) {
-    head.push(...rows.filter((row) => !isEmpty(row) || row.line === wishes.header));
-    if (head.length > HEADER_WITHIN && (typeof wishes.header !== 'number' || (rows.at(-1)?.line ?? 0) >= wishes.header))
+    head.push(...rows.filter((row) => !isEmpty(row) || row.line === hints.header));
+    if (head.length > HEADER_WITHIN && (typeof hints.header !== 'number' || (rows.at(-1)?.line ?? 0) >= hints.header))
       break;
   }
-  const { header, names, columns } = findHeader(head, wishes);
+  const { header, names, columns } = findHeader(head, hints);
   /** A date that has lost its format is a number of days. */
   const withDay = ({ line, cells }: Row): Row => ({
     line,
@@ -208,7 +208,7 @@ async function openJson(
   texts: () => AsyncIterable<string>,
   form: JsonForm,
   encoding: Encoding,
-  wishes: Wishes,
+  hints: TableHints,
 ): Promise<Table> {
   const objects = () => (form === 'lines' ? readObjectLines(readLines(texts())) : readObjects(texts(), form));
   const fields = new Map<string, string[]>();
@@ -228,7 +228,7 @@ async function openJson(
     delimiter: undefined,
     header: undefined,
     names,
-    columns: findColumns(names, wishes.columns),
+    columns: findColumns(names, hints.columns),
     read: async function* () {
       for await (const rows of objects()) yield rows.map(toRow);
     },

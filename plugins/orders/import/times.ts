@@ -1,7 +1,7 @@
 /** Order of day and month in a date such as `16/01/2024`. `either` fits both, `none` does not depend on it. */
-export type DateOrder = 'dmy' | 'mdy' | 'either' | 'none';
+type DateOrder = 'dmy' | 'mdy' | 'either' | 'none';
 
-export interface WrittenTime {
+interface WrittenTime {
   /** If the order is `either` or `mdy`, `month` is the first number. */
   year: number;
   month: number;
@@ -39,7 +39,7 @@ export function parseTime(text: string): WrittenTime | undefined {
   if (numbers) {
     const [first, then] = [Number(numbers.first), Number(numbers.then)];
     const year = fullYear(numbers.year);
-    // Dates with points always start with the day.
+    // Dates with dots always start with the day.
     if (numbers.by === '.') return withClock(numbers, { year, month: then, day: first, order: 'none' });
     const order = first === then ? 'none' : first > 12 ? 'dmy' : then > 12 ? 'mdy' : 'either';
     return withClock(numbers, {

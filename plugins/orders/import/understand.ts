@@ -4,7 +4,7 @@ import { parameterOf, requireColumns } from './columns.ts';
 import { type StoredFile, UnreadableFileError } from './file.ts';
 import { askForDates, askForDecimal, createReadings } from './readings.ts';
 import { fitCells, isEmpty, type RejectedRow, type Row, shown, textOf } from './rows.ts';
-import { openTable, type Table, type Wishes } from './table.ts';
+import { openTable, type Table, type TableHints } from './table.ts';
 import { parseTime, toIsoTime } from './times.ts';
 
 /** How a file is read. Query parameters override what was detected. */
@@ -24,7 +24,7 @@ export interface Understood {
   warnings: string[];
 }
 
-export interface UnderstandingWishes extends Wishes {
+export interface FormatHints extends TableHints {
   decimal?: 'point' | 'comma';
   dates?: 'dmy' | 'mdy';
 }
@@ -38,10 +38,10 @@ const EXAMPLES_WITHIN = 100; // rows
  */
 export async function understand(
   file: StoredFile,
-  wishes: UnderstandingWishes,
+  hints: FormatHints,
   describe: (sofar: Understood) => void = () => undefined,
 ): Promise<Understood> {
-  const table = await openTable(file, wishes);
+  const table = await openTable(file, hints);
   const understood: Understood = {
     table,
     quotes: undefined,
@@ -69,7 +69,7 @@ export async function understand(
   }
 
   /** Collects evidence from a row. If the row cannot be imported, returns the reason, without values so that equal reasons can be counted. */
-  function look(row: Row): string | undefined {
+  function inspectRow(row: Row): string | undefined {
     const cells = fitCells(row.cells, table.names);
     if (cells === undefined)
       return `the number of columns (${row.cells.length}) differs from that of the header (${table.names.length})`;
@@ -96,12 +96,12 @@ export async function understand(
   }
 
   let usable = 0;
-  for await (const rows of table.read(isCompleteIn(table), wishes.quotes, quoteEvidence)) {
+  for await (const rows of table.read(isCompleteIn(table), hints.quotes, quoteEvidence)) {
     for (const row of rows) {
       if (isEmpty(row)) continue;
       understood.rows += 1;
       understood.lastLine = row.line;
-      const fault = 'reason' in row ? row.reason : look(row);
+      const fault = 'reason' in row ? row.reason : inspectRow(row);
       if (fault === undefined) usable += 1;
       else if (faults.size < 100 || faults.has(fault)) {
         const known = faults.get(fault) ?? { count: 0, line: row.line };
@@ -111,14 +111,13 @@ export async function understand(
   }
   if (table.delimiter !== undefined) {
     const { needed, possible, broken } = quoteEvidence;
-    understood.quotes = wishes.quotes ?? !(needed === 0 && broken > possible);
+    understood.quotes = hints.quotes ?? !(needed === 0 && broken > possible);
   }
-  requireColumns(table.names, wishes.columns, table.columns);
-  understood.decimal = wishes.decimal ?? prices.decide();
-  understood.dates = wishes.dates ?? times.decide();
-  const price =
-    wishes.decimal === undefined ? prices.undecided(thousandths.areDoubtful(understood.decimal)) : undefined;
-  const time = wishes.dates === undefined ? times.undecided() : undefined;
+  requireColumns(table.names, hints.columns, table.columns);
+  understood.decimal = hints.decimal ?? prices.decide();
+  understood.dates = hints.dates ?? times.decide();
+  const price = hints.decimal === undefined ? prices.undecided(thousandths.areDoubtful(understood.decimal)) : undefined;
+  const time = hints.dates === undefined ? times.undecided() : undefined;
   const questions = [...(price ? [askForDecimal(price)] : []), ...(time ? [askForDates(time)] : [])];
   if (questions.length > 0) {
     throw new UnreadableFileError(
@@ -133,7 +132,7 @@ export async function understand(
         'Check the columns and the delimiter with dry_run=true',
     );
   }
-  understood.warnings = warningsOf(understood, wishes, [...currencies]);
+  understood.warnings = warningsOf(understood, hints, [...currencies]);
   return understood;
 }
 
@@ -157,7 +156,7 @@ function createThousandthsCheck() {
 }
 
 /** Returns warnings about guesses that the user should check. */
-function warningsOf({ table }: Understood, wishes: Wishes, currencies: [string, number][]): string[] {
+function warningsOf({ table }: Understood, hints: TableHints, currencies: [string, number][]): string[] {
   const warnings: string[] = [];
   const [first, second] = currencies;
   if (first && second) {
@@ -174,7 +173,7 @@ function warningsOf({ table }: Understood, wishes: Wishes, currencies: [string, 
   }
   for (const role of ['product', 'price'] as const) {
     const position = table.columns.positions[role] ?? 0;
-    if (wishes.columns[role] === undefined && table.names[position]?.toLowerCase() !== role)
+    if (hints.columns[role] === undefined && table.names[position]?.toLowerCase() !== role)
       warnings.push(`Column ${shown(parameterOf(table.names, position))} was taken for the ${role}.`);
   }
   return warnings;

@@ -1,17 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import { UnreadableFileError } from './file.ts';
 import { readFile, rowsOf } from './file.fixture.ts';
-import type { UnderstandingWishes } from './understand.ts';
+import type { FormatHints } from './understand.ts';
 
 const latin1 = (text: string) => Buffer.from(text, 'latin1');
 const utf16be = (text: string) => Buffer.from(text, 'utf16le').swap16();
-type Wishes = Partial<UnderstandingWishes>;
+type Hints = Partial<FormatHints>;
 
 const TWO = ['Käse 2.50', 'Mug, blue 1234.90'];
 const GERMAN = 'product;price\nKäse;2,50\nMug, blue;1.234,90\n';
 
 describe('a file is read whatever program wrote it:', () => {
-  it.each<[string, Buffer | string, Wishes?]>([
+  it.each<[string, Buffer | string, Hints?]>([
     ['plain CSV', 'product,price\nKäse,2.50\n"Mug, blue",1234.90\n'],
     ['old line ends, and spaces after commas', 'product, price\rKäse, 2.50\r"Mug, blue", 1234.90\r'],
     ['German Excel', GERMAN],
@@ -49,8 +49,8 @@ describe('a file is read whatever program wrote it:', () => {
       '[{"product":"Käse","price":{"amount":2.5}},{"product":"Mug, blue","price":{"amount":1234.9}}]',
       { columns: { price: 'price.amount' } },
     ],
-  ])('%s', async (_, file, wishes) => {
-    const rows = await rowsOf(file, wishes, [7]);
+  ])('%s', async (_, file, hints) => {
+    const rows = await rowsOf(file, hints, [7]);
     expect(rows.map((row) => (typeof row === 'string' ? row : `${row[1]} ${Number(row[2]).toFixed(2)}`))).toEqual(TWO);
   });
 
@@ -99,7 +99,7 @@ describe('a file is read whatever program wrote it:', () => {
 });
 
 describe('a file is refused as a whole, with the remedy, if', () => {
-  it.each<[string, Buffer | string, RegExp, Wishes?]>([
+  it.each<[string, Buffer | string, RegExp, Hints?]>([
     [
       'prices have two readings',
       'product;price\nSofa;1.299\nTea;3\n',
@@ -161,8 +161,8 @@ describe('a file is refused as a whole, with the remedy, if', () => {
     ['it is a picture', latin1('\x89PNG\r\n\x1a\n\0\0'), /picture/],
     ['its JSON ends in the middle', '[{"product":"Tea","price":1},{"product":"M', /the JSON ends in the middle/],
     ['it has two arrays', '{"a":[{"product":"Tea"}],"b":[{"product":"Mug"}]}', /more than one array/],
-  ])('%s', async (_, file, message, wishes) => {
-    const refused = rowsOf(file, wishes);
+  ])('%s', async (_, file, message, hints) => {
+    const refused = rowsOf(file, hints);
     await expect(refused).rejects.toThrow(UnreadableFileError);
     await expect(refused).rejects.toThrow(message);
   });

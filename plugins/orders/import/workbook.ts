@@ -6,7 +6,7 @@ import { type StoredFile, UnreadableFileError } from './file.ts';
 import type { Row } from './rows.ts';
 
 /** The first sheet of an Excel workbook (.xlsx). */
-export interface Sheet {
+interface Sheet {
   /** Days to add to a day number of this workbook, so that it counts from 1900. Cells that are shown as dates do not need them. */
   dayOffset: number;
   /** The rows, up to 1,000 at a time. */
@@ -59,7 +59,7 @@ async function readSheet(file: StoredFile): Promise<Sheet> {
     },
   });
   const settings = new TextDecoder().decode(parts[SETTINGS]);
-  // The library only knows the spelling of Excel, and not that of LibreOffice.
+  // The library recognizes Excel's `date1904="1"`, but not LibreOffice's `"true"`.
   const spelled = settings.replace(FROM_1904, '$1date1904="1"');
   const corrected = spelled === settings ? undefined : spelled;
 
@@ -92,7 +92,7 @@ function measureMemory() {
   return { available, ceiling: used + available, refusal };
 }
 
-/** Returns the rows as pieces of JSON, which are much smaller than their objects. A date becomes a list with its time. */
+/** The worker's code. It returns the rows as pieces of JSON, which are much smaller than their objects. A date becomes a list with its time. */
 const READER = `
   const { parentPort, workerData: { libraries, content, corrected } } = require('node:worker_threads');
   const { unzipSync, zipSync } = require(libraries.zip);
@@ -139,6 +139,6 @@ function toValue(cell: unknown): unknown {
   if (typeof cell === 'number') return Number(cell.toPrecision(15));
   if (!Array.isArray(cell)) return cell;
   const time = new Date(Math.round(Number(cell[0] ?? Number.NaN) / 1_000) * 1_000);
-  // A number can be too large for the date as which it is shown.
+  // A cell that is formatted as a date can hold a number outside the range of dates.
   return Number.isNaN(time.getTime()) ? '#####' : time.toISOString().replace('.000', '');
 }

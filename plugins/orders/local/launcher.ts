@@ -1,4 +1,4 @@
-// What `order-ingestion start` runs and shows for orders and the shop.
+// The servers and links that `order-ingestion start` runs and shows for orders and the shop.
 import { type Database, databaseOf, type LauncherPart, type Server } from '../../../local/service.ts';
 import { RELEASED_SERVICES } from '../../../runtime/released-names.ts';
 import { redisUrlOf } from './redis-url.ts';

@@ -10,7 +10,7 @@ export async function startRedis(options: ServerOptions & { persistent: boolean 
   const { port, password, env, onLine } = options;
   const folder = resolve(options.folder);
   await mkdir(folder, { recursive: true });
-  // In a file, because every user of the machine can read the arguments of a process.
+  // The password goes in a file, because every user of the machine can read the arguments of a process.
   await writeFile(join(folder, 'password.conf'), `requirepass ${password}\n`, { mode: 0o600 });
   const args = [
     ...['password.conf', '--port', String(port), '--bind', '127.0.0.1', '--dir', folder, '--daemonize', 'no'],

@@ -34,7 +34,7 @@ const PRODUCTS = html`
   </section>
 `;
 
-/** What the order search finds. It replaces the live list. */
+/** The results of the order search, which replace the live list. */
 const FOUND_ORDERS = html`
   <div id="order-results" hidden>
     <p class="cluster small" id="orders-filter"></p>
@@ -45,7 +45,7 @@ const FOUND_ORDERS = html`
   </div>
 `;
 
-/** Adds products and a search for orders to the live page, and makes all pages speak of orders. */
+/** Adds products and a search for orders to the live page, and makes all pages say "order" instead of "message". */
 export const STOREFRONT: PageAdditions = {
   html: {},
   folders: FOLDERS,

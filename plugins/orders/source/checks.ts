@@ -9,7 +9,7 @@ import { orderSourceSettings } from '../../../config/order-settings.ts';
 import { connectToRedis, createRunLease } from './lease.ts';
 import { SOURCE_STORE } from './store.ts';
 
-/** A source of orders needs a database of its own, and Redis. */
+/** A source of orders needs its own database and Redis. */
 export const checksOfSource: SourceChecks = (env, database, logger) => {
   const {
     SYSTEM: system,
@@ -50,7 +50,7 @@ async function checkRedis(
       );
   } catch (error) {
     const target = targetOf(env, 'REDIS_URL', url, 6379);
-    // The error of a command only says that there is no connection.
+    // Prefer the connection's error, because a command's error only says that there is no connection.
     report.problem('connection', failure ? explainConnectionError(failure, target) : reasonOf(error));
   } finally {
     redis.disconnect();

@@ -60,7 +60,7 @@ export async function openOrders(pool: Pool, given: Omit<OrderStamp, 'identity'>
     await catchUp(pool, shape, attachment);
     return attachment;
   };
-  // Its triggers have another key than those that `attach` would create.
+  // Errors suggest `migrate` instead of `attach`, which would create the triggers with a different key.
   const orders = { table: 'orders', types: [ORDER_TYPE], describe: describeOrders, check, command: () => 'migrate' };
   const opened = await openTable(pool, orders, async (shape) => {
     const stamp: OrderStamp = { ...given, identity: await readSourceIdentity(pool) };

@@ -147,7 +147,7 @@ async function onRedis<T>(work: () => Promise<T>): Promise<T> {
       const message = 'this Redis server is a read-only replica: set REDIS_URL to the primary';
       throw new RedisUnavailableError(message, { cause: error });
     }
-    // The client's own message is about its options.
+    // The message of ioredis only mentions its retry option, which does not help the user.
     const isUnconnected = error instanceof Error && error.name === 'MaxRetriesPerRequestError';
     const reason = isUnconnected ? 'there is no connection' : reasonOf(error);
     throw new RedisUnavailableError(`Redis does not answer: ${reason}`, { cause: error });

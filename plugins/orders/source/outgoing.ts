@@ -1,4 +1,4 @@
-// Orders had their format before the envelope of other kinds existed, and keep it.
+// Builds the messages of orders. Their format predates the common envelope, and stays as it is.
 import type { Outgoing } from '../../../messages/outgoing.ts';
 import { rememberingLast } from '../../../runtime/remembering.ts';
 import { ORDER_TYPE, orderMessageId, type Origin } from '../message.ts';

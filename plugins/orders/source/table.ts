@@ -24,7 +24,7 @@ export interface SourceOrder {
   created_at: string;
 }
 
-/** Rows can be published as soon as they are committed. */
+/** Large inserts are committed in parts, so that publishing can start before they finish. */
 export const ROWS_PER_COMMIT = 5_000;
 
 /** The columns of a `SourceOrder`. A check constraint keeps ids small enough for a float. */
@@ -61,7 +61,10 @@ export async function describeOrders(client: pg.Pool | pg.ClientBase): Promise<T
   return { ...table, key: table.columns.filter(({ plainName }) => ['id', 'created_at'].includes(plainName)) };
 }
 
-/** The key has the other two columns. Writing and parsing JSON instead would add a third to the cost of publishing an order. */
+/**
+ * An order's values as one string, without `id` and `created_at`, which are in the key. Writing and parsing JSON instead would add a third to the
+ * cost of publishing an order.
+ */
 export const ORDER_TEXT = `concat(t.security_check, t.price, ' ', t.product)`;
 
 /** Converts a row that was read as `ORDER_TEXT`. For a deleted one, only `id` and `created_at` are meaningful. */

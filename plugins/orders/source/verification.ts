@@ -7,7 +7,7 @@ import { handleOrder } from '../handler.ts';
 
 /** An order has the key of its source row, `id` and `created_at`, in its row in the destination or else in its body. */
 export const ORDER_FORMAT: OwnFormat = {
-  // Only a handler of the user knows what it has stored.
+  // Columns can only be compared with the standard handler, because a user-defined one may store anything.
   storesColumns: (kind) => kind.handle === handleOrder,
   rowIn: (body) => fieldsOf(body).order,
   async readKeys(pool, kind, messageIds) {

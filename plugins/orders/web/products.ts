@@ -57,7 +57,7 @@ export function registerProducts(app: HttpServer, { pool }: RouteContext): void 
 }
 
 /** Number of products in the feed. */
-export const FEED_PRODUCTS = 48;
+const FEED_PRODUCTS = 48;
 /** The pause after counting all products, as a multiple of the time it took. It limits the database load. */
 const REST_OF_COUNT = 20;
 

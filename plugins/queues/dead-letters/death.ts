@@ -1,4 +1,4 @@
-// Reads from the headers of a dead letter why it died, and in which queue.
+// Reads a dead letter's headers to find out why it died, and in which queue.
 import type { Route } from '../../../db/destination/dead-letters/sent-back.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import { taskOf } from './dramatiq.ts';
@@ -13,11 +13,11 @@ export interface Death extends Omit<Route, 'queue'> {
   queue?: string | undefined;
   /** The property that the broker removed when it dead-lettered the message. */
   expiration?: string | undefined;
-  /** The headers say when it died, so they differ from those of any other death of the same message. */
+  /** True if the headers have a timestamp, which distinguishes them from those of any other death of the same message. */
   hasTime: boolean;
 }
 
-export interface DeathOptions {
+interface DeathOptions {
   /** The queue from which the dead letter was read. */
   deadLetterQueue: string;
   /** The header with the error text, if the user has named one. */
@@ -145,15 +145,15 @@ export function deathOf(headers: Headers, options: DeathOptions): Death {
     basis: hasExpired ? 'expiry' : entry ? 'named' : (report.basis ?? 'named'),
     routingKey: report.routingKey ?? key,
     exchange: report.routingKey === undefined ? textOf(entry?.exchange) : report.exchange,
-    // Release 1.3.0 renamed the header when it sent a letter back.
+    // Release 1.3.0 renamed the header when it sent a dead letter back.
     cc: [...new Set([...moreKeys, ...textsOf(headers.CC ?? headers['x-original-CC'])])],
-    // If it died because it expired, the operator who sends it back wants it processed all the same.
+    // If the message died by expiring, drop its expiration: the operator who redrives it wants it processed anyway.
     expiration: hasExpired ? undefined : textOf(entry?.['original-expiration']),
     hasTime: entries.length > 0 || report.time !== undefined,
   };
 }
 
-/** Where a letter has died that we had sent along `sent`. We know that better than a guess from its headers. */
+/** Returns the route of a dead letter that died again after we sent it along `sent`. The known route wins over a guess from the headers. */
 export function routeAfter(sent: Route, { queue, basis, routingKey, exchange, cc }: Death): Route {
   const known = { ...sent, basis: sent.basis ?? 'named' };
   if (queue === undefined || basis !== 'named') return known;

@@ -54,7 +54,7 @@ export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: Impor
     try {
       await registerPrefix(pool, { prefix: rabbitmq.prefix, previous: '' });
       if (found === 0) return report;
-      // A process that is killed leaves only this entry.
+      // Log the start, too, so that a killed import still leaves an audit entry.
       await audit('import', { found });
       await readUntil(connection, queue, found, signal, async (deliveries, confirm) => {
         const { due, ...counts } = await store(deliveries, storing, options);
@@ -139,10 +139,10 @@ async function store(
     const death = deathOf(one.metadata.headers ?? {}, { deadLetterQueue: queueName, errorHeader, body: one.bytes });
     return { ...one, dead: deadOf(death) };
   });
-  const arrivals = incoming.map((one) => receivedMessageOf(one));
-  const receipts = await receiveAll(arrivals, options);
+  const messages = incoming.map((one) => receivedMessageOf(one));
+  const receipts = await receiveAll(messages, options);
 
-  // A dead letter that only shares its key with another one is kept, too. The operator decides whether both should run.
+  // A dead letter with a duplicate key but a different payload is kept, too. The operator decides whether both should run.
   const repeated = as === 'dead' ? receipts.filter(({ status }) => status === 'duplicate') : [];
   const rows = await readMessages(
     pool,
@@ -150,10 +150,10 @@ async function store(
   );
   const different: ReceivedMessage[] = [];
   for (const [n, one] of incoming.entries()) {
-    const [receipt, arrival] = [receipts[n], arrivals[n]];
+    const [receipt, message] = [receipts[n], messages[n]];
     const row = receipt?.status === 'duplicate' ? rows.get(receipt.messageId) : undefined;
     const kept = row && payloadOf(await withLargeBody(pool, row));
-    if (arrival && kept !== undefined && kept !== payloadOf(arrival))
+    if (message && kept !== undefined && kept !== payloadOf(message))
       different.push(receivedMessageOf({ ...one, key: JSON.stringify([one.key, idOfBytes(one.bytes)]) }));
   }
   receipts.push(...(await receiveAll(different, options)));

@@ -1,4 +1,4 @@
-// The kind for the dead letters of another program. A file of kinds loads this, so it imports no driver.
+// The kind for the dead letters of another program. Files that define kinds load this module, so it must not import a driver.
 import { BodyError, fieldsOf } from '../../../messages/body.ts';
 import { LONGEST_DELAY } from '../../../messages/failure.ts';
 import type { AnyKind, Kind } from '../../../messages/message-kind.ts';
@@ -16,7 +16,7 @@ const OPTIONS = optionsOf<DeadLettersOptions>({
   ...{ errorHeader: 1, returnTo: 1, watch: 1, keep: 1, hide: 1 },
 });
 
-/** Each message in flight has a channel of its own. */
+/** Also limits the number of channels, because each message in flight has its own. */
 const CONCURRENCY = 50;
 
 /**
@@ -71,7 +71,7 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
 
 const isText = (value: unknown): value is string => typeof value === 'string' && value !== '';
 
-/** Looks where Celery, Spring AMQP, Symfony Messenger, Dramatiq, NServiceBus, MassTransit and NestJS name the task or the class of a message. */
+/** Finds a message's task or class name in the fields that Celery, Spring AMQP, Symfony Messenger, Dramatiq, NServiceBus, MassTransit and NestJS use. */
 function typeOf(body: unknown): string | undefined {
   const { type, headers } = receivedOf(body) ?? {};
   const { task, __TypeId__: javaClass, type: phpClass, 'NServiceBus.EnclosedMessageTypes': types } = fieldsOf(headers);
@@ -90,7 +90,7 @@ function faultOf(queue: unknown, options: DeadLettersOptions): string | undefine
   const fault = faultOfOptions('options', options, OPTIONS);
   if (fault !== undefined) return fault;
   const { name, errorHeader, returnTo, watch = '0s' } = options;
-  if (name !== undefined && !isText(name)) return 'name must be a text';
+  if (name !== undefined && !isText(name)) return 'name must be a string';
   if (errorHeader !== undefined && !isText(errorHeader)) return 'errorHeader must be the name of a header';
   if (returnTo !== undefined && !isText(returnTo) && typeof returnTo !== 'function')
     return 'returnTo must be the name of a queue, or a function that returns one';

@@ -9,7 +9,7 @@ import type { Death } from './death.ts';
 import { taskOf } from './dramatiq.ts';
 import { withoutStamps } from './symfony.ts';
 
-/** Its value is our ID of the letter and the cycle in which it was sent. */
+/** The header that marks a redriven dead letter with our message ID and the cycle in which it was sent. */
 export const LETTER_HEADER = 'x-ingestion-letter';
 
 const MARK = new RegExp(`^(${UUID_TEXT}):(\\d{1,9})$`);
@@ -28,7 +28,7 @@ export const isDeliveryCount = (header: string): boolean =>
 
 export function hashesOf(delivery: ConsumeMessage): LetterHashes {
   const { headers = [], ...properties } = splitProperties(rawPropertiesOf(delivery));
-  // The broker sorts the headers when it adds one.
+  // Sort the headers for a stable hash, because the broker reorders them when it adds one.
   const sorted = headers.filter(([name]) => !isDeliveryCount(name)).sort(([a], [b]) => (a < b ? -1 : Number(a > b)));
   const body = idOfBytes(delivery.content);
   const { exchange, routingKey } = delivery.fields;

@@ -1,4 +1,4 @@
-// Asks the broker about the queues to which letters return. Nothing here changes it.
+// Read-only queries to the broker about the queues to which dead letters return.
 import { fieldsOf } from '../../../messages/body.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
@@ -15,7 +15,7 @@ export interface Binding {
 }
 
 export interface QueueRouting {
-  /** Without that of the default exchange. */
+  /** Excludes the implicit binding to the default exchange. */
   bindings: Binding[];
   deadLettering?: {
     exchange: string;

@@ -34,7 +34,7 @@ export async function withQueue<T>(
   const home = kind.sendsBack && kind.reads && brokerUrlOf(kind.reads.queue, rabbitmq);
   if (home && !isSameVirtualHost(home, brokerUrlOf(foreign, rabbitmq)))
     throw new ConfigurationError(
-      `Kind ${kind.name} would send these letters back to another broker or virtual host. Add a deadLettersOf with this url to the config`,
+      `Kind ${kind.name} would send these dead letters back to another broker or virtual host. Add a deadLettersOf with this url to the config`,
     );
   const connection = await connectTo(foreign, rabbitmq, 'import-queue');
   try {
@@ -59,7 +59,9 @@ function kindFor(kinds: Kinds, { kind: name, as, errorHeader }: ImportOptions): 
     throw new ConfigurationError(`Kind ${name} only takes the rows of a source. Choose another kind`);
   if (!kind.sendsBack) return kind;
   if (as === 'waiting')
-    throw new ConfigurationError(`Kind ${name} sends letters back when they are redriven. Import them with --as dead`);
+    throw new ConfigurationError(
+      `Kind ${name} sends dead letters back when they are redriven. Import them with --as dead`,
+    );
   return errorHeader === undefined ? kind : { ...kind, sendsBack: { ...kind.sendsBack, errorHeader } };
 }
 

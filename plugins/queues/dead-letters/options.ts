@@ -6,22 +6,22 @@ export interface DeadLettersOptions {
   /** The name of the kind and of its lane. By default, the name of the queue. */
   name?: string;
   aliases?: readonly string[];
-  /** The broker and virtual host of the queue, and of the queues to which its letters return. By default, `RABBITMQ_URL`. */
+  /** The broker and virtual host of the queue, and of the queues to which its dead letters return. By default, `RABBITMQ_URL`. */
   url?: string | undefined;
-  /** Replaces the name of the queue in the books. */
+  /** The source name in the balance. By default, the name of the queue. */
   source?: string;
   /** The header in which the other program writes its error. */
   errorHeader?: string;
   /**
-   * The queue to which a letter returns unless it is certain in which one it died. A function decides for every letter: `diedIn` is the queue that the
+   * The queue to which a dead letter returns if its original queue is uncertain. A function decides for every letter: `diedIn` is the queue that the
    * headers name, which is also used if it returns undefined.
    */
   returnTo?: ReturnTo;
-  /** How long a letter that was sent back must not die again before it counts as stored. By default `10s`. */
+  /** How long to watch a redriven dead letter. If it does not die again in that time, it counts as stored. By default `10s`. */
   watch?: string;
-  /** How long letters stay after they were sent back or discarded. `stored` is also how long they can be sent again, by default 7 days. */
+  /** How long dead letters stay after they were sent back or discarded. `stored` is also how long they can be sent again, by default 7 days. */
   keep?: AnyKind['keep'];
-  /** Names of fields and headers whose values are not shown. A letter is still sent back with them. */
+  /** Names of fields and headers whose values are not shown. A redrive still sends the real values. */
   hide?: readonly string[];
 }
 
@@ -57,7 +57,7 @@ export interface ImportPreview {
   found: number;
   /** How many of them were read. The other fields describe only these. */
   read: number;
-  /** None was read, because that could drop messages at the delivery limit of a quorum queue. */
+  /** True if no message was read, because that could drop messages at the delivery limit of a quorum queue. */
   hasDeliveryLimit: boolean;
   undecodable: number;
   /** Largest first. */

@@ -15,7 +15,7 @@ import { managementOfQueue } from './lookups.ts';
 import { type OpenedQueue, withQueue } from './open.ts';
 import type { ImportOptions, ImportPreview } from './options.ts';
 
-/** The broker keeps this many messages unacknowledged until the end. */
+/** The maximum number of messages in a preview. They all stay unacknowledged until it ends. */
 const MAX_READ = 50_000;
 /** Milliseconds between checks of whether another consumer has taken the rest. */
 const QUIET = 1_000;

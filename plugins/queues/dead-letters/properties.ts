@@ -1,4 +1,4 @@
-// The properties with which a letter goes back. They have no trace of its failures, because brokers and consumers act on those: a broker
+// Builds the properties of a redriven dead letter. All traces of its failures are removed, because brokers and consumers act on those: a broker
 // drops a message whose `x-death` looks like a cycle, and a consumer gives up on one whose retries are used up.
 import { filterTable, headerValueOf, type SplitProperties } from '../../../rabbitmq/raw-properties.ts';
 import { isDeliveryCount, LETTER_HEADER } from './letter.ts';
@@ -42,7 +42,7 @@ export function propertiesFor(given: SplitProperties, changes: Changes): SplitPr
 }
 
 function reset(name: string, value: Buffer): Buffer {
-  // The same table says how the body is encrypted.
+  // Keep the rest of Rascal's table, which says how the body is encrypted.
   if (name === 'rascal') return filterTable(value, ([field]) => field !== 'error' && field !== 'recovery');
   if (!RETRY_COUNTER.test(name)) return value;
   const encoded = value.toString('latin1');

@@ -1,4 +1,4 @@
-// A letter must keep its routing keys, because its consumer and its dead-letter exchange may depend on them. Its original exchange would
+// A dead letter must keep its routing keys, because its consumer and its dead-letter exchange may depend on them. Its original exchange would
 // also deliver it to other queues, and the default exchange routes only by the names of queues. So we add an exchange that leads to its
 // queue alone. It stays, because consumers such as Celery retry through the exchange of their delivery, possibly days later.
 import { hash } from 'node:crypto';
@@ -7,7 +7,7 @@ import type { Channel } from 'amqplib';
 export interface RedriveExchange {
   name: string;
   queue: string;
-  /** The exchange through which the letter had arrived. It gets what the consumer publishes to ours with other keys. */
+  /** The exchange through which the dead letter had arrived. As our alternate exchange, it receives messages with other routing keys. */
   original: string;
 }
 
@@ -24,13 +24,13 @@ export function redriveExchangeOf(queue: string, original: string): RedriveExcha
   return { name: isLegal ? name : `${LABEL}.${hash('sha256', name, 'hex')}`, queue, original };
 }
 
-/** A letter that dies again names our exchange in its headers. */
+/** Recovers the original exchange from the name of ours, which appears in the headers of a dead letter that died again. */
 export function originalExchangeOf(exchange: string): string {
   const original = exchange.split(INFIX).at(-1) ?? exchange;
   return original === DEFAULT ? '' : original;
 }
 
-/** Words with digits are usually IDs, which would need a binding for each letter. */
+/** Replaces words that contain digits with `*`. They are usually IDs, which would need a binding for each dead letter. */
 export const patternOf = (routingKey: string): string =>
   routingKey
     .split('.')

@@ -1,4 +1,4 @@
-// Decides how a dead letter returns to its queue, or why it cannot. A redrive and its dry run both ask here.
+// Decides how a dead letter returns to its queue, or why it cannot. A redrive and its dry run both use this module.
 import type { Route } from '../../../db/destination/dead-letters/sent-back.ts';
 import type { SendingBack } from '../../../messages/from.ts';
 import { metadataOf } from '../../../messages/received.ts';
@@ -10,7 +10,7 @@ import { resetStamps } from './symfony.ts';
 
 export interface Plan {
   route: Route;
-  /** Undefined if the letter goes through the default exchange. */
+  /** Undefined if the dead letter goes through the default exchange. */
   through: RedriveExchange | undefined;
 }
 
@@ -18,7 +18,7 @@ export interface Refused {
   refusal: string;
 }
 
-/** The options are applied only now, so that a correction also helps the letters that are at the desk already. */
+/** The options are applied at redrive time, so that correcting them also helps dead letters that are already stored. */
 export async function planReturn(letter: KeptLetter, options: SendingBack, broker: Lookups): Promise<Plan | Refused> {
   if (isExpiredTask(letter))
     return { refusal: 'the task has expired, so Celery would discard it. Discard the letter, and send a new task' };
@@ -34,7 +34,7 @@ export async function planReturn(letter: KeptLetter, options: SendingBack, broke
   const route = isShortText(target.routingKey) ? target : { ...target, ...inferKey(letter, queue, routing) };
   const { routingKey = queue, cc = [] } = route;
   const exchange = originalExchangeOf(isShortText(route.exchange) ? route.exchange : '');
-  // If the letter has its old keys and the broker never dead-lettered it, it is no worse off than a new message.
+  // Skip this check if the message keeps its routing keys and the broker never dead-lettered it: it is then no worse off than a new message.
   if ((route !== target || letter.headers?.['x-death']) && wouldDrop(routing, [routingKey, ...cc]))
     return {
       refusal:
@@ -76,7 +76,7 @@ async function targetOf(letter: KeptLetter, options: SendingBack, broker: Lookup
   if (!isShortText(queue) || queue === '') return refuse('the name of its queue is not a text of 1 to 255 bytes');
   if (queue === letter.queue) return refuse(`it would return to the dead-letter queue ${queue}`);
   if (queue === diedIn) return { queue, basis, routingKey, exchange, cc };
-  // Such a key was only the address of the other queue.
+  // A routing key that merely names the original queue is dropped, because the message goes to a different one.
   const isOtherAddress = routingKey === diedIn && basis !== 'routingKey';
   return isOtherAddress ? { queue, basis: 'guess' } : { queue, basis: 'guess', routingKey, exchange, cc };
 }
@@ -88,7 +88,10 @@ function originOf({ death, headers = {}, queue = '' }: KeptLetter, { errorHeader
   return found.queue === death.queue ? { ...found, ...death } : { ...death, basis: 'named' as const };
 }
 
-/** A guess only counts against `returnTo` if the broker confirms it. One dead-letter queue often serves many queues. */
+/**
+ * Whether the original queue is certain enough to override `returnTo`, which cannot be right for all if several queues share a dead-letter queue.
+ * A guess needs the broker's confirmation.
+ */
 async function isCertain(queue: string, basis: Route['basis'], letter: KeptLetter, broker: Lookups): Promise<boolean> {
   if (basis === 'routingKey') return (await broker.consumersOf(queue)) !== 'missing';
   if (basis !== 'expiry') return basis === 'named';
@@ -98,7 +101,7 @@ async function isCertain(queue: string, basis: Route['basis'], letter: KeptLette
   return exchange === letter.exchange && routingKey === letter.routingKey;
 }
 
-/** Chooses the routing key for a letter whose headers name none. */
+/** Chooses the routing key for a dead letter whose headers name none. */
 function inferKey(
   { exchange, routingKey = '', queue: deadLetterQueue }: KeptLetter,
   queue: string,

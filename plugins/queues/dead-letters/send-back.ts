@@ -1,4 +1,4 @@
-// The handler of `deadLettersOf`. Its first step sends the letter back. The second is due when the letter has not died again for a while.
+// The handler of `deadLettersOf`. Its first step sends the dead letter back. The second runs after `watch`, unless the message has died again.
 import type { ConsumerConfiguration } from '../../../consumer/configuration.ts';
 import { noteSending } from '../../../db/destination/dead-letters/sent-back.ts';
 import { InvalidMessageError, TransientError } from '../../../messages/failure.ts';
@@ -14,7 +14,7 @@ import { resetStamps } from './symfony.ts';
 
 /** The share of `HANDLER_TIMEOUT` after which the broker counts as unavailable. The timeout itself would cost an attempt. */
 const SHARE_OF_TIMEOUT = 2 / 3;
-/** How long a letter can be sent again unless its kind has `keep.stored`, in milliseconds. */
+/** How long a dead letter can be sent again unless its kind has `keep.stored`, in milliseconds. */
 const DEFAULT_KEEP = 7 * 24 * 3_600_000;
 
 export function createSendBack(kind: AnyKind, { rabbitmq, handlerTimeout }: ConsumerConfiguration): AnyKind['handle'] {
@@ -24,7 +24,7 @@ export function createSendBack(kind: AnyKind, { rabbitmq, handlerTimeout }: Cons
   const hasOwnKeep = keep === 'forever' || keep?.stored !== undefined;
   const keepFor = sendsBack.watch + (hasOwnKeep ? retentionOf(new Map(), kind).stored : DEFAULT_KEEP);
   const refuse = (why: string) => {
-    // The operator will now change something in the broker.
+    // The operator will probably fix something in the broker next, so cached lookups would be stale.
     sender.clearCache();
     return new TransientError(`it was not sent back: ${why}`);
   };
@@ -37,7 +37,7 @@ export function createSendBack(kind: AnyKind, { rabbitmq, handlerTimeout }: Cons
     if ('refusal' in plan) throw refuse(plan.refusal);
     const { route } = plan;
     const { expiration, hashes } = letter.death;
-    // This comes first, because the letter can die again before the broker has confirmed it.
+    // Record the send before publishing, because the dead letter can die again before the broker has confirmed it.
     const cycle = await noteSending(query, { messageId, hashes, route }, keepFor);
     if (cycle === undefined) throw new InvalidMessageError('only a redrive sends a dead letter back');
     const mark = writeMark(messageId, cycle);

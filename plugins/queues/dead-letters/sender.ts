@@ -20,16 +20,16 @@ interface Return extends Plan {
 }
 
 interface Sent {
-  /** Why the queue does not have the message. */
+  /** The reason if the message did not reach the queue. */
   refusal: string | undefined;
   /** Describes a part of the message that had to be changed. */
   warning?: string;
 }
 
-export interface Sender {
+interface Sender {
   /**
-   * Returns the requests for one letter. They reject with `Unavailable` if they take longer than the timeout together. The letter may have
-   * arrived in that case.
+   * Returns the broker operations for one dead letter. They reject with `Unavailable` if they take longer than the timeout together. The letter may
+   * have arrived in that case.
    */
   begin(): Lookups & { send(letter: Return): Promise<Sent> };
   clearCache(): void;
@@ -50,7 +50,7 @@ interface Cache extends Lookups {
   refusedUsers: Set<string>;
 }
 
-/** Milliseconds after which an unused connection is closed. Redrives are rare, and a handler is not told when its process stops. */
+/** Milliseconds after which an unused connection is closed. Redrives are rare, and a handler is not notified when its process stops. */
 const LINGER = 2_000;
 
 /** `timeout` is in milliseconds. */
@@ -66,7 +66,7 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, time
     sessions = open();
   };
   const cacheOf = ({ connection }: Session): Cache => ({
-    // A letter may need two answers of the management API, and can do without them.
+    // Lookups get a quarter of the timeout, because a redrive may need two from the management API, and can proceed without them.
     ...createLookups(connection, managementOfQueue(queue, rabbitmq), timeout / 4),
     bind: cached((exchange, pattern) => bind(connection, exchange, pattern)),
     refusedUsers: new Set(),
@@ -112,7 +112,8 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, time
 
 function sessionOf(connection: BrokerConnection): Session {
   const channels = new Set<ConfirmChannel>();
-  // During an alarm, the broker takes the first message of a connection without confirming it. That must not be a copy of a letter.
+  // During an alarm, the broker takes the first message of a connection without confirming it. Send an empty probe first, so that this cannot
+  // duplicate a dead letter.
   const empty = { exchange: '', routingKey: '', properties: joinProperties({}), body: Buffer.alloc(0) };
   return { connection, channels, isOpen: publish({ connection, channels }, '', empty) };
 }
@@ -183,7 +184,7 @@ async function publish(
       channels.add(channel);
       resolve(refusal);
     };
-    // The library's own listener would report a closed channel as if the queue had rejected the message.
+    // Our close listener goes first, because that of amqplib would report a closed channel as if the queue had rejected the message.
     channel.on('return', onReturn).on('error', onError).prependListener('close', onClose);
     try {
       publishRaw(channel, message, (error) => {

@@ -19,11 +19,11 @@ import type { KeptLetter } from './kept.ts';
 import { deadOf, hashesOf, readMark } from './letter.ts';
 import { type Candidate, recognize, type Seen } from './recognize.ts';
 
-/** A delivery, with what is stored if it is a new letter. */
+/** A delivery, with the message to store if it turns out to be a new dead letter. */
 interface Letter extends Omit<Seen, 'isStored'> {
   delivery: ConsumeMessage;
   incoming: Incoming;
-  arrival: ReceivedMessage;
+  received: ReceivedMessage;
   death: Death;
 }
 
@@ -34,19 +34,19 @@ export async function storeLetters(
   options: StoreOptions,
 ): Promise<Stored & { received: number; deadAgain: number }> {
   const letters = deliveries.map((delivery) => letterOf(delivery, options));
-  const arrivals: ReceivedMessage[] = [];
-  // A letter is left for the next round if its row has changed in the meantime, or if another one of this batch changes it.
+  const toStore: ReceivedMessage[] = [];
+  // A dead letter is left for the next round if its row has changed in the meantime, or if another one of this batch changes it.
   for (let open = letters; open.length > 0;) {
-    const round = await options.retry(() => sortOut(open, options));
-    arrivals.push(...round.arrivals);
+    const round = await options.retry(() => classify(open, options));
+    toStore.push(...round.toStore);
     open = round.open;
   }
-  const receipts = await receiveAll(arrivals, options);
+  const receipts = await receiveAll(toStore, options);
   return {
     due: [],
     isRepeatable: letters.every(({ hashes }) => hashes.id !== undefined),
     received: receipts.filter(({ status }) => status === 'new').length,
-    deadAgain: letters.length - arrivals.length,
+    deadAgain: letters.length - toStore.length,
   };
 }
 
@@ -59,10 +59,11 @@ function letterOf(delivery: ConsumeMessage, options: StoreOptions): Letter {
     errorHeader: options.kind.sendsBack?.errorHeader,
   });
   const hashes = hashesOf(delivery);
-  // A message ID alone could merge different letters, and without one, two equal deliveries may be two messages.
+  // The key hashes the whole delivery, because a message ID alone could merge different dead letters. Without an ID there is no key, because two
+  // identical deliveries may be two messages.
   const key = hashes.id === undefined ? undefined : hashes.death;
-  const arrival = receivedMessageOf({ ...deadIncoming(delivery, incoming, death, hashes), key });
-  return { delivery, incoming, arrival, hashes, death, mark: readMark(headers) };
+  const received = receivedMessageOf({ ...deadIncoming(delivery, incoming, death, hashes), key });
+  return { delivery, incoming, received, hashes, death, mark: readMark(headers) };
 }
 
 function deadIncoming(delivery: ConsumeMessage, incoming: Incoming, death: Death, hashes: LetterHashes): Incoming {
@@ -77,39 +78,40 @@ function deadIncoming(delivery: ConsumeMessage, incoming: Incoming, death: Death
   return { ...incoming, metadata, payload, keepsBytes: true, redelivered: false, dead: deadOf(death) };
 }
 
-/** Settles the letters that have died again. Resolves with the arrivals of the new ones and the duplicates. */
-async function sortOut(
+/** Settles the dead letters that have died again. Resolves with the new ones and the duplicates in `toStore`, and those to retry in `open`. */
+async function classify(
   letters: readonly Letter[],
   options: StoreOptions,
-): Promise<{ arrivals: ReceivedMessage[]; open: Letter[] }> {
+): Promise<{ toStore: ReceivedMessage[]; open: Letter[] }> {
   const { kind, kinds, pool, publish, attemptLogTtl } = options;
   const marked = letters.flatMap(({ mark }) => mark?.messageId ?? []);
   const alike = letters.flatMap(({ mark, hashes }) => (mark || hashes.id === undefined ? [] : hashes));
   const sent = marked.length + alike.length > 0 ? await readSentLetters(pool, namesOf(kind), marked, alike) : [];
-  if (sent.length === 0) return { arrivals: letters.map(({ arrival }) => arrival), open: [] };
+  if (sent.length === 0) return { toStore: letters.map(({ received }) => received), open: [] };
 
   const rows = await readMessages(
     pool,
-    [...sent, ...letters.map(({ arrival }) => arrival)].map(({ messageId }) => messageId),
+    [...sent, ...letters.map(({ received }) => received)].map(({ messageId }) => messageId),
   );
   const candidates = sent.flatMap((one): Sent | [] => {
     const row = rows.get(one.messageId);
     return row ? { ...one, row } : [];
   });
-  const arrivals: ReceivedMessage[] = [];
+  const toStore: ReceivedMessage[] = [];
   const open: Letter[] = [];
   const deaths = new Map<string, NextDeath & { letter: Letter }>();
   const unrecorded: KeptMessage[] = [];
   for (const letter of letters) {
-    const verdict = recognize({ ...letter, isStored: rows.has(letter.arrival.messageId) }, candidates);
+    const verdict = recognize({ ...letter, isStored: rows.has(letter.received.messageId) }, candidates);
     if (!verdict) {
-      arrivals.push(letter.arrival);
+      toStore.push(letter.received);
       continue;
     }
     const { messageId, row } = verdict.letter;
-    // The next death overwrites the last attempt. A duplicate may come from a process that crashed before it recorded the death.
+    // Record the last attempt before the next death overwrites it. This includes duplicates, which may come from a process that crashed before it
+    // recorded the death.
     if (!row.isErased) unrecorded.push(row);
-    if (verdict.is === 'duplicate' || row.isErased) arrivals.push({ ...letter.arrival, messageId, formerIds: [] });
+    if (verdict.is === 'duplicate' || row.isErased) toStore.push({ ...letter.received, messageId, formerIds: [] });
     else if (deaths.has(messageId)) open.push(letter);
     else deaths.set(messageId, { ...nextDeathOf(letter, verdict.letter), letter });
   }
@@ -125,7 +127,7 @@ async function sortOut(
     else open.push(letter);
   }
   await recordLastAttempts(dead, recording);
-  return { arrivals, open };
+  return { toStore, open };
 }
 
 function nextDeathOf({ delivery, incoming, hashes, death: found }: Letter, { row, route: sent }: Sent): NextDeath {

@@ -9,7 +9,7 @@ const MESSAGE = String.raw`Envelope\0message`;
 const FAILURE_KEY =
   /Symfony(?=\\\\Component\\\\Messenger\\\\Stamp\\\\(?:Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp\\";a:)/g;
 
-/** The body is PHP's `serialize` with `addslashes`, in Base64 unless it is UTF-8. The texts have one character for each byte. */
+/** The body is PHP's `serialize` with `addslashes`, in Base64 unless it is UTF-8. The returned strings have one character for each byte. */
 function splitEnvelope(body: Buffer): { stamps: string; message: string; isBase64: boolean } | undefined {
   const head = body.toString('latin1', 0, 2 * START.length);
   const isBase64 = Buffer.from(head, 'base64').toString().startsWith(START);

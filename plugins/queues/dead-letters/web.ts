@@ -8,7 +8,7 @@ import { keptLetterOf } from './kept.ts';
 import { planReturn } from './route.ts';
 import { createSender } from './sender.ts';
 
-/** Milliseconds for the check of one letter. */
+/** The timeout for checking one dead letter, in milliseconds. */
 const TIMEOUT = 5_000;
 
 export const deadLettersPart: WebPart = {

@@ -3,7 +3,7 @@ import { parseJson, writeJson } from '../../../../../apis/pages/browser/view/jso
 
 /** @import { LetterDetails } from '../../../../../apis/pages/browser/desk/components.js' */
 
-/** Whether letters of this type are orders, whose product and price have fields of their own. @param {Pick<LetterDetails, 'template'>} letter */
+/** Whether a dead letter is an order, whose product and price get their own form fields. @param {Pick<LetterDetails, 'template'>} letter */
 export const isOrder = ({ template }) => isRecord(template?.order);
 
 /** Returns product and price as text; undefined if the draft is not a JSON object. @param {string} text */

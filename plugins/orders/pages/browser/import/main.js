@@ -25,22 +25,22 @@ let preview;
 let failure = '';
 /** The share of the file that is uploaded, while its preview is made. @type {number | undefined} */
 let uploaded;
-let looking = new AbortController();
+let previewing = new AbortController();
 let system = '';
 
 const run = createRun(page);
 const corrections = createCorrections(page, (parameter, value) => {
   const others = Object.entries(parameters).filter(([name]) => name !== parameter);
   parameters = Object.fromEntries(value === '' ? others : [...others, [parameter, value]]);
-  void look();
+  void loadPreview();
 });
 
-/** Has the server read the file without importing it. */
-async function look() {
+/** Requests a dry run of the import, and shows its preview. */
+async function loadPreview() {
   if (!file) return;
-  looking.abort();
-  looking = new AbortController();
-  const { signal } = looking;
+  previewing.abort();
+  previewing = new AbortController();
+  const { signal } = previewing;
   [preview, questions, failure, uploaded] = [undefined, [], '', 0];
   page.draw();
   try {
@@ -68,7 +68,7 @@ function choose(chosen) {
   file = chosen;
   [parameters, understood] = [{}, null];
   run.reset();
-  void look();
+  void loadPreview();
 }
 
 const start = () => file && void run.start(file, parameters);
@@ -77,7 +77,7 @@ const start = () => file && void run.start(file, parameters);
 function onChosen({ target }) {
   const input = /** @type {HTMLInputElement} */ (target);
   choose(input.files?.[0]);
-  // So that the same file can be chosen again after it was corrected.
+  // Clear the input, so that the user can choose the same file again after correcting it.
   input.value = '';
 }
 
@@ -123,7 +123,7 @@ function view() {
 page.drawings.add(() => draw(byId('main'), view()));
 page.draw();
 
-// The whole window accepts the file. A file that is dropped beside its target would replace the page otherwise.
+// The whole window accepts the file. Otherwise, a file that misses the drop zone would replace the page.
 for (const kind of /** @type {const} */ (['dragover', 'dragleave', 'drop']))
   window.addEventListener(kind, (event) => {
     event.preventDefault();
@@ -132,7 +132,7 @@ for (const kind of /** @type {const} */ (['dragover', 'dragleave', 'drop']))
   });
 window.addEventListener('beforeunload', (event) => run.isBusy() && event.preventDefault());
 
-// The page works without this name, which tells two source systems apart.
+// The system's name only distinguishes one source from another, so the page still works if this request fails.
 const state = await ask('/v0/process', {}, AbortSignal.timeout(10_000)).catch(() => undefined);
 ({ system = '' } = /** @type {{ system?: string }} */ (state ?? {}));
 page.draw();

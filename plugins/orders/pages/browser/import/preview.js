@@ -9,7 +9,7 @@ import { foreignText, panel, withValue } from '../../../../../apis/pages/browser
 /** The possible uses of a column. The first two are required. */
 const USES = /** @type {const} */ (['product', 'price', 'created_at', 'security_check', 'key']);
 
-/** How the file can be read, if that was guessed wrong. */
+/** The values with which the user can override the detected format. */
 const READINGS = {
   delimiter: [',', ';', '|', 'tab'],
   quotes: ['double', 'none'],
@@ -63,7 +63,7 @@ export function createCorrections(page, choose) {
     return Object.entries(READINGS).flatMap(([name, values]) => {
       const value = understood[/** @type {keyof typeof READINGS} */ (name)] ?? '';
       const isOpen = questions.some(({ parameter }) => parameter === name);
-      // Nothing in the file depends on it.
+      // Hide an option that does not affect this file.
       if (value === '' && !isOpen) return [];
       const offered = values.includes(value) ? values : [value, ...values];
       const options = offered.map((option) => {

@@ -16,7 +16,6 @@ import { RequestFailed } from '../../../../../apis/pages/browser/view/request.js
  *   result: Result | null }} Progress
  */
 
-/** The path of imports. */
 export const IMPORTS = '/v0/orders/import';
 
 /**

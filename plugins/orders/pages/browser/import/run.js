@@ -8,13 +8,13 @@ import { IMPORTS, upload } from './request.js';
 /** @import { Progress, Result } from './request.js' */
 /** @typedef {{ published: number, unpublished: number, state: string }} Publishing */
 
-/** Milliseconds between two questions about the progress. */
-const PACE = 500;
+/** Polling interval for the progress, in milliseconds. */
+const POLL_INTERVAL = 500;
 
-/** The response to a question about progress. It is asked again while the server is unavailable. @param {string} path */
+/** Waits for one interval and fetches the progress. Retries while the server is unavailable. @param {string} path */
 async function progressOf(path) {
   for (;;) {
-    await new Promise((resolve) => setTimeout(resolve, PACE));
+    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL));
     try {
       return await ask(path, {}, AbortSignal.timeout(10_000));
     } catch (error) {

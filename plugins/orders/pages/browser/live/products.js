@@ -10,11 +10,11 @@ import { createSearch } from './search-box.js';
 /** @import { Product, ProductPage } from '../../../web/products.ts' */
 /** @import { Storefront } from './search-box.js' */
 
-/** Cards shown before "Show all", and results of a search. */
+/** The number of cards shown before "Show all", and the maximum number of search results. */
 const FEW = 20;
 const FEW_ON_A_PHONE = 6;
 const FOUND = '48';
-/** Minimum milliseconds between two changes of order. */
+/** The minimum time between reorderings of the cards, in milliseconds. */
 const REORDER_PAUSE = 1_500;
 
 const keyOf = (/** @type {Product} */ { key }) => key;

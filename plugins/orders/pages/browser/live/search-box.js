@@ -51,7 +51,7 @@ export function createSearch(page, input, keyOf, read) {
     state: () => (list.isBusy ? page.text.text('searching') : list.failure),
     /** The product that was selected instead of typing words, if there is one. */
     product: () => product,
-    /** Searches for what belongs to a product. @param {{ key: string, name: string }} chosen */
+    /** Filters the results by a product. @param {{ key: string, name: string }} chosen */
     searchFor: (chosen) => {
       box.value = '';
       search(chosen);

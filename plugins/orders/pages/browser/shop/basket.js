@@ -24,12 +24,12 @@ import { mark } from '../view/mark.js';
 const path = document.body.dataset.path ?? '';
 
 /** Polling interval of the stock in milliseconds. */
-const PACE = 3_000;
+const POLL_INTERVAL = 3_000;
 
 /**
  * The products for sale.
- * @param {Shop} page @param {(product: ForSale) => void} add adds one piece to the cart
- * @param {(id: number) => number} inCart number of pieces in the cart
+ * @param {Shop} page @param {(product: ForSale) => void} add adds one unit to the cart
+ * @param {(id: number) => number} inCart number of units in the cart
  */
 export function createCatalogue(page, add, inCart) {
   const { text, count } = page.text;
@@ -37,7 +37,7 @@ export function createCatalogue(page, add, inCart) {
   let products;
   const poll = createPoll(page, {
     read: async (signal) => /** @type {ForSale[]} */ (await ask(path, {}, signal)),
-    every: () => PACE,
+    every: () => POLL_INTERVAL,
     onAnswer: (answer) => void (products = answer),
   });
 
@@ -193,7 +193,7 @@ export function createBasket(page, catalogue, onStarted) {
   `;
 
   return {
-    /** Pieces of a product in the cart. @param {number} id */
+    /** The quantity of a product in the cart. @param {number} id */
     quantityOf: (id) => quantities.get(id) ?? 0,
     /** @param {ForSale} product */
     add({ id, name }) {

@@ -28,7 +28,7 @@ export function createMyOrders(page) {
     every: () => (orders?.some(({ state }) => state === 'waiting') ? BUSY : QUIET),
     onAnswer(answer) {
       page.clock.saw(answer.as_of);
-      tellOfEnds(answer.orders);
+      announceEnded(answer.orders);
       orders = answer.orders;
     },
     onFailure(status) {
@@ -40,7 +40,7 @@ export function createMyOrders(page) {
   const inWords = (status) => known(`status.${status}`, status);
 
   /** Announces to screen readers which orders have ended since the last response. @param {MyOrder[]} now */
-  function tellOfEnds(now) {
+  function announceEnded(now) {
     const open = new Set(orders?.filter(({ state }) => state === 'waiting').map(({ message_id: id }) => id));
     for (const one of now)
       if (open.has(one.message_id) && one.state !== 'waiting')
