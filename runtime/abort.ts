@@ -52,8 +52,8 @@ export async function inTime<T>(work: Promise<T>, timeout: number): Promise<T | 
 }
 
 /**
- * Shares the result of an expensive `read` among concurrent callers, and then caches it. `lasts` returns for how many
- * milliseconds, given how long the read took. `now` is a monotonic clock in milliseconds. Rejects with the error of `read`.
+ * Shares the result of an expensive `read` among concurrent callers, and then caches it. `lasts` returns the cache lifetime in milliseconds, given
+ * how long the read took. `now` is a monotonic clock in milliseconds. Rejects with the error of `read`.
  */
 export function shareReading<T>(
   read: () => Promise<T>,

@@ -54,10 +54,7 @@ export const removedSettings = (env: NodeJS.ProcessEnv): string[] =>
     .filter(([name]) => env[name])
     .map(([name, instead]) => `${name} was removed and has no effect: ${instead}.`);
 
-/**
- * Converts texts to the types in the schema, such as `5` to a number and `true` to a boolean. Texts that do not fit stay as
- * they are.
- */
+/** Converts strings to the types in the schema, such as `5` to a number and `true` to a boolean. Strings that do not fit stay as they are. */
 export function readTexts(schema: TSchema, given: object): Record<string, unknown> {
   const read = ([name, text]: [string, unknown]): [string, unknown] => {
     const wanted = Type.IsObject(schema) ? schema.properties[name] : undefined;
@@ -164,7 +161,7 @@ export function parseDuration(text: string): number {
   return Math.round([...text.matchAll(PARTS)].reduce((sum, [part]) => sum + ms(part as StringValue), 0));
 }
 
-/** Explains why a duration is out of range. Returns undefined if it is not. Texts that are not durations are checked elsewhere. */
+/** Explains why a duration is out of range. Returns undefined if it is not. Strings that are not durations are checked elsewhere. */
 export function faultOfDuration(text: string, shortest: string, longest: string): string | undefined {
   if (!isDuration(text)) return undefined;
   const isWithin = parseDuration(text) >= parseDuration(shortest) && parseDuration(text) <= parseDuration(longest);
@@ -189,13 +186,13 @@ export function parseTime(text: string): number {
 /** A number of bytes as Kubernetes writes it, such as 500M or 1.5Gi. A final B is allowed. */
 export const SIZE_PATTERN = '[0-9]+(\\.[0-9]+)?([kKMGT]i?)?B?';
 
-/** Converts a text that matches `SIZE_PATTERN` to bytes. */
+/** Converts a string that matches `SIZE_PATTERN` to bytes. */
 export function parseSize(text: string): number {
   const [, unit = '', binary] = /([KMGT])(i)?/.exec(text.replace('k', 'K')) ?? [];
   return Math.floor(Number.parseFloat(text) * (binary ? 1_024 : 1_000) ** ['', 'K', 'M', 'G', 'T'].indexOf(unit));
 }
 
-/** Stands for the empty prefix where an empty setting would mean that it is not set. */
+/** Stands for the empty prefix, because an empty setting counts as unset. */
 export const NO_PREFIX = 'none';
 
 /** Returns what is wrong with a prefix of exchanges and queues, or undefined. */

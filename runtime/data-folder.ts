@@ -11,7 +11,7 @@ export const isDemonstration = (): boolean => existsSync(join(ROOT, 'docker-comp
 /** The absolute path of the folder for data and logs when everything runs on this machine. */
 export const dataFolder = (env: NodeJS.ProcessEnv): string => resolve(ROOT, env.LOCAL_DIR ? env.LOCAL_DIR : '.local');
 
-/** In this file in the data folder, the launcher saves the addresses and passwords of running services as settings. */
+/** The file in the data folder where the launcher saves the addresses and passwords of running services. */
 export const ADDRESS_FILE = 'running.env';
 
 /** Returns the settings of the services that run on this machine. */

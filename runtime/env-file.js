@@ -1,17 +1,17 @@
-// Reads files such as .env. The parser of Node differs between versions, and both it and dotenv skip lines silently.
-// Plain JavaScript without dependencies, because local/bootstrap.js runs before the packages are installed.
+// Reads files such as .env. The parser of Node differs between versions, and both it and dotenv skip lines silently. Plain JavaScript without
+// dependencies, because local/bootstrap.js runs before the packages are installed.
 import { appendFileSync, chmodSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 
 /** @typedef {(text: string) => unknown} Warn */
 
-/** Such as a byte order mark or a zero-width space. */
+/** Matches characters such as a byte order mark or a zero-width space. */
 const INVISIBLE = /\p{Cf}/gu;
 const AT_EDGES = /^[\s\p{Cf}]+|[\s\p{Cf}]+$/gu;
 const ONLY_COMMENT = /^[\s\p{Cf}]*(#|$)/u;
 
 /**
- * Returns the variables in a file, which may be missing, and a warning for each doubtful line. Warnings never quote a value.
+ * Returns the variables in a file, which may be missing, and a warning for each suspicious line. Warnings never quote a value.
  * @param {string} file
  * @param {(name: string, value: string) => boolean} [keepsHash] Whether a # in the middle of an unquoted value belongs to it.
  * @returns {{ values: Record<string, string>, warnings: string[] }}
@@ -34,7 +34,7 @@ export function readEnvFile(file, keepsHash = () => true) {
       warn('it is ignored. Write NAME=value, or begin a comment with #');
       continue;
     }
-    /** An unusual name may be a piece of a secret that spans several lines. @type {Warn} */
+    /** Warnings omit an unusual name, because it may be a piece of a secret that spans several lines. @type {Warn} */
     const doubt = (text) => warn(`${/^[A-Z][A-Z\d_]*$/.test(name) ? name : 'the variable'} ${text}`);
     const rest = [right.replace(/^[\s\p{Cf}]+/u, ''), ...lines.slice(line)].join('\n');
     const quoted = /^['"`]/.test(rest) ? readQuoted(rest, doubt) : undefined;
@@ -99,7 +99,7 @@ function readUnquoted(text, doubt, keepsHash) {
   return value;
 }
 
-/** Python projects often have a folder named .env. @param {string} file */
+/** A folder counts as an empty file, because Python projects often have a folder named .env. @param {string} file */
 const bytesOf = (file) => (existsSync(file) && !statSync(file).isDirectory() ? readFileSync(file) : Buffer.alloc(0));
 
 /** Windows PowerShell writes UTF-16, even when it appends to a file in UTF-8. Without its zero bytes, ASCII is the same in both. @param {Buffer} bytes */

@@ -35,7 +35,7 @@ export function createClosers(logger: Logger) {
 }
 export type Closers = ReturnType<typeof createClosers>;
 
-/** What a service gets from the process in which it runs. */
+/** The process in which a service runs, as the service sees it. */
 export interface Host {
   logger: Logger;
   closers: Closers;
@@ -53,7 +53,7 @@ export interface Service<Handle = unknown> {
   settings: LogSettings;
   /** Milliseconds that the closers may take. */
   stopTimeout: number;
-  /** These are logged at the start. */
+  /** Warnings to log at startup. */
   warnings: readonly string[];
   /** Starts everything and registers closers. It does not wait for servers that are unavailable. */
   open: (host: Host) => Promise<Handle>;
@@ -103,7 +103,7 @@ export async function runProcess({ name, settings, stopTimeout, warnings, open }
       logger.info(`stopping${signal ? ` on ${signal}` : ''}`);
       await closers.closeAll();
       logger.info('stopped');
-      // Otherwise the library would exit with code 0.
+      // Otherwise close-with-grace would exit with code 0.
       if (hasFailed) process.exit(1);
     },
   );
@@ -134,7 +134,7 @@ export async function startHealthServer(options: {
   notReady: () => string | undefined;
 }): Promise<Address & { close: () => Promise<void> }> {
   const refusalOf = createOriginCheck(options.allowedOrigins);
-  // As long as in our other servers. With the default of 5 s, a busy process closes connections that a client has just used again.
+  // The same keep-alive timeout as in our other servers. With the default of 5 s, a busy process closes connections that a client has just reused.
   const server = createServer({ keepAliveTimeout: 72_000 }, (request, response) => {
     const answer = (status: number, type: string, body: string) =>
       response.writeHead(status, { 'content-type': type }).end(body);

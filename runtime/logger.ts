@@ -48,7 +48,7 @@ export interface HostLogger extends Record<
 export const createEmbeddedLogger = (name: string, settings: LogSettings, given: HostLogger | undefined): Logger =>
   given ? (given.child({ component: name }) as unknown as Logger) : createLogger(name, settings, () => process.stdout);
 
-/** Writes lines as bytes. Given texts, pino copies all pending lines for each new one, which is slow when thousands of messages die. */
+/** Writes lines as bytes. Given strings, pino copies all pending lines for each new one, which is slow when thousands of messages die. */
 function standardOutput(): DestinationStream & { flushSync?: () => void } {
   // Like pino, this respects a program that intercepts its output.
   if (Object.hasOwn(process.stdout, 'write')) return process.stdout;

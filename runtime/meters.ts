@@ -24,7 +24,9 @@ export const createMeters = (registry: Registry) => {
       new Gauge<Label>({ name, help, labelNames, registers }),
     histogram: <Label extends string = never>(name: string, help: string, buckets: number[], ...labelNames: Label[]) =>
       new Histogram<Label>({ name, help, buckets, labelNames, registers }),
-    /** A histogram without labels, for values of every message. `Histogram` allocates 300 bytes for each value, and this one nothing. */
+    /**
+     * A histogram without labels, cheap enough to observe every message. `Histogram` allocates 300 bytes for each value, and this one allocates nothing.
+     */
     tally: (name: string, help: string, buckets: readonly number[]) => {
       const tally = new Tally(name, help, buckets);
       // The registry accepts every object with these members.

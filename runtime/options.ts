@@ -39,7 +39,7 @@ export function faultOfOptions(name: string, given: unknown, options: readonly s
 export const isSynchronous = (given: unknown): boolean =>
   typeof given === 'function' && given.constructor.name !== 'AsyncFunction';
 
-/** Limits the memory and the log if the names come from outside. */
+/** Bounds memory and log output, because option names may come from external input. */
 const MAX_WARNINGS = 20;
 
 /** Returns a function that warns once about each unknown option. It is for calls that cannot refuse them, because earlier releases did not. */

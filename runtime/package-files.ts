@@ -9,7 +9,7 @@ import { ConfigurationError } from './configuration.ts';
 declare const EMBEDDED_SQL: string | undefined;
 const json = typeof EMBEDDED_SQL === 'string' ? EMBEDDED_SQL : undefined;
 
-/** It is one folder below the top, in the sources and in `dist`. In a CommonJS bundle, it is undefined. */
+/** This file is one folder below the package root, in the sources and in `dist`. In a CommonJS bundle, the URL is undefined. */
 const here = import.meta.url;
 const isBundled = json !== undefined && !(here && existsSync(new URL('../tables/capture/schema.sql', here)));
 
@@ -34,7 +34,7 @@ export async function listSqlFolder(folder: string): Promise<string[]> {
   return names.length > 0 ? names : readdir(folder);
 }
 
-/** Throws a `ConfigurationError` in a bundle. `what` needs other files than SQL. */
+/** Throws a `ConfigurationError` in a bundle. `what` names a function that needs package files other than SQL. */
 export function refuseInBundle(what: string): void {
   if (isBundled)
     throw new ConfigurationError(

@@ -2,10 +2,10 @@
 export const inParts = <Item>(items: readonly Item[], size: number): Item[][] =>
   Array.from({ length: Math.ceil(items.length / size) }, (_, n) => items.slice(n * size, (n + 1) * size));
 
-/** Splits a list into parts whose items have a total weight of at most `most`, unless a single one is heavier. */
+/** Splits a list into parts whose items have a total weight of at most `maxWeight`, unless a single one is heavier. */
 export function inPartsByWeight<Item>(
   items: readonly Item[],
-  most: number,
+  maxWeight: number,
   weightOf: (item: Item) => number,
 ): Item[][] {
   const parts: Item[][] = [];
@@ -13,7 +13,7 @@ export function inPartsByWeight<Item>(
   for (const item of items) {
     const weight = weightOf(item);
     sum += weight;
-    if (sum > most) {
+    if (sum > maxWeight) {
       parts.push([]);
       sum = weight;
     }

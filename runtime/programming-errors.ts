@@ -9,16 +9,16 @@ export function isProgrammingError(error: unknown): boolean {
   // `fetch` reports a network failure as a `TypeError` with a cause.
   if (error instanceof TypeError && error.cause instanceof Error) return isProgrammingError(error.cause);
   const { code = '', syscall } = error as NodeJS.ErrnoException;
-  // A server that has stopped removes its Unix socket.
+  // A missing Unix socket means that its server has stopped. Any other missing file means a broken installation.
   if (code === 'ENOENT') return syscall !== 'connect';
   return MISSING_MODULE.includes(code) || CLASSES.some((type) => error instanceof type);
 }
 
-/** Says why work has failed. `prefix` names its server, which is not to blame for a programming error. */
+/** Describes a failure. `prefix` names the server, and is left out for a programming error, which is not the server's fault. */
 export const explainFailure = (error: unknown, prefix = ''): string =>
   (isProgrammingError(error) ? 'programming error: ' : prefix) + reasonOf(error);
 
-/** Logs a failure of work that will be repeated: a programming error as an error, and anything else with the warning `outage`. */
+/** Logs a failure of work that will be retried. A programming error is logged as an error, and anything else as a warning with the text `outage`. */
 export function logFailure(logger: Logger, fields: { err: unknown; [name: string]: unknown }, outage: string): void {
   if (isProgrammingError(fields.err))
     logger.error(

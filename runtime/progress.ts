@@ -1,4 +1,4 @@
-/** Milliseconds between two reports of progress on a terminal, and in a log. */
+/** Milliseconds between progress reports, on a terminal and in a log. */
 const INTERVALS = { terminal: 200, log: 5_000 };
 
 const ERASE_LINE = '\r\x1b[K';

@@ -1,7 +1,7 @@
 import Type from 'typebox';
 import { DURATION_PATTERN, faultOfDuration, faultOfUrl, faultOfUrls } from './configuration.ts';
 
-/** A text setting with a pattern. `faultOf` returns what is wrong with a text that matches it, or undefined. */
+/** A string setting with a pattern. `faultOf` returns what is wrong with a value that matches it, or undefined. */
 export const checkedText = (
   preset: string,
   pattern: string,
@@ -23,7 +23,7 @@ export const url = (preset: string, schemes: string, description: string) =>
   checkedText(preset, `^(${schemes})://.+`, description, faultOfUrl);
 export const urls = (preset: string, schemes: string, description: string) =>
   checkedText(preset, `^(${schemes})://.+`, description, (given) => faultOfUrls(given, schemes));
-/** A text that error messages never show. An empty text means that the secret is not set. */
+/** A string setting whose value never appears in error messages. An empty value means that the secret is not set. */
 export const secret = (shortest: number, description: string) =>
   Type.String({
     default: '',

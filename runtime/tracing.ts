@@ -29,30 +29,30 @@ export interface Span {
   /** False if its trace is not sampled. Then nothing else needs to be set. */
   readonly isRecorded: boolean;
   set(attributes: Attributes): void;
-  /** `type` names the kind of error, with few different values. */
+  /** `type` is a low-cardinality name for the error. */
   end(error?: { type: string; message?: string }): void;
 }
 
 type ExportResult = Parameters<Parameters<SpanExporter['export']>[1]>[0];
-/** Its type is an enum of a package that is loaded later. */
+/** `ExportResultCode.SUCCESS`. The enum cannot be imported here, because OpenTelemetry is loaded lazily. */
 const SUCCESS = { code: 0 } as unknown as ExportResult;
 
 /** How long a process that stops waits for the collector, in milliseconds. */
 const LAST_EXPORT = 1_000;
-/** Spans in one request to the collector, and spans that wait for it. The defaults of OpenTelemetry suit processes with less traffic. */
+/** The batch and queue sizes for exporting spans. The defaults of OpenTelemetry suit processes with less traffic. */
 const BATCH = {
   OTEL_BSP_MAX_EXPORT_BATCH_SIZE: '2048',
   OTEL_BSP_MAX_QUEUE_SIZE: '16384',
   OTEL_BSP_SCHEDULE_DELAY: '1000',
 };
 
-/** Where traces go. */
+/** The endpoint that receives traces. */
 export interface Collector {
   /** The variable that has the URL. */
   setting: string;
   /** Empty if it is invalid. */
   url: string;
-  /** Variables that ask for something that we do not support. */
+  /** Warnings about variables with unsupported values. */
   warnings: string[];
 }
 
@@ -111,7 +111,7 @@ export async function openTracing(
     known.add(kind);
   };
   const ignore = () => undefined;
-  // There is only one such logger in a process.
+  // This logger is global, so an embedded service leaves it to the application.
   if (!isEmbedded)
     api.diag.setLogger({ error: warn, warn, info: ignore, debug: ignore, verbose: ignore }, api.DiagLogLevel.WARN);
 
@@ -167,7 +167,7 @@ export async function openTracing(
   };
 }
 
-/** Creates the connection to the collector. `timeout` is in milliseconds and includes repetitions. */
+/** Creates the connection to the collector. `timeout` is in milliseconds and includes retries. */
 export async function createExporter(env: NodeJS.ProcessEnv, timeout?: number): Promise<SpanExporter> {
   const { OTLPTraceExporter } = await import('@opentelemetry/exporter-trace-otlp-proto');
   return withVariables(env, () => new OTLPTraceExporter(timeout === undefined ? {} : { timeoutMillis: timeout }));
