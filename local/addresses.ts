@@ -30,8 +30,8 @@ ${next}Ctrl-C stops everything and keeps the data.
 `;
 
 /**
- * Tells the user how to log in to the dead-letter desk. `answer` is the output of the command `first-login`, which contains the
- * password the first time and the file with the password later. `show` is what precedes the file, such as a command that prints it.
+ * Tells the user how to log in to the dead-letter desk. `answer` is the output of the command `first-login`, which contains the password the first
+ * time and the file with the password later. `show` is printed before the file name, such as a command that prints it.
  */
 export function deskNote(env: NodeJS.ProcessEnv, answer: string, show = 'in'): string {
   const command = commandLine(env, 'desk-user');

@@ -15,7 +15,7 @@ if (process.platform === 'win32')
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 if (major < 20 || (major === 20 && minor < 19))
   fail(`Node ${process.versions.node} is too old. Install 24, or at least 20.19.`);
-// The command loads .env itself, and reports doubtful lines.
+// Warnings are dropped here, because the command loads .env again and reports them.
 const env = { ...readEnvFile(join(root, '.env'), (name) => name !== 'LOCAL_DIR').values, ...process.env };
 
 // Commands that only query a running system must not replace its packages. They run with the installed ones.
@@ -35,7 +35,7 @@ if (!isBuilt) await (await import('../build/build.ts')).buildPrograms();
 // Tells the command line to suggest make targets.
 process.env.ORDER_INGESTION_BY_MAKE = '1';
 process.argv[1] = program;
-// In the same process, so that signals reach the launcher.
+// The command runs in this process, so that signals reach the launcher.
 await import(isDevelopment ? '../demo/commands.ts' : pathToFileURL(program).href);
 
 /** Whether node_modules has the packages and versions of package-lock.json. */

@@ -6,6 +6,6 @@ const MAKE = {
   'desk-user': 'npm run desk-user',
 };
 
-/** What a user types to run a command: `make stop` in this repository, and `npx order-ingestion stop` in a project. */
+/** Returns the command line to suggest to the user: `make stop` in this repository, and `npx order-ingestion stop` in a project. */
 export const commandLine = (env: NodeJS.ProcessEnv, command: keyof typeof MAKE): string =>
   env[BY_MAKE] ? MAKE[command] : `npx order-ingestion ${command}`;

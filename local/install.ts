@@ -41,8 +41,8 @@ async function installRequirements(more: readonly Requirement[], installer: Inst
 }
 
 /**
- * Does the same for a project. On Debian, a user who is not root gets the programs in the data folder. Resolves with the environment in
- * which they are found.
+ * Like `installRequirements`, but on Debian, a user who is not root gets the programs in the data folder. Resolves with the environment in which
+ * they are found.
  */
 export async function installForProject(
   more: readonly Requirement[],
@@ -57,7 +57,7 @@ export async function installForProject(
     await installRequirements(more, installer);
     return env;
   }
-  // Also those that were unpacked before, because the folder is replaced.
+  // Include the programs that were unpacked earlier, because their folder is replaced.
   const missing = missingRequirements(more, env.PATH);
   const packages = [...new Set(missing.map((requirement) => PACKAGES['apt-get'][requirement]))];
   installer.say(`Downloading ${packages.join(', ')} to ${folder} with apt-get, which takes about a minute ...`);
@@ -144,8 +144,8 @@ export async function installByApt(
 }
 
 /**
- * Prevents Debian packages from starting their services until the returned function is called. They run `policy`, and exit code
- * 101 forbids it. A policy of the machine's administrator is kept. A policy from an earlier installation may remain if it was killed.
+ * Prevents Debian packages from starting their services until the returned function is called. Package scripts run `policy`, whose exit code 101
+ * forbids the start. An administrator's policy is kept. Our own is replaced, because a killed installation may have left it behind.
  */
 export function keepServicesFromStarting(policy = '/usr/sbin/policy-rc.d'): () => void {
   const why = '# Put here by order-ingestion while it installs packages, so that no system service starts.';

@@ -5,7 +5,7 @@ import { RELEASED_SERVICES } from '../runtime/released-names.ts';
 import { databaseOf, type LauncherPart, loginOf, type Names, type Service } from './service.ts';
 import { addressOf } from './services/node-program.ts';
 
-/** The part of a config that decides what runs. Without `names`, those of a new project apply. */
+/** The part of a config that decides what runs. Without `names`, the default service names apply. */
 export interface Project extends Pick<Config, 'kinds' | 'programs'> {
   sources: Readonly<Record<string, { port?: number; attached?: object }>>;
   names?: Names;
@@ -121,7 +121,7 @@ export function servicesOf(project: Project, hasMongod = true) {
   });
   return {
     ...{ web, intake, systems, attached, programs, destination, databases, shared, attemptLog },
-    /** The processes with a port of their own, except consumers. */
+    /** The processes that listen on a port, except consumers. */
     served: [web, ...[...systems, ...attached].map(({ api }) => api), ...programs.map((program) => program.service)],
     servers: [MANAGEMENT, RABBITMQ, ...shared, ...databases, attemptLog],
   };
@@ -141,17 +141,17 @@ export interface Running {
   isOwn?: boolean;
 }
 
-/** Returns the URLs of services by the settings that tell them to our processes. */
+/** Returns the settings through which our processes get the URLs of these services. */
 export const settingsOf = (running: readonly Running[]): Record<string, string> =>
   Object.fromEntries(
     running.flatMap(({ service: { settings = [], path = '' }, url }) => settings.map((name) => [name, url + path])),
   );
 
-/** Returns the name of a copy: `consumer`, `consumer_2` and so on. */
+/** Returns the name of a replica: `consumer`, `consumer_2` and so on. */
 export const numbered = (name: string, copy: number): string => (copy === 1 ? name : `${name}_${copy}`);
 
 export interface Ports {
-  /** By the setting for each port. */
+  /** Keyed by the name of each port's setting. */
   ports: Readonly<Record<string, number>>;
   consumers: readonly number[];
 }
@@ -201,7 +201,7 @@ export function layOut(
 
   const our = (name: string, main: string, own: Record<string, string>) => ({
     ...{ name, main, env: { ...shared, ...own } },
-    /** The rest of the system does not wait for it, because it needs a server that is not ours. */
+    /** Startup does not wait for an optional process, because it depends on a server that we do not run. */
     isOptional: false,
   });
   const processes = [

@@ -23,7 +23,7 @@ import { type Part, supervise, type Supervised } from './supervise.ts';
 import { UserError } from './user-error.ts';
 import { type Description, watchProject } from './watch.ts';
 
-/** A config with its settings. With `--watch`, each change to the project brings a new one. */
+/** A config with its settings. With `--watch`, each change to the project creates a new one. */
 interface Version {
   project: Project;
   env: NodeJS.ProcessEnv;
@@ -37,7 +37,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
   const hasMongod = findOnPath('mongod', launch.env.PATH) !== undefined;
   const servers: Supervised[] = [];
   const processes: Supervised[] = [];
-  /** By the setting for each port. A service keeps its port until the launcher stops. */
+  /** Keyed by the name of each port's setting. A service keeps its port until the launcher stops. */
   const ports: Record<string, number> = {};
   let consumers: number[] | undefined;
   /** The addresses that were shown last. */
@@ -66,7 +66,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
 
   const assignPorts = async ({ project, env, settings }: Version) => {
     const { servers, served, intake } = servicesOf(project, hasMongod);
-    const wishOf = (service: Service) => {
+    const portRequestOf = (service: Service) => {
       const { title: owner, variable } = service;
       // A server that the user has replaced does not need its port.
       const port = ownUrlOf(service, env) === undefined ? settings.portOf(variable) : 0;
@@ -78,7 +78,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
       ...(env.INTAKE_PORT ? intake : []),
       ...(settings.CONSUMERS > 0 ? [CONSUMER] : []),
     ];
-    const chosen = await choosePorts(wanted.filter(({ variable }) => !(variable in ports)).map(wishOf));
+    const chosen = await choosePorts(wanted.filter(({ variable }) => !(variable in ports)).map(portRequestOf));
     chosen.notices.forEach(screen.say);
     Object.assign(ports, chosen.ports);
     const own = ports[CONSUMER.variable];
@@ -94,7 +94,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
     await assignPorts(first);
     const forServers = { ...sharedOf(first), PATH, LD_LIBRARY_PATH };
     const parts = serverParts({ env: forServers, settings, screen }, project, ports, hasMongod);
-    // All databases are checked before anything is changed, so that after a refusal the newer release still finds its data.
+    // All databases are checked before anything is changed, so that a newer release's data stays intact if this one refuses to start.
     await Promise.all(parts.map(async ({ check }) => checkStore((await check?.()) ?? '', env)));
     savePassword();
     await startAll(parts, servers, stop);
@@ -136,7 +136,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
     shown = addresses;
   };
 
-  // Slightly more than they need, which is up to STOP_TIMEOUT.
+  // Processes may take up to STOP_TIMEOUT to stop, so wait slightly longer.
   const stopTimeout = parseDuration(first.settings.STOP_TIMEOUT) + 300;
   const stopProcesses = async () => {
     await Promise.all(processes.map((part) => part.stop(stopTimeout)));
@@ -144,8 +144,8 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
   };
 
   /** Restarts our processes whenever the project changes, until the system is stopped. */
-  const keepUpWith = async (given: NodeJS.ProcessEnv) => {
-    // Sources without `attached` have databases of their own.
+  const restartOnChange = async (given: NodeJS.ProcessEnv) => {
+    // A change to any of these requires different servers. For example, each source without `attached` has its own database.
     const serversOf = ({ project, env }: Version) =>
       JSON.stringify([
         Object.keys(project.sources).filter((name) => !project.sources[name]?.attached),
@@ -182,7 +182,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
   return {
     async run() {
       await startServers();
-      if (watch) await keepUpWith(watch.env);
+      if (watch) await restartOnChange(watch.env);
       else await startProcesses(first, stop);
       if (!stop.aborted) await once(stop, 'abort');
       return String(stop.reason);
@@ -191,7 +191,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
       await stopProcesses();
       // RabbitMQ 3.10 with management takes about 6 s.
       await Promise.all(servers.map((part) => part.stop(6_300)));
-      // Processes that were still starting.
+      // Kill any processes that were still starting.
       await endProcesses(await findLeftovers(folder));
       return servers.length > 0 ? `Data and logs are in ${folder}.` : undefined;
     },

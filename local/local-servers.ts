@@ -8,8 +8,8 @@ import { STORE_QUERY } from './store-check.ts';
 import type { Part, Runner } from './supervise.ts';
 
 /**
- * Returns `max_connections` for PostgreSQL: a consumer opens 5 connections, and everything else together fewer than 100. Not
- * more than that, because macOS reserves a file descriptor for each allowed connection.
+ * Returns `max_connections` for PostgreSQL: a consumer opens 5 connections, and everything else together fewer than 100. It is kept low, because
+ * macOS reserves a file descriptor for each allowed connection.
  */
 export const connectionsFor = (consumers: number): number => 100 + 5 * Math.max(consumers - 1, 0);
 

@@ -13,12 +13,12 @@ const ROW_VALUES = [
   /(?<=\bERROR: {2}.*(?::|value)) ".*/,
 ];
 
-/** A line of a server's log does not name its message, so it could not be erased later. The desk shows the whole error. */
+/** Removes row values from a server's log line. Such a line has no message ID, so it could not be erased later. The desk shows the whole error. */
 export const withoutRowValues = (line: string): string =>
   ROW_VALUES.reduce((rest, pattern) => rest.replace(pattern, ' …'), line);
 
 const ANY_ID = new RegExp(UUID_TEXT, 'g');
-/** An entry of the pretty format goes on in indented lines. */
+/** An entry of the pretty format continues on indented lines. */
 const ENTRY = /^\S.*(?:\n[ \t].*)*/gm;
 const CHUNK_BYTES = 4 * 1024 * 1024;
 
@@ -33,7 +33,7 @@ export async function eraseFromLogs(folder: string, messageIds: ReadonlySet<stri
   return entries;
 }
 
-/** Overwrites entries in place, so that nothing is lost of what the launcher appends meanwhile. In Latin-1, a character is a byte. */
+/** Overwrites entries in place, so that lines that the launcher appends meanwhile are not lost. In Latin-1, a character is a byte. */
 async function eraseFromFile(file: FileHandle, messageIds: ReadonlySet<string>): Promise<number> {
   const chunk = Buffer.alloc(CHUNK_BYTES);
   let [entries, start, text] = [0, 0, ''];
@@ -42,7 +42,7 @@ async function eraseFromFile(file: FileHandle, messageIds: ReadonlySet<string>):
     isEnd = bytesRead === 0;
     text += chunk.toString('latin1', 0, bytesRead);
     const found = [...text.matchAll(ENTRY)];
-    // The last entry may go on in the next chunk.
+    // The last entry may continue in the next chunk.
     const rest = (isEnd ? undefined : found.pop()?.index) ?? text.length;
     for (const { 0: entry, index } of found) {
       if (!entry.match(ANY_ID)?.some((id) => messageIds.has(id))) continue;

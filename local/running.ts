@@ -58,7 +58,7 @@ export async function takeLock(folder: string, form: Form) {
   if (heldBy) return { heldBy };
   const own = { pid: process.pid, started, form, id: randomUUID() };
   const file = lockFile(folder);
-  // Renamed, so that other launchers never read an incomplete lock.
+  // Write and then rename, so that other launchers never read an incomplete lock.
   writeFileSync(`${file}.${own.id}`, JSON.stringify(own));
   renameSync(`${file}.${own.id}`, file);
   // If several launchers start at once, the last one to write gets the lock. After this pause all of them have written.

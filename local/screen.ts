@@ -21,7 +21,7 @@ const ALARMING =
 
 /**
  * Harmless warnings: those of starting servers, of the consumer's check for the delayed-message plugin, of processes that wait for the first
- * consumer to declare its queues, and of a `store` that steps back for another transaction.
+ * consumer to declare its queues, and of a `store` that yields to another transaction.
  */
 const EXPECTED =
   /the database system is |x-delayed-message|probe for the delayed-message exchange|Channel error on connection|not_found: no (queue|exchange) |due to lock timeout/;
@@ -53,7 +53,7 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
   const waiting = new Map<string, string>();
   let began = Date.now();
   const seconds = () => ((Date.now() - began) / 1000).toFixed(1);
-  // With --watch, processes also start after the system was ready.
+  // The timer keeps running after startup, because processes restart with --watch.
   const timer = setInterval(() => {
     const parts = [...waiting].map(([name, reason]) => (reason === '' ? name : `${name} (${reason})`));
     if (parts.length > 0) say(`  ${seconds()} s  waiting for ${parts.join(', ')}`);
@@ -81,7 +81,7 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
 
   return {
     say,
-    /** Its line stays below the logs. */
+    /** A progress line that stays below the log output. */
     progress,
     /** Keeps log lines of level info off a terminal, where they would push the addresses out of sight. The files still get them. */
     hideRoutine: (hides: boolean): void => {

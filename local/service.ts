@@ -39,7 +39,7 @@ export interface Service {
   container: string;
   /** `host` is where our processes listen. Servers always listen on 127.0.0.1. */
   url: (port: number, password: string, host?: string) => string;
-  /** The default of the setting for its port, if it depends on the config. 0 selects a free port. */
+  /** The default port, if the config determines it. 0 selects a free port. */
   port?: number;
   path?: string;
   note?: string;
@@ -78,7 +78,7 @@ export interface Names {
   database: string;
 }
 
-/** What a plugin adds to `order-ingestion start` and `init --docker`. */
+/** The services and links that a plugin adds to `order-ingestion start` and `init --docker`. */
 export interface LauncherPart {
   names?: Names;
   /** Replaces the note next to the address of the web process. */
@@ -87,7 +87,7 @@ export interface LauncherPart {
   links?: readonly Link[];
   /** Settings that are saved with the addresses of the running system. */
   saved?: readonly string[];
-  /** What the sources of this plugin need: a database for each of them, and servers that they share. */
+  /** The servers for this plugin's sources: a database for each of them, and shared servers. */
   sources?: {
     databaseOf: (source: string, index: number) => Database;
     servers: readonly Server[];

@@ -41,7 +41,7 @@ export const launcherEnvironment = (
   SERVERS_PASSWORD: string,
 ): NodeJS.ProcessEnv => ({ ...environmentOf({ settings, sources: {} }, given), SERVERS_PASSWORD });
 
-/** Reads all settings, also those of the processes to start. Throws a `ConfigurationError` that lists every fault. */
+/** Reads all settings, including those of the processes to start. Throws a `ConfigurationError` that lists every fault. */
 export function readLauncherSettings(env: NodeJS.ProcessEnv, project: Project) {
   const names = [...assignedSettings(project).flatMap(namesOf), RELEASED_DESTINATION];
   const ignored = Object.fromEntries(names.map((name) => [name, undefined]));

@@ -59,7 +59,7 @@ export async function start(given: NodeJS.ProcessEnv, config: Config, options: S
   const choice = chooseForm(settings.RUN_WITH, docker);
   if (choice.form === undefined) throw new UserError(choice.error);
   form = choice.form;
-  // A container may get variables that this process does not have.
+  // Skip this check in Docker, where a container may get variables that this process lacks.
   if (form === 'local') checkForWeb(config.kinds);
   const { heldBy, release } = await takeLock(folder, form);
   if (heldBy) {
@@ -102,16 +102,16 @@ export async function start(given: NodeJS.ProcessEnv, config: Config, options: S
 /** Whether to use Docker, with a note if the user may have expected otherwise, or the error that prevents the start. */
 type Choice = { form: Form; note?: string } | { form?: never; error: string };
 
-export function chooseForm(wish: 'auto' | Form, docker?: Docker): Choice {
-  if (wish === 'docker' && !docker)
+export function chooseForm(runWith: 'auto' | Form, docker?: Docker): Choice {
+  if (runWith === 'docker' && !docker)
     return {
       error:
         'RUN_WITH=docker is set, but the config does not name a Compose file. npx order-ingestion init --docker writes one.',
     };
-  if (wish === 'local' || !docker) return { form: 'local' };
+  if (runWith === 'local' || !docker) return { form: 'local' };
   if (docker.kind === 'usable') return { form: 'docker' };
   const { why, remedy } = docker;
-  if (wish === 'docker')
+  if (runWith === 'docker')
     return { error: `RUN_WITH=docker is set, but ${why}.\n${remedy}, or set RUN_WITH=local to run without Docker.` };
   // Without Docker on the machine, the user does not expect it to be used.
   if (docker.kind === 'absent') return { form: 'local' };
@@ -119,15 +119,15 @@ export function chooseForm(wish: 'auto' | Form, docker?: Docker): Choice {
   return { form: 'local', note };
 }
 
-/** Returns a controller that the first signal aborts, with its name as the reason. Calls `insisted` at the next signal. */
-function listenForStop(insisted: () => void): AbortController {
+/** Returns a controller that the first signal aborts, with its name as the reason. Calls `onSecondSignal` at the next signal. */
+function listenForStop(onSecondSignal: () => void): AbortController {
   const stop = new AbortController();
   let first: number | undefined;
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
     process.on(name, () => {
       first ??= Date.now();
       // npm forwards the Ctrl-C that the terminal has already delivered, so a second signal within half a second is ignored.
-      if (Date.now() - first > 500) insisted();
+      if (Date.now() - first > 500) onSecondSignal();
       else stop.abort(name);
     });
   return stop;
@@ -146,7 +146,7 @@ export async function stop(env: NodeJS.ProcessEnv, load: () => Promise<Config>):
   console.log(hasStopped ? 'Everything has stopped. The data is kept.' : 'Nothing is running.');
 }
 
-/** What the launcher creates in the data folder, without the files of the project's programs. */
+/** Matches the entries that the launcher creates in the data folder, except the files of the project's programs. */
 const DATA = /^(db\d+|destination|endput|attempt_log|mongodb|redis|rabbitmq|programs(\.unfinished)?|compiled)$/;
 
 /**

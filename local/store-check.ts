@@ -2,7 +2,7 @@ import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
 import { commandLine } from './command-line.ts';
 import { UserError } from './user-error.ts';
 
-/** The record of a database. Versions before 0.1.0 had a table `dead_letters` instead, and 0.1.0 recorded nothing. */
+/** The format record of a database. Versions before 0.1.0 had a table `dead_letters` instead, and 0.1.0 recorded nothing. */
 type Answer = { name: string } & ({ isTooOld: true } | (StoreFormat & { isTooOld?: never }));
 
 const NAME = '$$name$$, current_database()';

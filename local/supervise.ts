@@ -23,7 +23,7 @@ export function supervise(part: Part, say: (text: string) => void, sleep: Sleep 
   const start = () =>
     part.start((runner) => {
       current = runner;
-      // `stop` came before there was anything to stop.
+      // `stop` was called while the part was still starting.
       if (isStopping()) void runner.kill();
     });
   const watch = async () => {

@@ -27,7 +27,7 @@ export async function unpackPackages(packages: readonly string[], folder: string
   await run('apt-get', ...apt, 'install', '-y', '--no-install-recommends', '--download-only', ...packages);
   for (const file of (await readdir(archives)).filter((name) => name.endsWith('.deb')))
     await run('dpkg', '-x', join(archives, file), root);
-  // This script contains the folder in which Erlang is usually installed.
+  // This script hard-codes Erlang's usual installation folder, so point it to ours.
   const erl = join(root, 'usr', 'lib', 'erlang', 'bin', 'erl');
   if (existsSync(erl)) {
     const place = join(rootOf(folder), 'usr', 'lib', 'erlang');

@@ -12,7 +12,7 @@ import type { Project } from './layout.ts';
 import { startProgram } from './services/node-program.ts';
 import { UserError } from './user-error.ts';
 
-/** What the launcher needs to know about a config. It can be passed as JSON. */
+/** The parts of a config that the launcher needs, in a form that can be passed as JSON. */
 export interface Description extends Pick<Project, 'sources' | 'programs'>, Pick<Config, 'settings'> {
   /** The SQL files and folders of the kinds. */
   sql: string[];
@@ -27,7 +27,7 @@ function descriptionOf({ kinds, sources, programs, settings }: Config): Descript
   return { sources: Object.fromEntries(described), programs, settings, sql };
 }
 
-/** Begins the line with the description, because the config may print something, too. */
+/** Marks the output line that has the description, because the config may print other lines. */
 const MARK = 'order-ingestion description: ';
 
 /** The output of the hidden command `describe-config`. */
@@ -47,7 +47,7 @@ async function readDescription(env: NodeJS.ProcessEnv, signal: AbortSignal): Pro
   throw new UserError(child.lastLines() || `The process that reads the config ${how}.`);
 }
 
-/** Maps each file to a text that changes with it, even if an editor replaces the file. A folder stands for its SQL files. */
+/** Maps each file to a fingerprint that changes with it, even if an editor replaces the file. A folder stands for its SQL files. */
 async function stampsOf(paths: readonly string[]): Promise<Map<string, string>> {
   const listing = paths.map(async (path) => {
     const names = await readdir(path).catch(() => undefined);
@@ -63,7 +63,7 @@ async function stampsOf(paths: readonly string[]): Promise<Map<string, string>> 
 const changesBetween = (before: Map<string, string>, after: Map<string, string>): string[] =>
   [...new Set([...before.keys(), ...after.keys()])].filter((file) => before.get(file) !== after.get(file));
 
-/** Milliseconds between two looks at the files. Unlike file events, polling also works on network drives and mounted folders. */
+/** How often to check the files, in milliseconds. Unlike file events, polling also works on network drives and mounted folders. */
 const INTERVAL = 300;
 
 interface Watch {
@@ -71,33 +71,33 @@ interface Watch {
   env: NodeJS.ProcessEnv;
   say: (text: string) => void;
   stop: AbortSignal;
-  /** Gets the config after each change, unless it has a mistake. If it rejects, the error is shown. */
+  /** Called with the config after each change, unless it is invalid. If it rejects, the error is shown. */
   onChange: (description: Description) => Promise<void>;
 }
 
-/** Watches the config, the programs, everything that they import from the project, and the SQL of the kinds. Resolves at `stop`. */
+/** Watches the config, the programs, everything that they import from the project, and the SQL of the kinds. Resolves when `stop` is aborted. */
 export async function watchProject(config: Config, { env, say, stop, onChange }: Watch): Promise<void> {
   let description = descriptionOf(config);
   const findSources = () =>
     listImports([...CONFIG_NAMES, ...Object.values(description.programs).map(({ main }) => main)]);
   let sources = await findSources();
-  const look = () => stampsOf([...sources.files, ...description.sql]);
+  const readStamps = () => stampsOf([...sources.files, ...description.sql]);
   const pause = () => sleep(INTERVAL, true, { signal: stop }).catch(() => false);
-  let known = await look();
+  let known = await readStamps();
   while (await pause()) {
     // An import that cannot be resolved may be a file that is about to be created.
     if (!sources.isComplete) sources = await findSources();
-    const changed = changesBetween(known, await look());
+    const changed = changesBetween(known, await readStamps());
     // The second pause lets an editor finish saving.
     if (changed.length === 0 || !(await pause())) continue;
     say(`Changed: ${changed.map((file) => relative(ROOT, file)).join(', ')}`);
     sources = await findSources();
-    known = await look();
+    known = await readStamps();
     try {
       description = await readDescription(env, stop);
       sources = await findSources();
       // New files count as seen. The others keep their stamps, so that a change during the restart causes another one.
-      known = new Map([...(await look())].map(([file, stamp]) => [file, known.get(file) ?? stamp]));
+      known = new Map([...(await readStamps())].map(([file, stamp]) => [file, known.get(file) ?? stamp]));
       forgetCompiled();
       await onChange(description);
     } catch (error) {

@@ -110,7 +110,7 @@ export async function chooseDockerPorts(
   env: NodeJS.ProcessEnv,
 ): Promise<{ env: Record<string, string>; notices: string[] }> {
   const own = new Map(containers.filter(isRunning).flatMap(portsOf));
-  const wishes = servicesInDocker(config).flatMap(({ title: owner, variable, container }) => {
+  const requests = servicesInDocker(config).flatMap(({ title: owner, variable, container }) => {
     const port = wanted.get(container);
     if (port === undefined) return [];
     const isAsked = Boolean(env[variable]) && port !== 0;
@@ -121,12 +121,12 @@ export async function chooseDockerPorts(
     const isFree = [...own.values()].includes(port) || !(await connects(port).catch(() => false));
     return isFree ? undefined : 'EADDRINUSE';
   };
-  const { ports, notices } = await choosePorts(wishes, errorOf);
+  const { ports, notices } = await choosePorts(requests, errorOf);
   const chosen = Object.entries(ports).map(([variable, port]) => [variable, String(port)]);
   return { env: Object.fromEntries(chosen) as Record<string, string>, notices };
 }
 
-/** Returns the number of a copy, with which Compose ends the name of each container. */
+/** Returns the replica number, which Compose appends to the name of each container. */
 export const copyOf = ({ Name }: Container): number => Number(/-(\d+)$/.exec(Name)?.[1] ?? 1);
 
 /** Lists the published services in display order. */
@@ -192,7 +192,7 @@ export async function askDatabases(
   run: DockerRun,
 ) {
   const volumes = await listVolumes(project, run);
-  // As superuser, who can log in only inside the container. If no server runs, single-user mode does without one.
+  // The query runs as the superuser, who can only log in inside the container. A stopped database is read in single-user mode.
   const running = ['exec', '-T'];
   const stopped = ['run', '--rm', '--no-TTY', '--no-deps'];
   const asking = servicesOf(config).databases.map(async ({ name: service }) => {

@@ -55,7 +55,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     [...warningsOf(info.stdout), ...ports.notices].forEach(screen.say);
     env = withBothNames(overriding(env, ports.env));
     await watched('the build', (run) => buildImages(images, run, screen.say));
-    // Before anything is changed, so that after a refusal the newer release still finds its data.
+    // Check the format before changing anything, so that a newer release's data stays intact if this one refuses to start.
     for (const output of await compose.askDatabases(config, STORE_QUERY, project, containers, { env, signal: stop }))
       checkStore(output, env);
     savePassword();
@@ -64,10 +64,10 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     stop.throwIfAborted();
 
     hasContainers = true;
-    // Before the containers start, because the screen hides what servers log while they start.
+    // Follow the logs before the containers start, so that the servers' startup output arrives while the screen still hides it.
     logs = followLogs();
     await watched('every container', (run) => startContainers(containers, run));
-    // Listed again: if a Compose file publishes a range of ports, Docker has chosen from it.
+    // List the containers again: if a Compose file publishes a range of ports, Docker has chosen from it.
     const now = (await compose.listContainers({ env, signal: stop })).filter(compose.isRunning);
     const running = compose.publishedBy(now, config, password);
     const asking = ['compose', 'exec', '-T', names.web, 'order-ingestion', 'first-login', '--token'];
@@ -90,7 +90,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     await copyOldLog(project);
   };
 
-  /** Copies the attempt log out of the volume of MongoDB 8.2, once. A failure only costs old timelines, so the system goes on. */
+  /** Copies the attempt log out of the volume of MongoDB 8.2, once. A failure only costs old timelines, so the system keeps running. */
   const copyOldLog = async (project: string) => {
     const old = await compose.findOldLog(folder, project, { env, signal: stop });
     if (old === undefined) return;
@@ -155,7 +155,7 @@ async function buildImages(images: readonly string[], run: DockerRun, say: (text
     run.onLine?.(line);
   };
   try {
-    // The image of a project is built on that of the installed package. This repository builds both from its own Dockerfile.
+    // The image of a project is built on the image of the installed package. This repository builds both from its own Dockerfile.
     const installed = join(dirname(ownIndex()), '..');
     if (realpathSync(installed) !== realpathSync(ROOT)) {
       const tag = `order-ingestion:${manifest.version}`;

@@ -25,7 +25,7 @@ export async function startProgram({ main, args = [], nodeOptions = [], cwd = RO
   return startProcess({ ...command, file: process.execPath, args: [...nodeOptions, ...program, ...args], cwd });
 }
 
-/** The commands that run a process, with the setting for its HTTP port. Other programs are consumers, unless they say otherwise. */
+/** The commands that run a process, with the setting for its HTTP port. Other programs are consumers, unless they set `portName`. */
 const PORT_NAMES: Record<string, string> = {
   consumer: 'CONSUMER_HTTP_PORT',
   source: 'HTTP_PORT',
@@ -89,7 +89,7 @@ const LINK = String.raw`
   const source = 'import "data:text/javascript,process.exit(0)"; import ' + JSON.stringify(process.argv[1]);
   await import('data:text/javascript,' + encodeURIComponent(source));`;
 
-/** Node cannot run enums, for example, and does not find imports without extensions. */
+/** Whether Node can run a TypeScript program directly. It cannot run enums, for example, and does not find imports without extensions. */
 const runsUncompiled = (main: string): Promise<boolean> =>
   new Promise((done) => {
     const args = ['--input-type=module', '--eval', LINK, pathToFileURL(resolve(ROOT, main)).href];

@@ -51,7 +51,7 @@ export function listenError(port: number): Promise<string | undefined> {
 /**
  * The port that a server asks for. `owner` is its name on the screen, `variable` the setting, and port 0 means any free port.
  */
-interface Wish<Name> {
+interface PortRequest<Name> {
   name: Name;
   owner: string;
   variable: string;
@@ -59,9 +59,9 @@ interface Wish<Name> {
 }
 
 /** Assigns each server its configured port, or a free one if that is taken. `notices` tell the user what uses the port. */
-export async function choosePorts<Name extends string>(wishes: readonly Wish<Name>[], errorOf = listenError) {
+export async function choosePorts<Name extends string>(requests: readonly PortRequest<Name>[], errorOf = listenError) {
   // `freePort` must not hand out a port that a later entry of the list asks for.
-  for (const { port } of wishes) chosen.add(port);
+  for (const { port } of requests) chosen.add(port);
   const owners = new Map<number, string>();
   const ports: Partial<Record<Name, number>> = {};
   const notices: string[] = [];
@@ -74,11 +74,13 @@ export async function choosePorts<Name extends string>(wishes: readonly Wish<Nam
     if (error) return `is in use by ${await findPortHolder(port)}`;
     return (await claim(port)) ? undefined : 'is reserved by another system that is starting';
   };
-  for (const { name, owner, variable, port: wished } of wishes) {
-    const reason = wished === 0 ? undefined : await whyNot(wished);
-    const port = wished === 0 || reason ? await freePort() : wished;
+  for (const { name, owner, variable, port: requested } of requests) {
+    const reason = requested === 0 ? undefined : await whyNot(requested);
+    const port = requested === 0 || reason ? await freePort() : requested;
     if (reason)
-      notices.push(`Port ${wished} for ${owner} ${reason}. Using ${port} instead; set ${variable} to choose another.`);
+      notices.push(
+        `Port ${requested} for ${owner} ${reason}. Using ${port} instead; set ${variable} to choose another.`,
+      );
     owners.set(port, owner);
     ports[name] = port;
   }

@@ -115,7 +115,7 @@ async function withLibraries(postgres: string, folder: string, env = process.env
   const libraries = join(folder, 'lib');
   await rm(libraries, { recursive: true, force: true });
   await mkdir(libraries, { recursive: true });
-  // All libraries, because each one looks for others next to its link.
+  // Link all libraries, because each one looks for others next to its link.
   const files = await readdir(join(root, 'native', 'lib'));
   for (const file of files) await symlink(join(root, 'native', 'lib', file), join(libraries, file));
   for (const { source, target } of links)
@@ -124,8 +124,8 @@ async function withLibraries(postgres: string, folder: string, env = process.env
 }
 
 /**
- * Returns the output of `copy ... to stdout` from a database whose server is not running, or an empty text if there is no data.
- * Needs no password and changes nothing. Throws if this version of PostgreSQL cannot read the data.
+ * Returns the output of `copy ... to stdout` from a database whose server is not running, or an empty string if there is no data. Needs no
+ * password and changes nothing. Throws if this version of PostgreSQL cannot read the data.
  */
 export async function queryStopped(
   { name, folder, onLine, ...options }: Omit<ServerOptions, 'port' | 'password'>,

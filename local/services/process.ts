@@ -68,7 +68,7 @@ export function startProcess(command: Command) {
   const exited = new Promise<string>((resolve) => {
     const end = (how: string) => {
       hasExited = true;
-      // Immediately, before the system can reuse the group's number.
+      // Kill the rest of the group immediately, before the system can reuse its ID.
       if (running.delete(endGroup)) endGroup();
       // Waits briefly for the last lines of output. A child that keeps the output open must not delay this for long.
       void Promise.race([once(child, 'close'), sleep(300, undefined, { ref: false })])
@@ -175,7 +175,7 @@ export const outputOf = (file: string, args: readonly string[], options: ExecFil
   );
 
 /** A process on this machine. Details that the current user may not read are empty. */
-export interface RunningProcess {
+interface RunningProcess {
   pid: number;
   parent: number;
   /** When it started. The system reuses process IDs, so only `pid` and `started` together identify a process. */
@@ -235,7 +235,7 @@ export async function findLeftovers(dataFolder: string): Promise<RunningProcess[
   return (await listProcesses()).filter((found) => found.pid !== process.pid && belongsTo(dataFolder, found));
 }
 
-/** Whether a process was started for a data folder. PostgreSQL and Redis overwrite their environment, but use that folder. */
+/** Whether a process was started for a data folder. PostgreSQL and Redis overwrite their environment, so they are recognized by their data directory. */
 export function belongsTo(dataFolder: string, running: RunningProcess): boolean {
   if (running.environment.includes(`${DATA_FOLDER_VARIABLE}=${dataFolder}`)) return true;
   const data = programOf(running) === 'redis-server' ? running.folder : clusterOf(running);

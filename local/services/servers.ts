@@ -82,7 +82,7 @@ async function configure(options: RabbitmqOptions, serverDir: string, folder: st
       `listeners.tcp.1 = 127.0.0.1:${options.port}`,
       'management.tcp.ip = 127.0.0.1',
       `management.tcp.port = ${options.managementPort}`,
-      // By default, it closes idle connections after 5 s. A busy node then closes some that Node, which waits 4 s, has just used again.
+      // By default, RabbitMQ closes idle connections after 5 s. Node.js reuses them for 4 s, so a busy broker may close one that was just reused.
       'management.tcp.request_timeout = 60000',
       'log.console.level = warning',
       `load_definitions = ${folder}/users.json`,
@@ -122,7 +122,7 @@ async function configure(options: RabbitmqOptions, serverDir: string, folder: st
   };
 }
 
-/** Debian's script in /usr/sbin needs root and changes user and folder. The one in this folder does not. */
+/** Debian's script in /usr/sbin needs root and changes user and folder. The script in this folder needs neither. */
 const DEBIAN = '/usr/lib/rabbitmq/bin';
 
 /** Where Homebrew links the script on Apple silicon and on Intel. These folders are often not on the PATH. */
