@@ -28,7 +28,7 @@ interface MessageRow {
   reason: DeadLetterReason;
   kind: Failure['kind'];
   message: string | null;
-  /** Only a waiting message has one. */
+  /** Only set for a waiting message. */
   due: Date;
   /** The dead letter that blocks its group. */
   blocker: string | null;
@@ -62,8 +62,8 @@ export async function waitForOutcome(
     const obstacle = row && describeObstacle(row, left);
     if (obstacle !== undefined) throw new Error(`message ${messageId} ${obstacle}`);
     if (left < 0) {
-      const trouble = notReady();
-      const reasons = [describeWait(row), ...(trouble === undefined ? [] : [`The consumer is not ready: ${trouble}`])];
+      const problem = notReady();
+      const reasons = [describeWait(row), ...(problem === undefined ? [] : [`The consumer is not ready: ${problem}`])];
       throw new Error(`message ${messageId} is neither stored nor dead after ${timeout} ms. ${reasons.join('. ')}`);
     }
     await sleep(POLL_INTERVAL);

@@ -47,8 +47,8 @@ export interface TestSystem {
    */
   outcome(messageId: string, options?: { timeout?: number }): Promise<TestOutcome>;
   /**
-   * Makes a message due that is scheduled or waits for a retry. It waits up to `timeout` ms, by default 10,000, for the message to be
-   * accepted. Rejects if it has already ended.
+   * Runs a scheduled message or a pending retry now. It waits up to `timeout` ms, by default 10,000, for the message to be accepted. Rejects if it
+   * has already ended.
    */
   runNow(messageId: string, options?: { timeout?: number }): Promise<void>;
   /** Resolves with the follow-ups that a message has committed so far, in the order in which it sent them. */
@@ -60,10 +60,10 @@ export interface TestSystem {
 
 const SHORT_DELAY = '50ms';
 /** In milliseconds. */
-const TIME_TO_WAIT = 10_000;
+const DEFAULT_TIMEOUT = 10_000;
 
 /** The settings of a config that refer to the project's real servers, ports or deployment. */
-const OF_DEPLOYMENT = /_URLS?$|_PORT$|^OTEL_|^(HTTP_HOST|INTAKE_HOST|LANES|MIGRATE|QUEUE_MEMBERS|LOG_LEVEL)$/;
+const DEPLOYMENT_SETTING = /_URLS?$|_PORT$|^OTEL_|^(HTTP_HOST|INTAKE_HOST|LANES|MIGRATE|QUEUE_MEMBERS|LOG_LEVEL)$/;
 
 /**
  * Starts a private system for a test: PostgreSQL and RabbitMQ in a temporary folder on free ports, and a consumer in this process, so that
@@ -124,10 +124,10 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
       ...{ env, url: web?.url, intakeUrl: web?.intake?.url, query, stop },
       send: (kind, data, { key = randomUUID(), ...when } = {}) =>
         publisher.send(kind as Parameters<Publisher['send']>[0], data, { key, ...when }),
-      runNow: (messageId, { timeout = TIME_TO_WAIT } = {}) => runNow(pool, config.kinds, messageId, timeout),
+      runNow: (messageId, { timeout = DEFAULT_TIMEOUT } = {}) => runNow(pool, config.kinds, messageId, timeout),
       followUps: async (parentId) =>
         (await readFollowUps(pool, parentId)).map(({ messageId, kind }) => ({ messageId, kind })),
-      outcome: (messageId, { timeout = TIME_TO_WAIT } = {}) =>
+      outcome: (messageId, { timeout = DEFAULT_TIMEOUT } = {}) =>
         waitForOutcome(ownQuery, messageId, timeout, () => consumer.notReady()),
     };
   } catch (error) {
@@ -139,17 +139,17 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
 
 /** Returns a config that does not refer to anything outside the test. */
 function isolate(config: Config, { keepDelays = false }: TestOptions): Config {
-  const kept = Object.entries(config.settings).filter(([name]) => !OF_DEPLOYMENT.test(name));
+  const kept = Object.entries(config.settings).filter(([name]) => !DEPLOYMENT_SETTING.test(name));
   const settings = {
     ...Object.fromEntries(kept),
     LOG_LEVEL: 'error',
     ...(!keepDelays && { RETRY_DELAYS: SHORT_DELAY }),
   };
-  // The web process would ask the sources at these ports.
+  // Clear the ports, or the web process would query the project's real sources.
   const sources = Object.entries(config.sources).map(([name, source]) => [name, { ...source, port: 0 }] as const);
-  const hurried = (kind: AnyKind): AnyKind =>
+  const withShortDelays = (kind: AnyKind): AnyKind =>
     kind.retries?.delays && !keepDelays ? { ...kind, retries: { ...kind.retries, delays: [SHORT_DELAY] } } : kind;
-  return { ...config, settings, sources: Object.fromEntries(sources), kinds: mapKinds(config.kinds, hurried) };
+  return { ...config, settings, sources: Object.fromEntries(sources), kinds: mapKinds(config.kinds, withShortDelays) };
 }
 
 async function forPrivateBroker(given: AnyKind, rabbitmqUrl: string): Promise<AnyKind> {
