@@ -11,9 +11,10 @@ import { keepRunning } from '../runtime/keep-running.ts';
 import { createClosers } from '../runtime/lifecycle.ts';
 import { type Logger, reasonOf } from '../runtime/logger.ts';
 import { createMeters, createMetricsRegistry } from '../runtime/meters.ts';
+import { inPartsByWeight } from '../runtime/parts.ts';
 
 export const TOPIC = 'orders.events';
-/** Deliveries per batch, and the most that may be unacknowledged. Each has up to 256 KiB of records. */
+/** Deliveries per batch, and the limit of unacknowledged ones. Each delivery has up to 256 KiB of records. */
 const DELIVERIES_AT_ONCE = 50;
 const PREFETCH = 100;
 /** Milliseconds that an incomplete batch waits for more deliveries. */
@@ -24,7 +25,7 @@ const EVENT_BYTES = 1_000_000;
 /** Milliseconds that Kafka may take to respond. Its client does not report outages itself. */
 const KAFKA_TIMEOUT = 10_000;
 
-export interface RelayOptions {
+interface RelayOptions {
   rabbitmq: BrokerSettings;
   /** One or more brokers, separated by commas. */
   kafkaUrl: string;
@@ -71,7 +72,8 @@ async function runSession(options: RelayOptions, works: () => void): Promise<nev
       const deliveries = await unlessAborted(subscription.next(DELIVERIES_AT_ONCE, BATCH_WAIT), stop);
       const messages = deliveries.flatMap((delivery) => messagesOf(delivery, logger));
       // Sending one request at a time preserves the order. `acks: -1` waits for all in-sync replicas.
-      for (const request of requestsOf(messages)) await answered(kafka.send({ messages: request, acks: -1 }));
+      for (const request of inPartsByWeight(messages, REQUEST_BYTES, ({ value }) => Buffer.byteLength(value)))
+        await answered(kafka.send({ messages: request, acks: -1 }));
       subscription.acknowledge(deliveries);
       metrics.events.inc(messages.length);
     }
@@ -136,22 +138,6 @@ function messagesOf({ content }: ConsumeMessage, logger: Logger): KafkaMessage[]
   }
 }
 
-/** Splits messages into requests of at most `REQUEST_BYTES`, unless a single message is larger. */
-function requestsOf(messages: readonly KafkaMessage[]): KafkaMessage[][] {
-  const requests: KafkaMessage[][] = [];
-  let bytes = Infinity;
-  for (const message of messages) {
-    const size = Buffer.byteLength(message.value);
-    bytes += size;
-    if (bytes > REQUEST_BYTES) {
-      requests.push([]);
-      bytes = size;
-    }
-    requests.at(-1)?.push(message);
-  }
-  return requests;
-}
-
 export function createRelayMetrics() {
   const registry = createMetricsRegistry();
   const { counter, gauge } = createMeters(registry);
@@ -164,4 +150,4 @@ export function createRelayMetrics() {
     ),
   };
 }
-export type RelayMetrics = ReturnType<typeof createRelayMetrics>;
+type RelayMetrics = ReturnType<typeof createRelayMetrics>;
