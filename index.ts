@@ -1,5 +1,5 @@
-// What programs can import from 'order-ingestion'. Processes are loaded when they are started, so that a file with kinds of messages
-// loads neither HTTP servers nor database drivers.
+// The public API of 'order-ingestion'. Processes are imported lazily, so that a file that only defines kinds loads neither HTTP servers nor
+// database drivers.
 import type { VerifyOptions, VerifyReport } from './apis/verify/command.ts';
 import type { RepublishOptions, RepublishReport } from './apis/verify/republish.ts';
 import { type Config, environmentOf, environmentOfSource } from './config/define.ts';
@@ -85,7 +85,7 @@ export async function startConsumer(config: Config, options: StartOptions = {}):
   return embed(consumerService(env, config.kinds, config.listeners, forConsumer(configFor(config, options))), options);
 }
 
-/** Starts the web process inside your application, on a port of its own. See `startConsumer`. */
+/** Starts the web process inside your application, on a separate port. See `startConsumer`. */
 export async function startWeb(config: Config, options: StartOptions = {}): Promise<RunningWeb> {
   refuseInBundle('startWeb');
   const { webService } = await import('./apis/web/process.ts');
@@ -96,8 +96,8 @@ export type { HostUser };
 export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env'> {
   config: Config;
   /**
-   * Says who has sent a request, or returns undefined to refuse it. It runs after the hooks of your application. Declare `request` as a
-   * `FastifyRequest` to use the fields that these add.
+   * Returns the user who sent a request, or undefined to refuse it. It runs after the hooks of your application. Declare `request` as a
+   * `FastifyRequest` to use the fields that the hooks add.
    */
   authorize(
     this: unknown,
@@ -112,7 +112,7 @@ export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env'> {
 export async function deskPlugin(app: object, options: DeskOptions): Promise<void> {
   refuseInBundle('deskPlugin');
   const { mountWeb } = await import('./apis/web/mount.ts');
-  // The types of the package must not need those of Fastify.
+  // `app` is typed as `object`, so that the package's types do not depend on Fastify's.
   mountWeb(app as Parameters<typeof mountWeb>[0], {
     ...options,
     config: configFor(options.config, options),
@@ -210,7 +210,7 @@ export async function planMigrations(env: NodeJS.ProcessEnv, config: Config): Pr
   return plan(await forMigrations(env, config));
 }
 
-/** Runs these migrations, as `order-ingestion migrate` does. Waits while another process migrates. Resolves with what was done. */
+/** Runs the pending migrations, as `order-ingestion migrate` does. Waits while another process migrates. Resolves with what was done. */
 export async function migrate(env: NodeJS.ProcessEnv, config: Config): Promise<StoreSteps[]> {
   const { runMigrations } = await import('./plugins/preset/migrate.ts');
   return runMigrations(await forMigrations(env, config));
@@ -224,8 +224,9 @@ async function forMigrations(env: NodeJS.ProcessEnv, config: Config) {
 }
 
 /**
- * Checks that every row of every source is accounted for. Asks the web process at `url`, or at the setting INGESTION_URL. `code` is the exit
- * code of `order-ingestion balance`: 0 if the books balance, 1 if not, 2 while messages are in progress, 3 if nobody answers.
+ * Checks that every row of every source is accounted for. Asks the web process at `url`, or at the setting INGESTION_URL. `code` is the exit code
+ * of `order-ingestion balance`: 0 if all rows are accounted for, 1 if not, 2 while messages are in progress, 3 if the web process does not
+ * respond.
  */
 export async function balance(env: NodeJS.ProcessEnv, url?: string): Promise<{ code: number; text: string }> {
   return (await import('./cli/desk/balance.ts')).askBalance(env, url);
@@ -276,7 +277,7 @@ export async function deskUser(env: NodeJS.ProcessEnv, args: string[]): Promise<
   return (await import('./apis/web/access/desk-user.ts')).runDeskUser(env, args);
 }
 
-/** Creates a project in a folder, or adds what is missing there. Resolves with a text that says what was done. */
+/** Creates a project in a folder, or adds what is missing there. Resolves with a summary of what was done. */
 export async function init(folder: string): Promise<string> {
   refuseInBundle('init');
   return (await import('./cli/init/project.ts')).initProject(folder);
