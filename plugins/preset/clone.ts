@@ -19,7 +19,7 @@ function findEdited(file: string, target: string): string | undefined {
 }
 
 /** Returns the path of `consumer/main.ts` if it starts the consumer itself, for example with the user's own handler. */
-export const findOwnConsumer = (): string | undefined => findEdited('consumer/main.ts', '../../cli/main.ts');
+export const findOwnConsumer = (): string | undefined => findEdited('consumer/main.ts', '../cli/main.ts');
 
 /** Adds the kinds that `messages/kinds.ts` lists to a config, and warns about the parts of the config that an edited `consumer/main.ts` ignores. */
 export async function withEditsOfClone(given: Config): Promise<Config> {
