@@ -29,6 +29,7 @@ import { logIn } from './harness/desk-login.ts';
 import { eventually } from './harness/eventually.ts';
 import { recordingLogger } from './harness/recording-logger.ts';
 import { OPERATOR, SIGNING_SECRET } from './harness/secret.ts';
+import { runTasks } from './harness/tasks.ts';
 import { createVhost, installedBroker, withChannel } from './harness/vhosts.ts';
 
 const QUEUES = ['dlq_queue', 'attempt_log', 'primary_queue', 'lane_event', 'lane_copies'];
@@ -183,9 +184,12 @@ async function placesOf(word: string): Promise<string[]> {
 
 /** Brings the second cleaning forward. The search waits for it, because it takes messages out of their queues. */
 async function isGone(word: string): Promise<void> {
-  await eventually(async () =>
-    expect(await rowsOf(system.pool, 'update ingestion.erasures set due_at = now() returning 1')).toEqual([]),
-  );
+  const bringForward = () => rowsOf(system.pool, 'update ingestion.erasures set due_at = now() returning 1');
+  await eventually(async () => {
+    const pending = await bringForward();
+    await runTasks('erasures', 'erasures in the feed');
+    expect(pending).toEqual([]);
+  });
   await eventually(async () => expect(await placesOf(word)).toEqual([]));
 }
 

@@ -3,6 +3,7 @@ import { pino } from 'pino';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { queryOnce } from '../../test/harness/databases.ts';
 import { eventually } from '../../test/harness/eventually.ts';
+import { runTasks } from '../../test/harness/tasks.ts';
 import { useRealTimeouts } from '../../test/harness/timeouts.ts';
 import { AttemptLogUnavailableError, type AttemptLog } from './attempt-log.ts';
 import { openAttemptLog } from './open.ts';
@@ -259,11 +260,13 @@ describe('the attempt log in Postgres alone', () => {
     await log.prepare();
     await log.write([attempt({ processed_at: ago(-HOUR) })]);
     await queryOnce(database.url, 'alter table attempts rename to elsewhere');
-    await eventually(() => expect(lines.join('')).toContain('deleting expired attempts failed'));
+    await expect(runTasks('expired attempts')).rejects.toThrow('does not exist');
+    expect(lines.join('')).toContain('deleting expired attempts failed');
     await queryOnce(database.url, 'alter table elsewhere rename to attempts');
     const old = attempt({ processed_at: ago(HOUR) });
     await log.write([old]);
-    await eventually(async () => expect(await log.attemptsOf(old.message_id)).toEqual([]));
+    await runTasks('expired attempts');
+    expect(await log.attemptsOf(old.message_id)).toEqual([]);
   });
 });
 

@@ -7,6 +7,7 @@ import { order } from '../../../plugins/orders/kind.ts';
 import { createTasks } from '../../../runtime/tasks.ts';
 import { createDatabase } from '../../../test/harness/databases.ts';
 import { eventually } from '../../../test/harness/eventually.ts';
+import { runTasks } from '../../../test/harness/tasks.ts';
 import { startTcpProxy, through } from '../../../test/harness/tcp-proxy.ts';
 import { createFeed } from '../feed/feed.ts';
 import type { Snapshot } from '../feed/messages.ts';
@@ -72,13 +73,11 @@ test('all storefronts end up with the same products, although only one of them c
     await Promise.all(copies.map((copy) => copy.stop()));
     await database.drop();
   });
-  const expectOrders = (orders: number) =>
-    eventually(() => {
-      for (const copy of copies) expect(copy.snapshot().products.changed[0] ?? { orders: 0 }).toMatchObject({ orders });
-    });
   await eventually(() => expect(copies.every((copy) => copy.snapshot().totals !== null)).toBe(true));
   for (let orders = 1; orders <= 10; orders += 1) {
     await storeOrders(database.url, 'Tea');
-    await expectOrders(orders);
+    // The first run may find the totals locked by another process.
+    await runTasks('feed totals', 'feed totals');
+    for (const copy of copies) expect(copy.snapshot().products.changed[0]).toMatchObject({ orders });
   }
 });
