@@ -8,16 +8,16 @@ import { ROOT } from '../runtime/data-folder.ts';
 import { CodedError } from '../runtime/logger.ts';
 import { replaceFile } from '../runtime/replace-file.ts';
 
-/** Whether this version of Node runs TypeScript. 22.18 is the first one. */
+/** Whether Node runs TypeScript natively, as it does from version 22.18 on. */
 export const RUNS_TYPESCRIPT = Boolean((process.features as { typescript?: string | false }).typescript);
 
-/** Inside `node_modules`, so that programs find their packages. Projects may share `node_modules`, so each has a folder. */
+/** Compiled programs go inside `node_modules`, so that they find their packages. Projects may share `node_modules`, so each gets a folder. */
 const project = createHash('sha256').update(ROOT).digest('hex').slice(0, 12);
 const COMPILED = isReadOnly(join(ROOT, 'node_modules'))
   ? join(ROOT, '.local', 'compiled')
   : join(ROOT, 'node_modules', '.cache', 'order-ingestion', project);
 
-/** Whether a folder exists and belongs to somebody else, such as packages that root has installed. */
+/** Whether a folder exists but is not writable, for example because root installed the packages. */
 function isReadOnly(folder: string): boolean {
   try {
     accessSync(folder, constants.W_OK);
@@ -28,8 +28,8 @@ function isReadOnly(folder: string): boolean {
 }
 
 /**
- * The path of what programs import as `order-ingestion`. It is `../index.js` in the package, and in `dist` for sources. It is not resolved,
- * because loaders and the hooks in `import-file.ts` change what `resolve` returns.
+ * Returns the file that programs import as `order-ingestion`: `../index.js` in the package, or the one in `dist` when we run from source. We avoid
+ * `import.meta.resolve`, because loaders and the hooks in `import-file.ts` change its result.
  */
 export function ownIndex(): string {
   const [built, ofSources] = ['../index.js', '../dist/index.js'].map((path) => new URL(path, import.meta.url));
@@ -39,15 +39,15 @@ export function ownIndex(): string {
 /** The entry points of this package, as programs import them. */
 export const OWN_IMPORT = /^order-ingestion(?:\/(testing|webhooks))?$/;
 
-/** The URL of such an entry point in the copy of the package that runs. */
+/** Returns the URL of an entry point in the running copy of this package. */
 export const ownEntry = (specifier: string): string =>
   new URL(`${OWN_IMPORT.exec(specifier)?.[1] ?? 'index'}.js`, pathToFileURL(ownIndex())).href;
 
 const compiled = new Map<string, Promise<string>>();
 
 /**
- * Compiles a TypeScript file of the project and what it imports from there, for when Node cannot run it. Returns the path
- * of the result. Takes a tenth of a second, while a loader costs a second at each start, and memory. Rejects if the file has a fault.
+ * Compiles a TypeScript file and its project imports for when Node cannot run them, and returns the path of the result. This takes a tenth of a
+ * second, whereas a loader costs memory and a second at each start. Rejects on a compile error.
  */
 export function compile(file: string): Promise<string> {
   const path = resolve(ROOT, file);
@@ -58,10 +58,10 @@ export function compile(file: string): Promise<string> {
   return program;
 }
 
-/** A process keeps the programs that it has compiled, even if their sources change, until it calls this. */
+/** Clears the cache of `compile`, which otherwise returns the same program even if its sources have changed. */
 export const forgetCompiled = (): void => compiled.clear();
 
-/** When the files of a program were last changed. Its result is used again as long as they stay the same. */
+/** Serializes the modification times of a program's sources. The compiled program is reused as long as they stay the same. */
 const timesOf = async (files: readonly string[]): Promise<string> =>
   JSON.stringify(
     await Promise.all(files.map(async (file) => [file, (await stat(file).catch(() => undefined))?.mtimeMs])),
@@ -77,7 +77,7 @@ async function isCurrent(program: string, inputs: string): Promise<boolean> {
   }
 }
 
-/** A compiled program contains the path of this package, which an upgrade can change, as with pnpm. */
+/** The hash includes the path of this package, because compiled programs contain it and an upgrade can change it, as with pnpm. */
 const folderOf = (file: string): string =>
   join(COMPILED, createHash('sha256').update(`${file}\n${ownIndex()}`).digest('hex').slice(0, 12));
 
@@ -88,10 +88,7 @@ export const requireCompiler = (purpose: string) =>
     throw new CodedError('ESBUILD_MISSING', what, { cause });
   });
 
-/**
- * Lists those of `entries` that exist, and the files of the project that they import. If one of them has a mistake, the list is not
- * complete, but it contains that file.
- */
+/** Lists the existing `entries` and the project files that they import. If a file does not compile, the list includes it but is incomplete. */
 export async function listImports(entries: readonly string[]): Promise<{ files: string[]; isComplete: boolean }> {
   const { build } = await requireCompiler('--watch');
   const entryPoints = entries.map((file) => resolve(ROOT, file)).filter((file) => existsSync(file));
@@ -102,7 +99,7 @@ export async function listImports(entries: readonly string[]): Promise<{ files: 
   };
   const isComplete = await build({
     ...{ absWorkingDir: ROOT, entryPoints, outdir: COMPILED, write: false, bundle: true, packages: 'external' },
-    ...{ platform: 'node', format: 'esm', logLevel: 'silent', plugins: [listing, OURS] },
+    ...{ platform: 'node', format: 'esm', logLevel: 'silent', plugins: [listing, PROJECT_PLUGIN] },
   }).then(
     () => entryPoints.length > 0,
     () => false,
@@ -124,14 +121,14 @@ async function bundle(file: string) {
       'import.meta.dirname': 'folderOfSource',
       'import.meta.filename': 'pathOfSource',
     },
-    plugins: [OURS],
+    plugins: [PROJECT_PLUGIN],
   });
 }
 
 /** Like `compile`, but writes nothing, because containers may be read-only. Rejects with a `CodedError` if the compiler is missing. */
 export async function compileInMemory(file: string): Promise<{ program: string; files: OutputFile[] }> {
   const { outputFiles } = await bundle(file);
-  // The compiler is a process that would keep its memory.
+  // esbuild runs as a child process. Stopping it frees its memory.
   await (await import('esbuild')).stop();
   return { program: join(folderOf(file), 'main.mjs'), files: outputFiles };
 }
@@ -144,7 +141,7 @@ async function write(file: string): Promise<string> {
   // The compiler also reads tsconfig.json, but does not list it.
   const read = [...Object.keys(metafile.inputs), 'tsconfig.json'];
   const times = await timesOf(read.map((path) => resolve(ROOT, path)));
-  // Another process may run or compile the same program. Each file appears complete, and the main file and the times appear last.
+  // Another process may run or compile the same program, so each file is replaced atomically, with the main file and inputs.json last.
   const isMain = ({ path }: { path: string }) => Number(path === program);
   const files = outputFiles.toSorted((a, b) => isMain(a) - isMain(b));
   for (const { path, contents } of [...files, { path: inputs, contents: times }]) {
@@ -155,7 +152,7 @@ async function write(file: string): Promise<string> {
   return program;
 }
 
-const OURS: Plugin = {
+const PROJECT_PLUGIN: Plugin = {
   name: 'ours',
   setup: (compiler) => {
     // A constant in the first line holds the path of the source, so that compiled code still finds the files next to it.
@@ -164,7 +161,7 @@ const OURS: Plugin = {
       const constants = `const urlOfSource = ${url}, folderOfSource = ${folder}, pathOfSource = ${JSON.stringify(path)};`;
       return { contents: `${constants}${await readFile(path, 'utf8')}`, loader: 'ts' };
     });
-    // The copy that runs, so that there are no two of them in a process.
+    // Resolves to the running copy of this package, so that a process never loads two copies.
     compiler.onResolve({ filter: OWN_IMPORT }, ({ path }) => ({ path: ownEntry(path), external: true }));
   },
 };

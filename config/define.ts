@@ -24,39 +24,39 @@ export interface Source<OfKind extends AnyKind = AnyKind> extends Decisions {
   port?: number;
   /** The database of the other application, such as `process.env.BILLING_DATABASE_URL`. */
   url?: string | undefined;
-  /** Its attached tables, by their names in SQL, such as `public.invoices`, or by patterns, such as `public.*`. */
+  /** The attached tables, by SQL name, such as `public.invoices`, or by pattern, such as `public.*`. */
   tables?: SourceTables<OfKind>;
 }
 
 /** A program that `order-ingestion start` runs beside the system, such as a simulation of another service. */
 export interface Program {
-  /** Its file, relative to the config. TypeScript is fine. */
+  /** The program's entry file, relative to the config. It may be TypeScript. */
   main: string;
   /** The variable that tells the program its port. It is ready as soon as `/health/ready` answers there. */
   portVariable: string;
   /** The default port. If it is taken, a free one is used. */
   port: number;
-  /**
-   * The setting that tells the processes of the system the URL of the program, such as `MAIL_URL`. If you set it yourself, the program
-   * does not run.
-   */
+  /** The setting that passes the program's URL to the other processes, such as `MAIL_URL`. If you set it yourself, the program is not started. */
   urlVariable?: string;
-  /** Appended to that URL. */
+  /** A path to append to the URL in `urlVariable`. */
   path?: string;
-  /** The variables that tell the program where to store its files, with their names in the data folder. */
+  /** Maps environment variables to file names in the data folder. The variables tell the program where to store its files. */
   files?: Readonly<Record<string, string>>;
-  /** Shown next to its address. */
+  /** A note that `start` prints next to the program's address. */
   note?: string;
 }
 
 export interface ConfigDefinition<OfKind extends AnyKind = AnyKind> {
-  /** The kinds of messages to process. Unless one has `primary: true`, the first one uses `primary_queue`. Those of tables need not be listed. */
+  /**
+   * The kinds of messages to process. Unless one has `primary: true`, the first one uses `primary_queue`. The kinds of source tables need not be
+   * listed.
+   */
   kinds?: readonly OfKind[];
   /** Source APIs by name. */
   sources?: Readonly<Record<string, Source<OfKind>>>;
   /** Listeners observe each consumer, for example to count attempts in your own metrics. */
   listeners?: readonly Listener[];
-  /** Where web processes report dead letters and other trouble, such as `[slack(process.env.SLACK_URL)]`. */
+  /** Where web processes report dead letters and other problems, such as `[slack(process.env.SLACK_URL)]`. */
   notify?: readonly Channel[];
   /** How long finished messages stay, such as `{ stored: '30d', discarded: '90d' }`. By default forever. A kind can override it. */
   keep?: ProjectKeepOptions | 'forever';
@@ -72,7 +72,7 @@ export interface Config {
   readonly sources: Readonly<Record<string, ConfiguredSource>>;
   readonly listeners: readonly Listener[];
   readonly notify: readonly ConfiguredChannel[];
-  /** As texts, like environment variables. */
+  /** The values are strings, like environment variables. */
   readonly settings: Readonly<Record<string, string>>;
   readonly programs: Readonly<Record<string, Program>>;
   readonly compose: string | undefined;
@@ -82,7 +82,7 @@ export interface Config {
 
 const OPTIONS = ['kinds', 'sources', 'listeners', 'notify', 'keep', 'settings', 'programs', 'compose'];
 
-/** Finds mistakes that the core cannot know about. The kinds have not been checked yet. */
+/** An extra check for mistakes that the core cannot detect. It receives the kinds before they are validated. */
 type Rule = (kinds: readonly AnyKind[], sources: Readonly<Record<string, ConfiguredSource>>) => string[];
 
 /** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
@@ -121,7 +121,7 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
   };
 }
 
-/** The kinds of the tables that a pattern matches are not known before the system runs. */
+/** Whether a kind with this name may exist. With table patterns any name may, because their kinds are only created at run time. */
 const canHaveKind = (kinds: unknown, sources: Readonly<Record<string, ConfiguredSource>>, name: string): boolean =>
   (Array.isArray(kinds) && kinds.some((kind) => fieldsOf(kind).name === name)) ||
   Object.entries(sources).some(([source, { attached }]) => attached && kindsOfPatterns(source, attached).length > 0);
@@ -156,7 +156,7 @@ function faultsOfKinds(kinds: unknown): string[] {
   }
 }
 
-/** A kind without a table stores no row, so the options of a table must not be ignored. */
+/** Checks where a kind stores its results. Table options without a table are errors, because no row would be stored. */
 function faultsOfSink(kind: AnyKind): string[] {
   if (kind.store !== undefined && typeof kind.store !== 'function') return ['store must be a function'];
   if (kind.table !== undefined) {
@@ -201,7 +201,7 @@ const withKindsOfTables = (
 const SOURCE = optionsOf<Source>({ port: 1, url: 1, tables: 1, newSecrets: 1, allow: 1 });
 const PROGRAM = optionsOf<Program>({ main: 1, portVariable: 1, port: 1, urlVariable: 1, path: 1, files: 1, note: 1 });
 
-/** The misspelled options of sources and programs. */
+/** Warns about misspelled options of sources and programs. */
 function warningsOfOptions({ sources = {}, programs = {} }: ConfigDefinition): string[] {
   const at = (place: string, given: unknown, options: readonly string[]) =>
     ignoredOptions(fieldsOf(given), options).map((warning) => `${place}: ${warning}`);
@@ -248,7 +248,7 @@ function faultsOfSettings(settings: Settings): string[] {
 }
 
 /** The lines of the `ConfigurationError` that `check` throws. */
-function faultsIn(check: () => unknown): string[] {
+export function faultsIn(check: () => unknown): string[] {
   try {
     check();
     return [];

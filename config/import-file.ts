@@ -44,7 +44,7 @@ export async function importFile(file: string): Promise<unknown> {
 }
 
 function importCompiled(url: string): Promise<unknown> {
-  // Errors name the lines of the sources.
+  // Makes stack traces point to the TypeScript sources.
   process.setSourceMapsEnabled(true);
   return import(url);
 }
@@ -54,13 +54,12 @@ const LAZY_IMPORT = /(?<!typeof )\bimport\(\s*(['"])([^'"\\\n]+)\1\s*\)/g;
 const LINKED = 'order-ingestion: linked';
 
 /**
- * Lets Node run the project's TypeScript files as ES modules, even if its package.json says `"type": "commonjs"`, as `npm init` writes
- * it. And this copy of the package is the one that the project imports, so that there are no two of them in a process. Returns undefined
- * if Node is too old for this.
+ * Lets Node run the project's TypeScript files as ES modules, even if its package.json says `"type": "commonjs"`, as `npm init` writes it. It also
+ * resolves imports of this package to the running copy, so that a process never loads two. Returns undefined if Node is too old for this.
  */
 function createLoader() {
   if (!registerHooks) return undefined;
-  /** Modules that are not files, by URL. */
+  /** The source code of in-memory modules, by URL. */
   const provided = new Map<string, string>();
   const lazyImports: { specifier: string; parent: string }[] = [];
   registerHooks({
@@ -88,8 +87,8 @@ function createLoader() {
   };
 
   /**
-   * Resolves with the error if Node cannot find, parse or link a module or its imports. None of them runs: Node links all modules before
-   * it runs the first one, which throws.
+   * Resolves with the error if Node cannot find, parse or link a module or its imports. No project code runs: Node links all modules first, and then
+   * evaluates our `data:` module, which throws.
    */
   const link = (specifier: string, parent = specifier): Promise<unknown> =>
     run(`import 'data:text/javascript,throw "${LINKED}"'; import ${JSON.stringify(specifier)};`, parent).catch(
@@ -101,7 +100,7 @@ function createLoader() {
     provide: (url: string, source: string): void => void provided.set(url, source),
     /** Whether Node can also run what the linked files import with `import()`. Packages only have to exist, so they are not read. */
     async linksLazyImports(): Promise<boolean> {
-      // Linking adds to the list.
+      // `link` appends to `lazyImports` while we iterate.
       for (const { specifier, parent } of lazyImports) {
         const url = await run(`export default import.meta.resolve(${JSON.stringify(specifier)});`, parent).then(
           (found) => (found as { default: string }).default,
@@ -114,5 +113,5 @@ function createLoader() {
   };
 }
 
-/** In this order of precedence. */
+/** The possible names of the config file, in order of precedence. */
 export const CONFIG_NAMES = ['ts', 'mts', 'js', 'mjs'].map((extension) => `ingestion.config.${extension}`);

@@ -10,19 +10,22 @@ import { findSetting } from './settings.ts';
 export const readDotEnv = (file = join(ROOT, '.env')): { values: NodeJS.ProcessEnv; warnings: string[] } =>
   readEnvFile(file, keepsHash);
 
-/** Up to release 1.3.0, every # began a comment, as in `MAX_ATTEMPTS=5#default`. It still does where it cannot be part of a secret. */
+/**
+ * Whether a # is part of a value. Up to release 1.3.0, every # began a comment, as in `MAX_ATTEMPTS=5#default`. It still does where it cannot be part
+ * of a secret.
+ */
 function keepsHash(name: string, value: string): boolean {
   const setting = findSetting(name);
   if (value.split('#', 1).join().includes('://')) return /#.*@|password=/.test(value);
   return !setting || ('isSecret' in setting && Value.Check(setting, value));
 }
 
-/** Writes a warning for each doubtful line of `.env` to the standard error. */
+/** Prints a warning to stderr for each suspicious line of `.env`. */
 export function printEnvWarnings(): void {
   for (const warning of readDotEnv().warnings) process.stderr.write(`${warning}\n`);
 }
 
-/** Adds the same warnings to those that a process logs at startup. */
+/** Adds the warnings about `.env` to the config, so that a process logs them at startup. */
 export const withEnvWarnings = (config: Config): Config => ({
   ...config,
   warnings: [...readDotEnv().warnings, ...config.warnings],
@@ -40,7 +43,7 @@ export function loadProjectSettings(isLauncher = false, { isQuiet = false } = {}
   );
 }
 
-/** Returns the settings in the same files, and leaves `process.env` as it is. `env` may name another data folder. */
+/** Like `loadProjectSettings`, but returns the settings instead of changing `process.env`. `env` may name another data folder. */
 export function readProjectSettings(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const own = readDotEnv().values;
   return overriding(readRunningSettings({ ...own, ...env }), own);

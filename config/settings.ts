@@ -23,12 +23,11 @@ export type Settings = Current & {
 /** The settings that a project with these kinds reads. */
 export const settingsFor = (kinds: Kinds): typeof CORE => ({ ...settingsOfPlugins(kinds), ...CORE });
 
-/** Returns the schema of a setting, whichever of its names is given. */
+/** Returns the schema of a setting, given its current or former name. */
 export function findSetting(name: string): TProperties[string] | undefined {
   const [current = name] = namesOf(name);
   return Object.entries(KNOWN_SETTINGS).find(([known]) => known === current)?.[1];
 }
 
-/** The message for a name in `settings` that is not a setting. */
 export const unknownSetting = (name: string): string =>
   `settings: ${name} does not exist. ${suggest(name, Object.keys(KNOWN_SETTINGS), 'The package lists all settings in docs/settings.env')}`;

@@ -27,7 +27,7 @@ export function environmentFor(config: Config, options: StartOptions): NodeJS.Pr
   return environmentOf(config, overriding(files, own));
 }
 
-/** Does the same for one of the sources in the config. */
+/** Like `environmentFor`, but for one of the sources in the config. */
 export function environmentForSource(config: Config, name: string, options: StartOptions): NodeJS.ProcessEnv {
   const source = config.sources[name];
   if (!source) {

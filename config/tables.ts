@@ -8,7 +8,7 @@ import { ignoredOptions, optionsOf } from '../runtime/options.ts';
 
 type Sources = Readonly<Record<string, Decisions & { url?: string | undefined; tables?: SourceTables }>>;
 
-/** An entry of `tables`. If `name` is a pattern, `target` is that of an imaginary table. */
+/** An entry of `tables`. If `name` is a pattern, `target` is built for a made-up table that matches it. */
 interface Entry {
   place: string;
   source: string;
@@ -57,7 +57,7 @@ export function faultsOfTables(sources: Sources): string[] {
       ...(['wait', 'publish'].includes(newSecrets) ? [] : [`sources.${name}: newSecrets must be "wait" or "publish"`]),
       ...(isListOfNames(allow)
         ? []
-        : [`sources.${name}: allow must be a list of texts, such as ['public.users.shareToken']`]),
+        : [`sources.${name}: allow must be a list of strings, such as ['public.users.shareToken']`]),
     ]),
   ];
 }
@@ -113,11 +113,11 @@ function faultOfPattern({ name, given, target }: Entry): string | undefined {
   const other = given.kind(filledIn(name, 'other'));
   if (!kind.copying) return 'the kind of a pattern must be copyOf(), or one kind of message for all its tables';
   if (kind.name === other.name)
-    return `each table of a pattern needs a kind of its own. Remove name, or use * for the name of the table, as in name: 'app.*'`;
+    return `each table of a pattern needs its own kind. Remove name, or use * for the name of the table, as in name: 'app.*'`;
   if (kind.table === other.table)
-    return `each table of a pattern needs a copy of its own. Remove table, or use * for the name of the table, as in table: 'replica.*'`;
+    return `each table of a pattern needs its own copy. Remove table, or use * for the name of the table, as in table: 'replica.*'`;
   const single = (['aliases', 'primary', 'schema'] as const).find((option) => kind[option] !== undefined);
-  if (single) return `${single} applies to a single table. Give that table an entry of its own`;
+  if (single) return `${single} applies to a single table. Give that table its own entry`;
   if (typeof kind.lane !== 'string' && kind.lane?.name === undefined)
     return `the tables of a pattern share a lane, so it needs a name, as in lane: { name: 'copies' }`;
   return undefined;
@@ -129,11 +129,11 @@ function faultOfPair(other: Entry, one: Entry, sources: Sources): string | undef
   const isSameEntry = isSameSource && other.name === one.name;
   const patterns = [other, one].filter(({ name }) => isPattern(name));
   if (isSameEntry && other.target.kind.name === one.target.kind.name)
-    return `${one.place} has the kind "${one.target.kind.name}" twice. Remove one, or give a copy a name and a table of its own`;
+    return `${one.place} has the kind "${one.target.kind.name}" twice. Remove one, or give a copy its own name and table`;
   if (isSameSource && !isSameEntry && patterns.length > 0)
     return identityOf(other.name) === identityOf(one.name) ? `${both} are the same pattern. Remove one` : undefined;
 
-  // Two patterns, or a pattern and a name, are compared by a table that they have in common.
+  // To compare a pattern with another pattern or a name, we use a table name that matches both.
   const table = patterns.length > 0 ? commonMatchOf(other.name, one.name) : undefined;
   const applies = ({ source, name }: Entry) =>
     table !== undefined && patternOf(configuredTablesOf(sources[source]?.tables ?? {}), table)?.pattern === name;
@@ -147,13 +147,13 @@ function faultOfPair(other: Entry, one: Entry, sources: Sources): string | undef
     return `${both} would give a table such as ${table} the same ${isSameTable ? 'copy' : 'kind'}. Keep them apart with copyOf({ name: '${one.source}.*', table: '${one.source}.*' })`;
   // Different tables can get the same default name, because it leaves out the source and some characters.
   if (a.name === b.name)
-    return `${both} both have the kind "${a.name}". Give the table that you are adding a name of its own: copyOf({ name: '...' })`;
+    return `${both} both have the kind "${a.name}". Give the table that you are adding its own name: copyOf({ name: '...' })`;
   if (isSameTable && (isSameEntry || a.copying?.create || b.copying?.create))
-    return `${both} are both copied to ${a.table ?? ''}. Give one of them a table of its own: copyOf({ table: '...' })`;
+    return `${both} are both copied to ${a.table ?? ''}. Give one of them its own table: copyOf({ table: '...' })`;
   return undefined;
 }
 
-/** Finds what two sources would publish. Databases with different URLs may be the same, too, which a source notices when it runs. */
+/** Reports tables and outboxes that two sources would both publish. If different URLs lead to one database, the source detects it at run time. */
 function faultsOfSharing(sources: Sources): string[] {
   const all = Object.entries(sources).flatMap(([name, { url, tables = {} }]) => {
     const used = Object.entries(tables).filter(([, entries]) => entriesOf(entries).length > 0);

@@ -13,7 +13,7 @@ const HTTP: (keyof HttpRoute)[] = ['path', 'data', 'role', 'answer', 'complete',
 
 /** The mistakes in the options of a kind, including those that `defineKind` and `copyOf` have found. */
 export function warningsOfKind(kind: AnyKind): string[] {
-  // A kind is an object that may have members of its own, so only names that resemble an option are reported.
+  // A kind may have custom properties, so only names that resemble an option are reported.
   const resembling = Object.entries(kind).filter(([name]) =>
     closestMatch(name, KIND, { maxDistance: name.length > 5 ? 2 : 1 }),
   );
@@ -27,11 +27,11 @@ export function warningsOfKind(kind: AnyKind): string[] {
   ].map((warning) => `kind "${kind.name}": ${warning}`);
 }
 
-/** Only sources have deletions. `fed` are the kinds of their tables. */
-export function warningsOfDeletions(kinds: readonly AnyKind[], fed: readonly AnyKind[]): string[] {
+/** Warns about deletion handlers that are never called. Only sources report deletions, and `ofTables` lists the kinds of their tables. */
+export function warningsOfDeletions(kinds: readonly AnyKind[], ofTables: readonly AnyKind[]): string[] {
   return kinds.flatMap((kind) => {
     const option = (['onDelete', 'storeDeletion'] as const).find((name) => name in kind);
-    if (!option || fed.includes(kind) || kind.plugins?.some(({ source }) => source)) return [];
+    if (!option || ofTables.includes(kind) || kind.plugins?.some(({ source }) => source)) return [];
     return `kind "${kind.name}": ${option} is never called, because no table has this kind. Name it in the tables of a source, or remove ${option}`;
   });
 }
