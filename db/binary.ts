@@ -3,7 +3,7 @@
  * text format is about a third of the cost of inserting a row.
  */
 
-/** The JavaScript values of each type. Times are milliseconds since 1970, and JSON is its text. */
+/** The JavaScript values of each type. Times are milliseconds since 1970, and JSON is already serialized. */
 interface Values {
   uuid: string;
   text: string;
@@ -20,7 +20,7 @@ export type Column<Item> = {
   [Type in keyof Values]: readonly [type: Type, valueOf: (item: Item) => Values[Type] | undefined];
 }[keyof Values];
 
-/** The signature, no flags and no extension. */
+/** The header of binary COPY: the signature, empty flags and an empty extension area. */
 const COPY_HEADER = Buffer.from('PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0', 'latin1');
 
 /** Returns the input of `copy ... from stdin (format binary)`. Throws a `RangeError` if a value does not fit its type. */
@@ -38,7 +38,7 @@ export function encodeRows<Item>(columns: readonly Column<Item>[], items: readon
 /** Returns an array parameter with one element for each item. Throws a `RangeError` if a value does not fit its type. */
 export function encodeArray<Item>([type, valueOf]: Column<Item>, items: readonly Item[]): Buffer {
   const output = new Output();
-  // One dimension, may contain nulls, the type of the elements, their number, and the first index.
+  // The array header: number of dimensions, has-nulls flag, element type, length and lower bound.
   for (const number of [1, 1, OIDS[type], items.length, 1]) output.int32(number);
   for (const item of items) output.field(type, valueOf(item));
   return output.end();
@@ -46,14 +46,14 @@ export function encodeArray<Item>([type, valueOf]: Column<Item>, items: readonly
 
 /** PostgreSQL counts microseconds from the year 2000. */
 export const EPOCH = Date.UTC(2000, 0);
-/** Up to this length, copying the characters of a text is faster than calling the native encoder. */
+/** Up to this length, copying the characters of a string is faster than calling the native encoder. */
 const SHORT_TEXT = 24;
 const HYPHEN = '-'.charCodeAt(0);
 /** The values of hexadecimal digits by their character codes, and -1 for other characters. */
 const DIGITS = Int8Array.from({ length: 128 }, (_, code) =>
   '0123456789abcdef'.indexOf(String.fromCharCode(code).toLowerCase()),
 );
-/** Encoding is synchronous, so all outputs start in the same memory. */
+/** Encoding is synchronous, so all outputs can share this initial buffer. */
 const SCRATCH = Buffer.allocUnsafe(512 * 1024);
 
 class Output {

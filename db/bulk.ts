@@ -11,8 +11,8 @@ export function bulkOf<Item>(described: Columns<Item>) {
   return {
     names,
     /**
-     * SQL for a table `i` with a row for each item. It reads `values` from parameter number `first` on. In a FROM clause, `unnest` would first
-     * copy each array to a temporary store.
+     * Returns SQL for a table `i` with one row per item. Its parameters come from `values` and start at number `first`. `unnest` is in the select
+     * list, because in a FROM clause it would first copy each array to a temporary store.
      */
     unnest: (first = 1): string =>
       `(select ${columns.map(([type], n) => `unnest($${first + n}::${type}[])`).join(', ')}) as i (${names})`,
@@ -28,7 +28,7 @@ export function bulkOf<Item>(described: Columns<Item>) {
   };
 }
 
-/** Returns the same columns for items that contain the original ones. */
+/** Adapts columns to a wrapper type. `partOf` extracts the object that the original columns read. */
 export const columnsVia = <Item, Part>(partOf: (item: Item) => Part, columns: Columns<Part>): Columns<Item> =>
   Object.fromEntries(
     Object.entries(columns).map(([name, [type, valueOf]]) => [

@@ -13,7 +13,7 @@ export class TlsError extends Error {
 
 type Parser = (text: string) => unknown;
 
-/** The driver's original parsers. `pg.types` is shared with the application, which may have changed it before it has loaded us. */
+/** The driver's original parsers. `pg.types` is shared with the application, which may have changed it before loading this package. */
 const PARSERS = new Map<number, Parser>();
 (textParsers as { init(add: (oid: number, parse: Parser) => unknown): void }).init((oid, parse) =>
   PARSERS.set(oid, parse),
@@ -39,7 +39,7 @@ export class Client extends pg.Client {
     const unreadable = fault ? new ConfigurationError(`the URL of the database ${fault}`) : findUnreadable(parameters);
     const getTypeParser: pg.CustomTypesConfig['getTypeParser'] = (oid, format): unknown =>
       this.usesApplicationParsers ? pg.types.getTypeParser(oid, format) : (PARSERS.get(oid) ?? String);
-    // node-postgres would throw here, where a pool does not expect it.
+    // An unusable URL is withheld and reported by `connect`. node-postgres would throw in the constructor, where a pool does not expect it.
     super({
       ...config,
       types: { getTypeParser },
@@ -47,10 +47,10 @@ export class Client extends pg.Client {
     });
     this.#parameters = parameters;
     this.#unreadable = unreadable;
-    // A listener that a pool or a caller adds comes too late for an error that arrives with the previous response, such as the one that
-    // completes the connection. The next statement fails instead.
+    // An error can arrive together with the handshake or another response, before a pool or caller has added its listener. Ignoring the event keeps
+    // the process alive, and the next statement fails instead.
     this.on('error', () => undefined);
-    // The driver ignores the option `ssl` if the URL has TLS parameters, so its own object gets the authorities.
+    // The driver ignores the option `ssl` if the URL has TLS parameters, so we add the CA certificates to the options that it has parsed.
     if (parameters.get('sslrootcert') === SYSTEM && this.ssl) Object.assign(this.ssl, { ca: systemAuthorities() });
   }
 
@@ -89,10 +89,10 @@ const STRICTER_THAN_LIBPQ = ['allow', 'prefer', 'require', 'verify-ca'];
 const isStricter = (parameters: URLSearchParams): boolean =>
   STRICTER_THAN_LIBPQ.includes(parameters.get('sslmode') ?? '') && parameters.get('uselibpqcompat') !== 'true';
 
-/** If a URL has one of these characters anywhere, node-postgres encodes all of it again, including an encoded password. */
+/** Escapes spaces and stray percent signs. Otherwise node-postgres would encode the whole URL again, including an encoded password. */
 const escaped = (url: string): string => url.replaceAll(STRAY_PERCENT, '%25').replaceAll(' ', '%20');
 
-/** Edits the text of the URL, because `URL` would encode other parts differently. */
+/** Translates the TLS parameters for node-postgres. It edits the string, because `URL` would encode other parts differently. */
 function forDriver(url: string, parameters: URLSearchParams): string {
   const given = parameters.get('sslmode') ?? '';
   const isSystem = parameters.get('sslrootcert') === SYSTEM;
@@ -110,7 +110,7 @@ const BUNDLES = [
   '/etc/ssl/cert.pem',
 ];
 
-/** Undefined selects the authorities that are built into Node.js. Small container images have no others. */
+/** Reads the system's CA certificates. Returns undefined if there are none, as in small container images, so that Node uses its built-in ones. */
 function systemAuthorities(): string[] | undefined {
   const { SSL_CERT_FILE = '', NODE_EXTRA_CA_CERTS = '' } = process.env;
   const bundle = [SSL_CERT_FILE, ...BUNDLES].find(existsSync);
@@ -136,7 +136,7 @@ function findUnreadable(parameters: URLSearchParams): TlsError | undefined {
 const UNVERIFIED =
   'To encrypt without verifying who answers, replace the TLS parameters of the URL with sslmode=no-verify';
 
-/** Returns other errors as they are. */
+/** Converts a TLS failure to a `TlsError` that suggests a fix. Returns other errors unchanged. */
 function explain(error: unknown, address: string, parameters: URLSearchParams): unknown {
   const text = `${String((error as { code?: unknown }).code)} ${reasonOf(error)}`;
   const mode = isStricter(parameters) ? `sslmode=${parameters.get('sslmode') ?? ''}` : undefined;

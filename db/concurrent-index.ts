@@ -3,7 +3,7 @@ import type pg from 'pg';
 import { rowsOf } from './pool.ts';
 
 /** `name` and `table` are SQL identifiers, as the statement spells them. */
-export interface ConcurrentIndex {
+interface ConcurrentIndex {
   sql: string;
   name: string;
   table: string;

@@ -28,7 +28,7 @@ const CODES = {
   wrong_object_type: '42809',
 };
 
-/** Whether PostgreSQL reported the error, and for one of the conditions if any are given. */
+/** Whether the error comes from PostgreSQL and, if `conditions` are given, matches one of them. */
 export const isDatabaseError = (error: unknown, ...conditions: (keyof typeof CODES)[]): error is pg.DatabaseError =>
   error instanceof pg.DatabaseError &&
   (conditions.length === 0 || conditions.some((condition) => error.code?.startsWith(CODES[condition])));
@@ -45,31 +45,34 @@ export class StillReferencedError extends Error {
   override readonly name = 'StillReferencedError';
 }
 
-/** The table of a kind takes no rows until an operator corrects it. The cause is the database's error. */
+/** The table of a kind rejects all rows until an operator corrects it. The cause is the database's error. */
 export class TableError extends Error {
   readonly code = 'TABLE_BLOCKED';
   override readonly name = 'TableError';
 }
 
 /**
- * A trigger failed for this row, a value does not fit its type, a constraint is violated, the row changes a generated column or violates the
- * check option of a view, or a value exceeds a limit.
+ * The SQLSTATEs of a rejected row: a trigger failed, a value does not fit its type, a constraint is violated, the row changes a generated column or
+ * violates the check option of a view, or a value exceeds a limit.
  */
 const REFUSED = /^(09|20|21|22|23|27|2F|38|39|428C9|44|54|P0)/;
-/** A trigger can raise any code, and a policy that rejects a row reports a missing permission. These routines of PostgreSQL report them. */
-const REFUSING = ['exec_stmt_raise', 'ExecWithCheckOptions'];
+/**
+ * A trigger can raise any code, and a policy that rejects a row reports a missing permission. So we recognize both by the PostgreSQL routine that
+ * raised the error.
+ */
+const REFUSING_ROUTINES = ['exec_stmt_raise', 'ExecWithCheckOptions'];
 
 const isRefusal = ({ code = '', routine = '' }: pg.DatabaseError): boolean =>
-  REFUSED.test(code) || (REFUSING.includes(routine) && !TEMPORARY.test(code));
+  REFUSED.test(code) || (REFUSING_ROUTINES.includes(routine) && !TEMPORARY.test(code));
 
-/** A statement is not supported, a schema, table, column or permission is missing, or a view cannot be changed. */
-const OF_TABLE = /^(0A|3F|42|55000)/;
+/** The SQLSTATEs of an unusable table: a statement is not supported, a schema, table, column or permission is missing, or a view cannot be changed. */
+const TABLE_UNUSABLE = /^(0A|3F|42|55000)/;
 
 /** Whether the error is about a table, and neither about one of its rows nor about the server. */
 export const isTableError = (error: unknown): error is pg.DatabaseError =>
-  isDatabaseError(error) && OF_TABLE.test(error.code ?? '') && !isRefusal(error);
+  isDatabaseError(error) && TABLE_UNUSABLE.test(error.code ?? '') && !isRefusal(error);
 
-/** The encoding of the database lacks a character. */
+/** Whether a value has a character that the encoding of the database cannot represent. */
 export const lacksCharacter = (error: unknown): boolean => isDatabaseError(error, 'untranslatable_character');
 
 /**
@@ -91,7 +94,7 @@ export const dependentsOf = (error: unknown): string | undefined =>
     ? error.detail?.replaceAll('\n', '; ')
     : undefined;
 
-/** The database may accept the same row once others have arrived or gone. */
+/** Whether the database may accept the same row after other rows have been inserted or deleted. */
 export const dependsOnOthers = (error: unknown): boolean =>
   error instanceof StillReferencedError ||
   isDatabaseError(error, 'foreign_key_violation', 'restrict_violation', 'unique_violation', 'exclusion_violation');
@@ -101,8 +104,8 @@ export const refusalOf = (error: unknown): string | undefined =>
   classifyDestinationError(error) === 'row_refused' ? reasonOf(error) : undefined;
 
 /**
- * Connection failure, insufficient resources, shutdown or startup, I/O error, invalid authorization, missing database, conflict with
- * another transaction, read-only transaction, lock timeout.
+ * The SQLSTATEs of temporary errors: connection failure, insufficient resources, shutdown or startup, I/O error, invalid authorization, missing
+ * database, conflict with another transaction, read-only transaction, lock timeout.
  */
 const TEMPORARY = /^(08|53|57|58|28|3D|40|25006|55P03)/;
 

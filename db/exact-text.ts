@@ -27,7 +27,7 @@ export function textOf({ name, type, baseType = type }: { name: string; type: st
   const value = `t.${name}`;
   const element = baseType.replace('[]', '');
   if (element === 'money') return `${value}::${baseType.replace('money', 'numeric')}::text`;
-  // A cast drops trailing spaces, and only a column with a length adds them again.
+  // A cast to text drops trailing spaces, and a `bpchar` column without a length would not restore them.
   if (type === 'bpchar') return `textin(bpcharout(${value}))`;
   const catalog = CATALOGS[element];
   if (catalog === undefined) return `${value}::text`;
@@ -45,7 +45,7 @@ export function textOf({ name, type, baseType = type }: { name: string; type: st
 export const ONE_SPELLING =
   /^(smallint|integer|bigint|uuid|boolean|bytea|date|timestamp.*zone|text|character varying)$/;
 
-/** Texts of keys and values must not depend on the settings of a server. */
+/** Session settings that make the text form of keys and values the same on every server. */
 export const TEXT_SETTINGS = {
   timezone: 'UTC',
   datestyle: 'ISO',

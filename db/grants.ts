@@ -2,7 +2,7 @@ import type pg from 'pg';
 import { isDatabaseError } from './errors.ts';
 import { rowsOf } from './pool.ts';
 
-/** If row-level security of a table applies to the user, says which statement lifts it. */
+/** If row-level security restricts the user on a table, returns advice on how to bypass it. */
 export async function bypassFor(client: pg.Pool | pg.ClientBase, table: string): Promise<string | undefined> {
   const [found] = await rowsOf<{ user: string; isForced: boolean }>(
     client,
@@ -18,11 +18,11 @@ export async function bypassFor(client: pg.Pool | pg.ClientBase, table: string):
 export async function grantFor(error: unknown, client: pg.ClientBase, likely?: string): Promise<string | undefined> {
   if (!isDatabaseError(error, 'insufficient_privilege')) return undefined;
   if (likely && error.routine === 'check_enable_rls') return bypassFor(client, likely);
-  // The server may write its errors in another language.
+  // The server may write its errors in another language. In that case, we assume the `likely` table.
   const [, type = likely && 'table', name] =
     /permission denied for (schema|table|view|sequence|function) (.+)/.exec(error.message) ?? [];
   if (type === undefined) return undefined;
-  // The error lacks the schema. The table may be one that only a trigger uses.
+  // The error does not name the table's schema, so we look it up. It may not be the `likely` table, but one that a trigger uses.
   const [found] = await rowsOf<{ user: string; name: string | null; relation: string | null }>(
     client,
     `select '"' || replace(current_user, '"', '""') || '"' as user, quote_ident($1) as name,

@@ -20,7 +20,7 @@ declare module '../messages/plugin.ts' {
   }
 }
 
-/** Something that a database still lacks, such as `migration 0002_format`. */
+/** A pending schema change, such as `migration 0002_format`. */
 export interface Step {
   name: string;
   run: () => Promise<unknown>;
@@ -30,7 +30,7 @@ export interface Step {
   isConcurrent?: boolean;
 }
 
-/** The steps that a database still needs, in order. Those of an inner list run in one transaction, unless a concurrent step divides it. */
+/** The steps that a database still needs, in order. Each inner list runs in one transaction, unless a concurrent step divides it. */
 export type Steps = readonly (readonly Step[])[];
 
 /** One of our databases, or our schema in the database of another application. */
@@ -43,17 +43,17 @@ export interface Store {
 
 export const namesOf = (steps: Steps): string[] => steps.flat().map(({ name }) => name);
 
-export interface MigrationOptions {
+interface MigrationOptions {
   logger: Logger;
   /** Called before each step. By default, logs it. */
   onStep?: (name: string) => void;
   /** False with `MIGRATE=off`: rejects with a `CodedError` that names the missing steps instead of running them. */
   migrates?: boolean;
-  /** Milliseconds that the database may take for an answer, except during a step. */
+  /** The response timeout in milliseconds. It does not apply while a step runs. */
   timeout?: number;
 }
 
-/** Longer than the wait for a lock. */
+/** In milliseconds. It must exceed the lock timeout of 30 s. */
 const TIMEOUT = 35_000;
 
 const MIGRATE_IS_OFF =
@@ -78,7 +78,7 @@ export const runSteps = (
     for (let together = pending.shift(); together; together = pending.shift()) {
       const isConcurrent = together.some((step) => step.isConcurrent);
       if (isConcurrent) await client.query(`select pg_advisory_unlock(${RELEASED_LOCK})`);
-      // A step may rewrite a large table.
+      // A step may rewrite a large table, so it has no timeout.
       socketOf(client).setTimeout(0);
       await runAsOne(client, together, onStep).finally(() => socketOf(client).setTimeout(timeout));
       done.push(...together);
@@ -92,7 +92,7 @@ export const runSteps = (
     return namesOf([done]);
   });
 
-/** Gives each concurrent step a list of its own. */
+/** Splits a list so that each concurrent step is alone in its list. */
 function splitAtConcurrent(steps: readonly Step[]): Steps {
   const at = steps.findIndex((step) => step.isConcurrent);
   const lists =
@@ -169,7 +169,7 @@ async function runAsOne(
     await (steps.some((step) => step.isConcurrent) ? run() : transactionOn(client, run));
   } catch (error) {
     if (!isDatabaseError(error)) throw error;
-    // Processes that use the tables may lock them in another order.
+    // Running processes may lock the tables in a different order, so we retry after a deadlock.
     if (isDatabaseError(error, 'deadlock_detected') && attempts > 1)
       return runAsOne(client, steps, onStep, attempts - 1);
     const { name = '', grant } = current ?? {};
@@ -194,9 +194,9 @@ export interface Migrations {
   folder: string;
   /** The schema of the table that lists the files that have run. */
   schema: string;
-  /** In which schemas the files create and find tables. By default, as configured for the user. */
+  /** The `search_path` with which the files run. By default, the user's setting applies. */
   searchPath?: string;
-  /** The names under which files are shown, because a released file cannot be renamed. */
+  /** Display names by file name. They exist because a released file cannot be renamed. */
   shownAs?: Readonly<Record<string, string>> | undefined;
   /** Called after each file that runs in a transaction, before the commit. */
   after?: () => Promise<unknown>;
@@ -243,14 +243,14 @@ export async function runFile(client: pg.Client, file: URL | string, searchPath?
 }
 
 async function readSql(file: URL | string): Promise<string> {
-  // Files in the format of node-pg-migrate may also say how to undo them.
+  // Files in the format of node-pg-migrate may have a down migration, which we skip.
   const [text = ''] = (await readSqlFile(file)).split(/^\s*--[\s-]*down\s+migration/im);
   return text;
 }
 
 /**
- * Returns the files that have run, as listed in `schema`. Empty if there is no list that the user can read. In a database that is not
- * only ours, another program may have a table with the same name.
+ * Returns the files that have run, as listed in `schema`. Empty if there is no list that the user can read. In a shared database, another program may
+ * have a table with the same name.
  */
 export async function listRun(client: pg.Client, schema: string): Promise<Set<string>> {
   const isReadable = await hasRow(

@@ -3,31 +3,30 @@ import { findFiles, listRun, type Migrations, noteRun, requireFormat, type Step 
 import { hasRow, rowsOf } from './pool.ts';
 import { KEEP_PUBLIC_FIRST } from './search-path.ts';
 
-/** Tables of ours in a database that belongs to the user. They have a schema of their own, and our statements name it. */
+/** Our tables in a database that belongs to the user. They live in a separate schema, which our statements name explicitly. */
 export interface OwnTables {
   schema: string;
-  /** The folder with the migrations. */
   folder: string;
   shownAs?: Migrations['shownAs'];
   released: Released;
 }
 
 /**
- * What releases before 1.1.0 created in the first schema of the user's `search_path`, which is `public` by default. They listed the
+ * The objects that releases before 1.1.0 created in the first schema of the user's `search_path`, which is `public` by default. They listed the
  * migrations in `public.migrations`.
  */
 interface Released {
   /** The migrations that have run. Without the first one, the database is new. */
   run: ReadonlySet<string>;
   first: string;
-  /** In the order in which consumers lock them. */
+  /** The tables, in the order in which consumers lock them. */
   tables: readonly [string, ...string[]];
   functions?: readonly string[];
-  /** Returns SQL for what processes of these releases need in the previous schema besides views of the tables. */
+  /** Returns SQL for any objects besides the views that processes of these releases need in the previous schema. */
   compatible?: (previous: string) => string;
 }
 
-/** Finds the steps that our tables need. Those before the first concurrent one have to run in one transaction. */
+/** Finds the steps that our tables need. The steps before the first concurrent one have to run in one transaction. */
 export async function findOwnSteps(
   client: pg.Client,
   { schema, folder, shownAs, released }: OwnTables,
@@ -81,20 +80,22 @@ async function findSchema(client: pg.Client, table: string): Promise<string> {
   return (await rowsOf<{ schema: string }>(client, text, [table]))[0]?.schema ?? 'public';
 }
 
-/** Release 0.1.0 had fewer tables. */
-const isThere = (client: pg.Client, table: string) =>
+const tableExists = (client: pg.Client, table: string) =>
   hasRow(client, 'select where to_regclass($1) is not null', [table]);
 
-/** Keeps rows, indexes, triggers and permissions. Waits for transactions that use the tables. */
+/**
+ * Moves our tables and functions to `schema`, with their rows, indexes, triggers and permissions. Waits for transactions that use the tables. Skips
+ * missing tables, because release 0.1.0 had fewer.
+ */
 async function move(client: pg.Client, schema: string, previous: string, released: Released): Promise<void> {
   for (const table of released.tables)
-    if (await isThere(client, `${previous}.${table}`))
+    if (await tableExists(client, `${previous}.${table}`))
       await client.query(`alter table ${previous}.${table} set schema ${schema}`);
   for (const signature of released.functions ?? [])
     await client.query(`alter function ${previous}.${signature} set schema ${schema}`);
 }
 
-/** Lets queries and processes that do not name the schema continue. */
+/** Creates views in the previous schema, so that queries and processes with unqualified table names keep working. */
 async function createViews(client: pg.Client, schema: string, previous: string, released: Released): Promise<void> {
   for (const table of released.tables) {
     const view = `${previous}.${table}`;
@@ -104,7 +105,7 @@ async function createViews(client: pg.Client, schema: string, previous: string, 
     );
   }
   await client.query(released.compatible?.(previous) ?? '');
-  // Triggers of the tables run with the permissions of the user who changes a row, and use other tables.
+  // Copies the tables' grants to the views. Grantees also need the new schema, because triggers run as them and use other tables in it.
   const grants = await rowsOf<{ sql: string }>(
     client,
     `select format('grant %s on %s.%I to %s; grant usage on schema ${schema} to %4$s', string_agg(privilege_type, ', '), $1::text,

@@ -26,8 +26,8 @@ export const CONNECTIONS = 5;
 export const TIMEOUTS = { connection: 5_000, query: 30_000 };
 
 /**
- * Queries time out, so a server that hangs is handled like one that refuses connections. A pool that changes settings refuses a pooler that
- * shares sessions, where they would end up on the connections of other applications.
+ * Creates a pool whose queries time out, so that a hanging server is handled like one that refuses connections. If the pool changes session settings,
+ * it refuses a pooler that shares sessions, because the settings would leak to other applications.
  */
 export function createPool(url: string, options: PoolOptions): pg.Pool {
   const { statementTimeout } = options;
@@ -39,7 +39,7 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
     }));
   const prepare: PoolOptions['prepare'] = async (client) => {
     if (statementTimeout !== undefined || options.prepare) await checkOnce(client);
-    // Sent as a startup parameter, PgBouncer would refuse it.
+    // PgBouncer would refuse this as a startup parameter.
     if (statementTimeout !== undefined) await client.query(`set statement_timeout to ${statementTimeout}`);
     await options.prepare?.(client);
   };
@@ -93,11 +93,11 @@ export async function withClient<T>(
 export const inTransaction = <T>(pool: pg.Pool, work: (client: pg.PoolClient) => Promise<T>): Promise<T> =>
   withClient(pool, (client, keep) => transactionOn(client, () => work(client), keep));
 
-/** The same on a connection of the caller. */
+/** Like `inTransaction`, but on the caller's connection. */
 export const transactionOn = <T>(client: pg.ClientBase, work: () => Promise<T>, onRollback?: () => void): Promise<T> =>
   commitAfter(client, () => client.query('begin').then(work), onRollback);
 
-/** The same for `work` that begins the transaction itself. Calls `onRollback` if a rollback has succeeded. */
+/** Like `transactionOn`, but for `work` that begins the transaction itself. Calls `onRollback` if a rollback has succeeded. */
 export async function commitAfter<T>(
   client: pg.ClientBase,
   work: () => Promise<T>,

@@ -10,9 +10,9 @@ const REFUSED =
 
 const LOCK = `hashtextextended('ingestion.session', 0)`;
 
-/** Each round repeats the test, in case other clients of the pooler interfered. */
+/** How often to repeat the test, because other clients of the pooler can interfere with it. */
 const ROUNDS = 20;
-/** Milliseconds for each step of the second connection, and for closing a connection. */
+/** The timeout in milliseconds for connecting and querying on the second connection, and for closing any connection. */
 const TIMEOUT = 5_000;
 
 /**
@@ -20,7 +20,7 @@ const TIMEOUT = 5_000;
  * not. It changes no setting, which would stay behind for other clients of the pooler.
  */
 export async function requireSession(client: pg.ClientBase, url: string): Promise<boolean> {
-  // Some poolers keep the session of a connection that has used an advisory lock or changed a setting.
+  // Some poolers pin a connection to its session once it has used an advisory lock or changed a setting, so we take a lock first.
   await client.query(`select case when pg_try_advisory_lock(${LOCK}) then pg_advisory_unlock(${LOCK}) end`);
   const own = await sessionOf(client);
   // The server reports this process ID when a connection is opened. Poolers report a number that they made up.
@@ -31,11 +31,10 @@ export async function requireSession(client: pg.ClientBase, url: string): Promis
     connectionTimeoutMillis: responseTimeout(TIMEOUT),
     query_timeout: responseTimeout(TIMEOUT),
   });
-  other.on('error', () => undefined);
   try {
     await other.connect();
     for (let round = 0; round < ROUNDS; round += 1) {
-      // Free sessions are reused either in turn, which changes that of this connection, or the latest one first.
+      // A pooler reuses free sessions round-robin, which changes our session, or last in, first out, which gives ours to the other connection.
       const isShared = (await sessionOf(client)) !== own || (await sessionOf(other)) === own;
       if (isShared) throw new CodedError('POOLER_SHARES_SESSIONS', REFUSED);
     }

@@ -11,5 +11,5 @@ export function isSameDatabase(one: pg.ClientBase, other: pg.ClientBase): Promis
 /** SQL that identifies a database. Only a copy of the server's files has the same result. */
 export const DATABASE_ID = `(select system_identifier || ' ' || oid from pg_control_system(), pg_database where datname = current_database())`;
 
-/** SQL that also tells such copies apart, but changes when the server restarts. */
+/** Like `DATABASE_ID`, but it also tells physical copies apart, and changes when the server restarts. */
 export const RUNNING_DATABASE_ID = `(${DATABASE_ID} || ' ' || extract(epoch from pg_postmaster_start_time()))`;

@@ -23,10 +23,13 @@ const PATH_OF_ROLE = `(
            (select case source when 'configuration file' then reset_val else boot_val end from pg_settings where name = 'search_path'))
     from pg_roles r, pg_database d where rolname = 'ingestion' and datname = current_database())`;
 
-/** An SQL condition: the role `ingestion` looks into our schema first. */
+/** An SQL condition that is true if our schema comes first in the `search_path` of the role `ingestion`. */
 export const PREFERS_OUR_SCHEMA = `coalesce(${PATH_OF_ROLE} ~ '^"?\\$user', false)`;
 
-/** SQL that keeps `public` in first place for that role, if we may. It runs when the schema is new, so nothing can depend on the other order. */
+/**
+ * SQL that keeps `public` first for that role, if we have the permission. It only acts while our schema is empty, so nothing depends on the old
+ * order.
+ */
 export const KEEP_PUBLIC_FIRST = `
 -- A role named ingestion would otherwise create its own tables in the schema with its name.
 do $$
@@ -40,7 +43,7 @@ end
 $$;
 `;
 
-/** Returns a warning with its remedy if the role `ingestion` looks into our schema first. */
+/** Returns a warning with its remedy if the role `ingestion` searches our schema first. */
 export async function warnOfSearchPath(client: pg.ClientBase): Promise<string[]> {
   const rows = await rowsOf<{ database: string; rest: string }>(
     client,

@@ -30,12 +30,12 @@ export function selectionOf<Row extends unknown[]>(columns: {
   };
 }
 
-/** In bytes: the signature, the flags and the length of an extension, which PostgreSQL does not write. */
+/** The size of the COPY header in bytes: the signature, the flags and the length of an extension, which PostgreSQL does not write. */
 const HEADER = 19;
-/** Up to this number of characters, comparing a text with the previous one is faster than calling the native decoder. */
+/** Up to this number of characters, comparing a string with the previous one is faster than calling the native decoder. */
 const SHORT_TEXT = 32;
 
-/** Returns a function that takes the messages of one COPY. PostgreSQL sends one for each row, and the header with the first one. */
+/** Returns a decoder for the CopyData messages of one COPY. PostgreSQL sends one per row, and the first one includes the header. */
 function createDecoder(types: readonly Type[], onRow: (row: unknown[]) => void): (data: Buffer) => void {
   const row: unknown[] = types.map(() => null);
   let start = HEADER;
@@ -71,7 +71,7 @@ function valueOf(type: Type, data: Buffer, start: number, end: number, previous:
   }
 }
 
-/** Recognizes only short ASCII texts. */
+/** Compares a string with encoded bytes. Always false for long or non-ASCII strings. */
 function isSameText(text: unknown, data: Buffer, start: number, end: number): boolean {
   if (typeof text !== 'string' || text.length !== end - start || text.length > SHORT_TEXT) return false;
   for (let n = 0; n < text.length; n += 1) {

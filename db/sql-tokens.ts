@@ -1,6 +1,6 @@
-// Reads the SQL of users just far enough to tell keywords from comments and quoted text.
+// Tokenizes user-supplied SQL just enough to tell keywords from comments and quoted text.
 
-/** The start of a comment, a string or a quoted name, in which keywords and semicolons mean nothing. Names may contain dollar signs. */
+/** Matches one token, but only the opening of a block comment or a dollar-quoted string. Names may contain dollar signs. */
 const TOKEN =
   /--[^\n\r]*|\/\*|e'(?:[^'\\]|\\.|'')*'|(?:'[^']*')+|"[^"]*"|\$(?:[a-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$|[a-z_\u0080-\uffff][\w$\u0080-\uffff]*|\S/gis;
 
@@ -21,7 +21,7 @@ export function tokensOf(text: string): string[] {
   return found.map((token) => token.toLowerCase());
 }
 
-/** Splits SQL into statements. Each is its tokens, separated by spaces, with a question mark for every quoted text. */
+/** Splits SQL into normalized statements: tokens are separated by spaces, and each string or quoted name becomes a question mark. */
 export const statementsIn = (text: string): string[] =>
   tokensOf(text)
     .map((token) => (/['"]/.test(token) ? '?' : token))

@@ -10,7 +10,7 @@ export interface Statement {
   data?: () => Buffer;
   /** Receives the output of `copy ... to stdout`, message by message. The driver reuses the memory afterwards. */
   onData?: (data: Buffer) => void;
-  /** Receives each row of the result, with its values as texts. It must not throw. */
+  /** Receives each row of the result, with its values as strings. It must not throw. */
   onRow?: (values: (string | null)[]) => void;
 }
 
@@ -50,7 +50,7 @@ export async function runTogether(client: pg.ClientBase, statements: readonly St
         try {
           pending[0]?.onData?.(chunk);
         } catch (error) {
-          // Thrown into the driver, it would end the process.
+          // Throwing into the driver would crash the process.
           failure ??= error as Error;
         }
       },
@@ -77,14 +77,14 @@ function send(
 ): void {
   const { name = '', text, values = [] } = statement;
   if (!prepared.has(name)) {
-    // A round trip that failed may have prepared it.
+    // A failed round trip may have prepared the statement already, so we close it first.
     if (name !== '') connection.close({ type: 'S', name }, true);
     connection.parse({ name, text, types: [] }, true);
   }
   connection.bind({ statement: name, values }, true);
   connection.execute({}, true);
   if (input === undefined || !connection.stream.writable) return;
-  // The message CopyData. The driver would copy the input to put this header in front of it.
+  // We write the CopyData message ourselves, because the driver would copy the input to prepend this header.
   const header = Buffer.from('d\0\0\0\0');
   header.writeInt32BE(4 + input.length, 1);
   connection.stream.write(header);

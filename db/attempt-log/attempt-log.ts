@@ -9,13 +9,13 @@ export interface AttemptLog {
   /** Creates missing tables and indexes, and applies a changed TTL. */
   prepare(): Promise<void>;
   /**
-   * Writes records and keeps the first one of each key. After writing, resolves with the records that the store will always refuse.
-   * If it rejects, some records may have been written. Pass the JSON of the records as `texts` if you already have it.
+   * Writes records, ignoring duplicate keys, and resolves with the records that the store refuses permanently. If it rejects, some records may have
+   * been written. Pass the JSON of the records as `texts` if you already have it.
    */
   write(records: readonly AttemptRecord[], texts?: readonly string[]): Promise<RefusedRecord[]>;
   /** Sorted by cycle and attempt. */
   attemptsOf(messageId: string): Promise<AttemptRecord[]>;
-  /** Replaces each record of these messages with the result of `change`, which returns its argument to leave it as it is. */
+  /** Replaces each record of these messages with the result of `change`. To leave a record unchanged, `change` returns the same object. */
   rewrite(messageIds: readonly string[], change: (record: AttemptRecord) => AttemptRecord): Promise<void>;
   close(): Promise<void>;
 }

@@ -161,7 +161,7 @@ const LARGEST_DOCUMENT = 16 * 1024 * 1024;
 export function refusedDocuments(error: unknown): { index: number; reason: string }[] | undefined {
   if (!(error instanceof MongoBulkWriteError)) return undefined;
   const writeErrors: WriteError[] = [error.writeErrors].flat();
-  // If documents failed, the driver reports only here that its writes may not be durable.
+  // When some documents fail, the driver reports a write concern error only in `result`. The other writes may then not be durable.
   if (writeErrors.length === 0 || error.result.getWriteConcernError() !== undefined) return undefined;
   const failed = writeErrors.filter((writeError) => writeError.code !== DUPLICATE_KEY);
   if (!failed.every((writeError) => REFUSED_DOCUMENT.has(writeError.code))) return undefined;
@@ -182,14 +182,17 @@ export function refusalOf(error: unknown, documents: readonly object[]): string 
 
 const NAMESPACE_NOT_FOUND = 26;
 
-/** Creates missing indexes, and changes the expiry to `seconds` where it differs. */
-async function ensureIndexes(db: Db, name: string, seconds: number, logger: Logger): Promise<void> {
-  const collection = db.collection(name);
-  const indexes = await collection.indexes().catch((error: unknown) => {
+/** Resolves with an empty list if no consumer has created the collection yet. */
+export const listIndexes = (collection: Collection) =>
+  collection.indexes().catch((error: unknown) => {
     if (error instanceof MongoServerError && error.code === NAMESPACE_NOT_FOUND) return [];
     throw error;
   });
 
+/** Creates missing indexes, and changes the expiry to `seconds` where it differs. */
+async function ensureIndexes(db: Db, name: string, seconds: number, logger: Logger): Promise<void> {
+  const collection = db.collection(name);
+  const indexes = await listIndexes(collection);
   if (!indexes.some((index) => Object.keys(index.key)[0] === 'message_id'))
     await collection.createIndex({ message_id: 1 }, {}, {});
 

@@ -20,12 +20,12 @@ const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
 
 const UUID = new RegExp(`^${UUID_TEXT}$`, 'i');
 
-/** Its schema differs from that of the destination, because both may be in the same database. */
+/** The attempt log has a separate schema, because it may share a database with the destination. */
 export const LOG_STORE: Store = { schemaFile: fileURLToPath(new URL('schema.sql', import.meta.url)), findSteps };
 
 async function findSteps(client: pg.Client): Promise<Steps> {
   const listed = await listRun(client, 'public');
-  // Another store in the same database had a migration and a table with the same name.
+  // If the log shared its database with another store, migration `0002_format` and table `store_format` belong to that store.
   const isShared = [...listed].some((name) => name !== '0001_attempts' && name !== '0002_format');
   const steps = await findOwnSteps(client, {
     schema: 'ingestion_log',
@@ -45,7 +45,7 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
   const tasks = createTasks(logger);
   let isPrepared = false;
 
-  const whenThere = async <T>(work: () => Promise<T>): Promise<T> => {
+  const orUnavailable = async <T>(work: () => Promise<T>): Promise<T> => {
     try {
       return await work();
     } catch (error) {
@@ -61,12 +61,12 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
       await withMigrationClient(url, { logger }, findSteps);
     },
     async prepare() {
-      await whenThere(() => runSteps(url, LOG_STORE, { logger, migrates }));
+      await orUnavailable(() => runSteps(url, LOG_STORE, { logger, migrates }));
       if (!isPrepared) tasks.start(expiryTask(pool, ttl));
       isPrepared = true;
     },
     write: (records, texts) =>
-      whenThere(async () => {
+      orUnavailable(async () => {
         const { entries, refused } = toEntries(
           records,
           // The consumer passes the JSON of its new records, whose dates are valid and already in this format.
@@ -75,7 +75,7 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
         );
         for (const part of partsOf(entries.sort(compareKeys))) {
           const isolated = await isolateRefused(part, (some) => insert(pool, some), refusalOfRecords);
-          // The encoding of the database may lack a character. Escaped, the document means the same.
+          // The encoding of the database may lack a character, so we retry with JSON escapes, which keep the meaning.
           const escaped = isolated.map(({ item }) => ({ ...item, document: escapeUnicode(item.document) }));
           const left = await isolateRefused(escaped, (some) => insert(pool, some), refusalOfRecords);
           refused.push(...left.map(({ item, reason }) => ({ record: item.record, reason })));
@@ -85,10 +85,10 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
     async attemptsOf(messageId) {
       if (!UUID.test(messageId)) return [];
       const text = 'select document from ingestion_log.attempts where message_id = $1 order by cycle, attempt';
-      const rows = await whenThere(() => rowsOf<{ document: AttemptRecord }>(pool, text, [messageId]));
+      const rows = await orUnavailable(() => rowsOf<{ document: AttemptRecord }>(pool, text, [messageId]));
       return rows.map(({ document }) => document);
     },
-    rewrite: (messageIds, change) => whenThere(() => rewrite(pool, messageIds, change)),
+    rewrite: (messageIds, change) => orUnavailable(() => rewrite(pool, messageIds, change)),
     async close() {
       await tasks.stop();
       await pool.end();
@@ -133,7 +133,7 @@ const ATTEMPTS = bulkOf<Row>({
 const refusalOfRecords = (error: unknown) => (error instanceof RangeError ? error.message : refusalOf(error));
 
 async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
-  // A record without a duration is usually written for the second time, so COPY would fail.
+  // A record without a duration has usually been written before, so COPY would fail on its key.
   if (rows.some(({ record }) => record.duration_ms === undefined)) return insertMissing(pool, rows);
   const isDone = await withClient(pool, async (client) => {
     try {

@@ -6,7 +6,7 @@ import { inject } from 'vitest';
 import { createDatabase } from '../../test/harness/databases.ts';
 import type { AttemptRecord } from '../../messages/attempt-record.ts';
 
-export interface StoreFixture {
+interface StoreFixture {
   /** Contains the reason if the store is skipped. */
   title: string;
   skipped: boolean;
