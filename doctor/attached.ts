@@ -8,7 +8,7 @@ import { isOutdated, OUTDATED } from '../tables/capture/updates.ts';
 import { warnOfPublications, warnOfSetup } from '../tables/capture/warnings.ts';
 import type { Report } from './finding.ts';
 
-/** Warns of the triggers of an earlier release, even if tables are stopped, and resolves with whether there are any. */
+/** Warns about triggers from an earlier release, and resolves with true if there are any. It also works while tables are stopped. */
 export async function checkOutdated(report: Report, client: pg.Client, source: string): Promise<boolean> {
   const isOld = !(await lacksAccess(client)) && (await isOutdated(client, source));
   if (isOld) report.warning('attachment', OUTDATED);
@@ -37,7 +37,7 @@ export async function checkAttached(
   const isDropped = (name: string) => dropped.some(({ table }) => table === name);
   for (const { name } of all.filter((one) => one.source === source && !inUse.includes(one) && !isDropped(one.name)))
     warnings.push(
-      `The config no longer names ${name}, but the books still count its messages. Detach it, and run: order-ingestion retire ${source} ${asArgument(name)}`,
+      `The config no longer names ${name}, but the balance still counts its messages. Detach it, and run: order-ingestion retire ${source} ${asArgument(name)}`,
     );
   const owner = await readOutboxSource(client);
   if (owner && !Object.hasOwn(sources, owner))

@@ -1,14 +1,14 @@
 import type { Report } from './finding.ts';
 
-/** Milliseconds by which clocks may differ. */
-const TOLERATED = 5_000;
+/** The tolerated clock skew, in milliseconds. */
+const MAX_SKEW = 5_000;
 
 /**
  * Compares the clock of a server with that of this machine. Due times depend on the clock of the destination database only, but attempts
  * are dated by the processes and expire by the clock of the attempt log. `ahead` and `uncertainty` are in milliseconds.
  */
 export function checkClock(report: Report, address: string, ahead: number, uncertainty: number): void {
-  if (Math.abs(ahead) - uncertainty <= TOLERATED) {
+  if (Math.abs(ahead) - uncertainty <= MAX_SKEW) {
     report.ok('clock', 'the clock agrees with that of this machine');
     return;
   }

@@ -15,7 +15,7 @@ export const NOWHERE = {
   ...{ CONSUMER_HTTP_PORT: '0', WEB_HTTP_PORT: '0', DESK_SIGNING_SECRET: SIGNING_SECRET },
 };
 
-/** Returns what is not well about one subject, or about all. */
+/** Returns the findings that are not `ok`, optionally for one subject only. */
 export async function complaints(
   env: Record<string, string>,
   subject?: string,

@@ -2,7 +2,7 @@ import { unescape } from 'node:querystring';
 import { TlsError } from '../db/client.ts';
 import { reasonOf } from '../runtime/logger.ts';
 
-/** A server as a setting names it. */
+/** A server, parsed from the URL in a setting. */
 export interface Target {
   setting: string;
   /** False if the address is the default of the setting. */

@@ -190,7 +190,7 @@ function scaleOf(type: string): number {
   return type === 'money' ? 2 : Number(/^numeric\(\d+,(-?\d+)\)/.exec(type)?.[1] ?? Infinity);
 }
 
-/** The digits after the seconds. */
+/** The number of fractional digits of the seconds. */
 const precisionOf = (type: string): number => Number(/^(?:time|interval).*\((\d)\)/.exec(type)?.[1] ?? 6);
 
 async function laggingSequences(client: pg.Client, copies: readonly Copy[]): Promise<string[]> {

@@ -44,36 +44,33 @@ declare module '../messages/plugin.ts' {
   }
 }
 
-/** Milliseconds for all checks of one server. Each request also has a limit, so that the command ends. */
+/** The timeout for all checks of one server, in milliseconds. Each request also has a timeout, so that the command can exit. */
 const TIMEOUT = 30_000;
 
-/** The most connections that each process opens to its databases, see docs/operations.md. */
-const OPENED = { consumer: 5, web: 26, attemptLog: 5, source: 10 };
+/** The maximum number of connections that each process opens to its databases, see docs/operations.md. */
+const MAX_CONNECTIONS = { consumer: 5, web: 26, attemptLog: 5, source: 10 };
 
 /** PostgreSQL 13 is the first version with `gen_random_uuid`. */
 const OLDEST = { destination: OLDEST_DESTINATION, others: 13 };
 
-export interface Check {
+interface Check {
   subject: string;
-  /** The settings with the addresses. Without them, the check is skipped. */
+  /** The settings that hold the server's addresses. The check is skipped if one of them is invalid. */
   needs?: readonly string[];
-  run: (report: Report) => Promise<void>;
+  run: (report: Report) => Promise<void> | void;
 }
 
-/** The checks of a plugin's source. `database` has the requirements that every source has of PostgreSQL. */
+/** The checks of a plugin's source. `database` holds the PostgreSQL requirements that all sources share. */
 export type SourceChecks = (
   env: NodeJS.ProcessEnv,
   database: Pick<Database, 'opened' | 'oldest'>,
   logger: Logger,
 ) => Check[];
 
-/** The checks of what a plugin does in a consumer. */
+/** The checks of a plugin's consumer side. */
 export type PluginChecks = (env: NodeJS.ProcessEnv, kinds: Kinds) => Check[];
 
-/**
- * Checks the settings, and every server that they name. Changes nothing. `env` are settings, which take precedence over those of the
- * config. Never rejects because of a fault that it finds.
- */
+/** Checks the settings and every server that they name, without changing anything. Problems are returned as findings, not thrown. */
 export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promise<Finding[]> {
   const findings: Finding[] = [];
   for (const warning of config.warnings) createReport('config', findings).problem('config', warning);
@@ -87,7 +84,7 @@ export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promi
       report.skipped('connection', `not checked, because ${invalid.join(' and ')} must be corrected first`);
       return found;
     }
-    const running = run(report).then(
+    const running = Promise.resolve(run(report)).then(
       () => true,
       (error: unknown) => {
         report.problem('connection', `a check failed: ${reasonOf(error)}`);
@@ -99,7 +96,7 @@ export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promi
         'connection',
         `the checks took more than ${TIMEOUT / 1_000} s: look at the load of the server, and at its log`,
       );
-    // Later findings are ignored.
+    // Returns a copy, because a check that has timed out may still add findings.
     return [...found];
   };
   const examined = await Promise.all((await checksOf(valid, config, env)).map(examine));
@@ -119,7 +116,7 @@ async function checksOf(
   const launcher = readConfiguration(launcherSettings, env);
   const consumers = launcher.CONSUMERS;
   const ttl = consumer.attemptLogTtl;
-  // A valid config has a kind. Without it, we know neither the tables nor the names of our queues.
+  // No kinds means that the config is invalid. We then know neither the tables nor the names of our queues.
   const hasConfig = kinds.size > 0;
 
   const rabbitmq: Check = {
@@ -138,7 +135,8 @@ async function checksOf(
       checkPostgres(report, env, {
         ...{ setting: 'DESTINATION_DATABASE_URL', url: consumer.destinationUrl },
         opened: {
-          connections: consumers * OPENED.consumer + OPENED.web + (notify.length > 0 ? NOTIFIER_CONNECTIONS : 0),
+          connections:
+            consumers * MAX_CONNECTIONS.consumer + MAX_CONNECTIONS.web + (notify.length > 0 ? NOTIFIER_CONNECTIONS : 0),
           by: `${counted(consumers)} and a web process`,
         },
         store: destinationStore(kinds),
@@ -160,11 +158,14 @@ async function checksOf(
           (await import('./mongodb.ts')).checkMongodb(report, env, { url: consumer.attemptLogUrl, ttl, logger })
         : checkPostgres(report, env, {
             ...{ setting: 'ATTEMPT_LOG_URL', url: consumer.attemptLogUrl, store: LOG_STORE, oldest: OLDEST.others },
-            opened: { connections: (consumers + 1) * OPENED.attemptLog, by: `${counted(consumers)} and a web process` },
+            opened: {
+              connections: (consumers + 1) * MAX_CONNECTIONS.attemptLog,
+              by: `${counted(consumers)} and a web process`,
+            },
             whenReady: (client) => checkExpiry(report, client, ttl),
           }),
   };
-  const sourceDatabase = { opened: { connections: OPENED.source, by: 'a source API' }, oldest: OLDEST.others };
+  const sourceDatabase = { opened: { connections: MAX_CONNECTIONS.source, by: 'a source API' }, oldest: OLDEST.others };
   const ofPlugin = (await pluginSourceOf(kinds)?.checks())?.(env, sourceDatabase, logger) ?? [];
   const ofPlugins = await Promise.all(
     pluginsOf(kinds).map(async ({ checks }) => (await checks?.())?.(env, kinds) ?? []),
@@ -207,17 +208,11 @@ async function checksOf(
   const desk: Check = { subject: 'desk', run: (report) => checkDesk(report, web) };
   const notifications: Check = {
     subject: 'notifications',
-    run: (report) => {
-      checkChannelSettings(report, notify, web.deskUrl);
-      return Promise.resolve();
-    },
+    run: (report) => checkChannelSettings(report, notify, web.deskUrl),
   };
   const ofWeb = webFaultsOf(kinds).map((fault): Check => ({
     subject: 'web',
-    run: (report) => {
-      report.problem('routes', `the web process cannot start: ${fault}`);
-      return Promise.resolve();
-    },
+    run: (report) => report.problem('routes', `the web process cannot start: ${fault}`),
   }));
 
   const at = (port: number, host = web.http.host) => (port === 0 ? [] : [`http://${addressOf(host)}:${port}`]);
@@ -226,7 +221,7 @@ async function checksOf(
   const webUrl = [env.INGESTION_URL, env.BALANCE_URL].find(
     (url = '') => /^https?:/.test(url) && (URL.canParse(url) || faultOfLogin(url)),
   );
-  /** The command start has its own setting for the port of a process. */
+  /** The `start` command reads the port of a process from a different setting than the process itself. */
   const runningAt = (name: string, own: string, port: number, ofStart: 'CONSUMER_PORT' | 'WEB_PORT') =>
     env[ofStart] && !env[own] ? running(name, ofStart, at(launcher[ofStart])) : running(name, own, at(port));
   const sourceToken = env.SOURCE_API_TOKEN ?? '';
@@ -236,13 +231,10 @@ async function checksOf(
   const exposure = Object.keys(sources).length > 0 ? exposureOfSource(web.http.host, sourceToken) : undefined;
   const exposed = (exposure ? [exposure] : []).map((warning): Check => ({
     subject: 'sources',
-    run: (report) => {
-      report.warning('access', warning);
-      return Promise.resolve();
-    },
+    run: (report) => report.warning('access', warning),
   }));
 
-  // In production, each process gets only the settings that it needs.
+  // In production, each process gets only the settings that it needs, so they tell us which servers to check.
   const isGiven = (...checks: Check[]) => checks.some(({ needs = [] }) => needs.some((name) => given[name]));
   const hasStores = isGiven(destination, attemptLog);
   const hasSource = isGiven(...ofPlugin);
@@ -279,8 +271,6 @@ const counted = (consumers: number): string => (consumers === 1 ? 'a consumer' :
 /** Skips a check, because these are the settings of a process that does not use the server. */
 const elsewhere = ({ subject, needs = [] }: Check, process: string): Check => ({
   subject,
-  run: (report) => {
-    report.skipped('connection', `${needs.join()} is not set here: check it with the settings of ${process}`);
-    return Promise.resolve();
-  },
+  run: (report) =>
+    report.skipped('connection', `${needs.join()} is not set here: check it with the settings of ${process}`),
 });

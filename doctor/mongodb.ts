@@ -1,5 +1,5 @@
-import { type Db, MongoClient, MongoServerError } from 'mongodb';
-import { COLLECTION, createMongodbAttemptLog, databaseIn } from '../db/attempt-log/mongodb.ts';
+import { type Db, MongoClient } from 'mongodb';
+import { COLLECTION, createMongodbAttemptLog, databaseIn, listIndexes } from '../db/attempt-log/mongodb.ts';
 import { CodedError, type Logger } from '../runtime/logger.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 import { checkClock } from './clock.ts';
@@ -30,7 +30,7 @@ export async function checkMongodb(
     const { localTime } = (await db.command({ hello: 1 })) as { localTime: Date };
     const answered = Date.now();
     // Fails without a login if the server requires one.
-    const indexes = await db.collection(COLLECTION).indexes().catch(passOverMissing);
+    const indexes = await listIndexes(db.collection(COLLECTION));
     const { version } = (await db.command({ buildInfo: 1 })) as { version: string };
     report.ok('connection', `${target.address} accepts connections (MongoDB ${version})`);
     checkClock(report, target.address, localTime.getTime() - (asked + answered) / 2, answered - asked);
@@ -50,14 +50,6 @@ export async function checkMongodb(
   } finally {
     await Promise.all([client.close(), log.close()]);
   }
-}
-
-const NAMESPACE_NOT_FOUND = 26;
-
-/** Before the first start of a consumer, the collection does not exist. */
-function passOverMissing(error: unknown): [] {
-  if (error instanceof MongoServerError && error.code === NAMESPACE_NOT_FOUND) return [];
-  throw error;
 }
 
 interface Status {
@@ -82,7 +74,7 @@ async function checkPermissions(report: Report, db: Db, { user }: Target, change
     ),
   );
   const needed = ['find', 'insert', 'update', 'createIndex', ...(changesExpiry ? ['collMod'] : [])];
-  // Without access control, there are neither users nor privileges.
+  // Without access control, there are no users and everything is allowed.
   const missing = authInfo.authenticatedUsers.length === 0 ? [] : needed.filter((action) => !allowed.has(action));
   if (missing.length === 0) report.ok('permissions', 'the user may write attempts and create indexes');
   else {
@@ -95,7 +87,7 @@ async function checkPermissions(report: Report, db: Db, { user }: Target, change
   }
 }
 
-/** Share of the disk from which on it is almost full. */
+/** The fraction of disk space in use at which we warn. */
 const ALMOST_FULL = 0.9;
 
 async function checkDisk(report: Report, db: Db, { address }: Target): Promise<void> {

@@ -12,7 +12,7 @@ import { explainConnectionError, type Target, targetOf } from './connection-erro
 import type { Report } from './finding.ts';
 import { findMissingGrants } from './grants.ts';
 
-/** Share of the allowed connections from which on a server is almost full. */
+/** The fraction of the connection limit above which we warn. */
 const ALMOST_ALL = 0.9;
 
 export interface Database {
@@ -20,9 +20,9 @@ export interface Database {
   url: string;
   /** Undefined for the database of another application, which we do not migrate. */
   store?: Store;
-  /** The oldest version of PostgreSQL that its statements work with. */
+  /** The oldest supported major version of PostgreSQL. */
   oldest: number;
-  /** The most connections that our processes open, and which processes these are. */
+  /** The maximum number of connections that our processes open, and a description of these processes. */
   opened: { connections: number; by: string };
   /** Called first, whether or not migrations are pending. */
   whenConnected?: (client: pg.Client) => Promise<void>;
@@ -41,7 +41,7 @@ export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, data
   const target = targetOf(env, setting, url, 5432);
   const client = new Client({
     ...{ connectionString: url, application_name: 'doctor' },
-    // The limits of our processes, so that a slow server which they can use is checked, too.
+    // We use the same timeouts as our processes, so that a slow but usable server passes.
     ...{ connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection), query_timeout: TIMEOUTS.query },
   });
   try {
@@ -55,7 +55,7 @@ export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, data
     const facts = await checkServer(report, client, target, database.oldest);
     checkConnections(report, facts, database.opened);
     if (facts.major < database.oldest || facts.isReadOnly || !(await checkPooler(report, client, url))) return;
-    // Compiling a query on the catalog can take longer than a check may.
+    // JIT compilation of a catalog query can exceed the timeout of the check.
     await client.query('set jit to off');
     await database.whenConnected?.(client);
     if (!store) return await whenReady?.(client);
@@ -81,7 +81,7 @@ interface Facts {
   isStandby: boolean;
   isReadOnly: boolean;
   now: number;
-  /** The limit of the server, of the user or of the database. */
+  /** The lowest of the connection limits of the server, the user and the database. */
   limit: number;
   used: number;
 }

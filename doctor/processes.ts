@@ -5,11 +5,11 @@ import { faultOfLogin, splitLogin } from '../runtime/url-login.ts';
 import { explainConnectionError, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
 
-/** Milliseconds that a process may take to say how it is. */
+/** The timeout of a health request, in milliseconds. */
 const TIMEOUT = 5_000;
 
 /** One of our processes, which may not be running. */
-export interface OurProcess {
+interface OurProcess {
   /** Such as `consumer`. */
   name: string;
   url: string;
@@ -42,10 +42,9 @@ export async function checkProcess(report: Report, given: OurProcess): Promise<v
     answer = (await response.json().catch(() => undefined)) as typeof answer;
   } catch (error) {
     const target = targetOf({ [setting]: 'set' }, setting, url, 80);
-    const explanation = explainConnectionError(error, target);
-    if (!isHere(url)) report.warning(name, explanation);
-    else if (/ECONNREFUSED/.test(reasonOf(error))) report.ok(name, `not running on this machine; port ${port} is free`);
-    else report.warning(name, explanation);
+    if (isHere(url) && /ECONNREFUSED/.test(reasonOf(error)))
+      report.ok(name, `not running on this machine; port ${port} is free`);
+    else report.warning(name, explainConnectionError(error, target));
     return;
   }
   if (token !== undefined && (token || !authorization) && answer?.status !== undefined && (await isRefused(url, token)))
@@ -62,7 +61,7 @@ export async function checkProcess(report: Report, given: OurProcess): Promise<v
   }
 }
 
-/** Asks for the API document, which needs the token, but no database. */
+/** Whether a source rejects the token. It requests the OpenAPI document, which needs the token but no database. */
 async function isRefused(url: string, token: string): Promise<boolean> {
   const request = {
     method: 'HEAD',

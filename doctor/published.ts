@@ -2,7 +2,7 @@ import { setTimeout } from 'node:timers/promises';
 import type { OpenedTables } from '../tables/read/tables.ts';
 import type { Report } from './finding.ts';
 
-/** Milliseconds that a lock may last without being reported. */
+/** How long a table may stay locked before we report it, in milliseconds. */
 const BRIEF_LOCK = 2_000;
 
 /** Reports each table that a source cannot publish. Resolves with true if there is none. */

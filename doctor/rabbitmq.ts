@@ -107,7 +107,7 @@ function checkVersion(report: Report, { version }: BrokerConnection, { address, 
   else report.ok('version', `version ${version} is supported`);
 }
 
-/** Resolves with the exchanges and queues of all processes. */
+/** Checks the retry transport, and resolves with the resulting topology of all processes. */
 async function checkTransport(
   report: Report,
   connection: BrokerConnection,

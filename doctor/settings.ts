@@ -1,9 +1,10 @@
 import { readWebConfiguration } from '../apis/web/configuration.ts';
+import { faultsIn } from '../config/define.ts';
 import { settingsFor } from '../config/settings.ts';
 import { readConsumerConfiguration } from '../consumer/configuration.ts';
 import type { Kinds } from '../messages/message-kind.ts';
 import { checkRetention } from '../messages/retention.ts';
-import { ConfigurationError, readConfiguration, removedSettings } from '../runtime/configuration.ts';
+import { readConfiguration, removedSettings } from '../runtime/configuration.ts';
 import { namesOf } from '../runtime/released-names.ts';
 import type { Report } from './finding.ts';
 
@@ -16,7 +17,7 @@ export function checkSettings(report: Report, env: NodeJS.ProcessEnv, kinds: Kin
   return withoutInvalid(env, kinds);
 }
 
-/** The processes also check settings that depend on each other. */
+/** Also reads the configuration of each process, which checks the settings that depend on each other. */
 const faultsOf = (env: NodeJS.ProcessEnv, kinds: Kinds): string[] => [
   ...new Set(
     [
@@ -24,15 +25,7 @@ const faultsOf = (env: NodeJS.ProcessEnv, kinds: Kinds): string[] => [
       readWebConfiguration,
       () => readConfiguration(settingsFor(kinds), env),
       () => checkRetention(kinds, env, 'consumer'),
-    ].flatMap((read) => {
-      try {
-        read(env);
-        return [];
-      } catch (error) {
-        if (!(error instanceof ConfigurationError)) throw error;
-        return error.message.split('\n');
-      }
-    }),
+    ].flatMap((read) => faultsIn(() => read(env))),
   ),
 ];
 
@@ -40,6 +33,6 @@ function withoutInvalid(env: NodeJS.ProcessEnv, kinds: Kinds): NodeJS.ProcessEnv
   // Each fault begins with the name of its setting.
   const invalid = new Set(faultsOf(env, kinds).flatMap((fault) => namesOf(fault.split(' ', 1).join())));
   const valid = Object.entries(env).filter(([name]) => !invalid.has(name));
-  // Without one setting, others may no longer fit.
+  // Removing one setting can invalidate others, so we repeat until nothing changes.
   return valid.length === Object.keys(env).length ? env : withoutInvalid(Object.fromEntries(valid), kinds);
 }
