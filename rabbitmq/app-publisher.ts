@@ -26,7 +26,7 @@ export interface PublisherOptions {
    * By default `application`.
    */
   system?: string;
-  /** Milliseconds after which a call gives up. By default 30,000. */
+  /** The timeout of each call, in milliseconds. The default is 30,000. */
   timeout?: number;
   /** The `RABBITMQ_PREFIX` of the consumers. By default, that variable of this process's environment, or else no prefix. */
   prefix?: string;
@@ -69,8 +69,8 @@ export interface Publisher {
 }
 
 const BACKOFF = { shortest: 100, longest: 2_000 };
-/** Unconfirmed messages at a time. Others wait for their turn, because each confirm costs more the more of them there are. */
-const UNCONFIRMED = 500;
+/** The maximum number of unconfirmed messages. Further calls wait, because confirms get more expensive as this number grows. */
+const MAX_UNCONFIRMED = 500;
 
 /** Publishes messages of your application. Connects when the first one is sent. `url` can list the nodes of a cluster, separated by commas. */
 export function createPublisher(
@@ -88,20 +88,20 @@ export function createPublisher(
   let broker: ReturnType<typeof connect> | undefined;
   /** The last call in progress for each message. */
   const latest = new Map<string, Promise<unknown>>();
-  const inTurn = pLimit(UNCONFIRMED);
+  const limiter = pLimit(MAX_UNCONFIRMED);
   let isClosed = false;
   let issued = 0;
   const checkOptions = warnOfIgnored(['key', 'delay', 'at', 'traceparent'], (warning) =>
     process.emitWarning(`publisher.send: ${warning}`),
   );
 
-  /** Resolves when the broker has confirmed. The reply to a command is undefined if the connection or the time ends first. */
+  /** Resolves when the broker has confirmed. The reply to a command is undefined if the connection closes or the call times out first. */
   async function publish(publication: Omit<Publication, 'routingKey'>, route: Route, stop: AbortSignal) {
     const { use } = await (broker ??= connect(url, { name: system, prefix, timeout }));
     const { correlationId } = publication;
     let reason = 'it does not respond';
     const send = async () => {
-      const sending = inTurn(() => {
+      const sending = limiter(() => {
         stop.throwIfAborted();
         return use(async ({ publisher, keyFor }) => {
           const routingKey = await keyFor(route);
@@ -153,7 +153,7 @@ export function createPublisher(
     const named = { system, kind: firstNameOf(kind), key: keyOf(command === 'cancel' ? command : 'runNow', options) };
     const publication = { ...commandPublication({ command, ...named }), replyTo: DIRECT_REPLY };
     return inOrder(idOfKey(named), async (headers, stop) => {
-      // If the connection ends before the reply, the same command asks for it again.
+      // If the connection closes before the reply arrives, we send the command again.
       do {
         const { reply } = await publish(
           { ...publication, headers, correlationId: randomUUID() },
@@ -193,11 +193,11 @@ export function createPublisher(
   };
 }
 
-/** A key identifies the same message before and after a rename. */
+/** Returns the original name of a kind, so that a key identifies the same message before and after a rename. */
 const firstNameOf = (kind: AnyKind | string): string =>
   typeof kind === 'string' ? kind : (kind.aliases?.[0] ?? kind.name);
 
-/** The facts that decide the routing key of a message. If it has only the name of the kind, `lane` is a guess. */
+/** The facts that decide the routing key of a message. If the caller gave only the name of the kind, `lane` is a guess. */
 type Route = Sending & { lane: string };
 
 const routeOf = (kind: AnyKind | string, needsIntake: boolean): Route =>
@@ -205,10 +205,10 @@ const routeOf = (kind: AnyKind | string, needsIntake: boolean): Route =>
     ? { kind, lane: kind, isOrdered: undefined, needsIntake }
     : { kind: kind.name, lane: laneNameOf(kind), isOrdered: kind.ordered === true, needsIntake };
 
-/** Milliseconds until the publisher looks again whether a lane has a queue. */
-const LANE_KNOWN = 60_000;
+/** How long the publisher caches whether a lane has a queue, in milliseconds. */
+const LANE_CACHE_TTL = 60_000;
 
-/** Loads the AMQP library, which a file that only defines kinds does not need. */
+/** Loads the AMQP library lazily, so that a file that only defines kinds does not pay for it. */
 async function connect(url: string, { name, prefix, timeout }: { name: string; prefix: string; timeout: number }) {
   const [{ openConnection }, { createIntakeKeys }, { readQueueDepth }, confirming, { reconnecting }] =
     await Promise.all([
@@ -223,14 +223,14 @@ async function connect(url: string, { name, prefix, timeout }: { name: string; p
     const publisher = await confirming.createPublisher(connection);
     const intakeKeyOf = createIntakeKeys((probes) => publisher.publishAll(probes, timeout));
     const known = new Map<string, { key: Promise<string>; until: number }>();
-    /** The kind may be the first one of its project, or no consumer may have started yet. Then its messages go to `primary_queue`. */
+    /** Falls back to `primary_queue` if the lane has no queue, because the kind is the primary one or no consumer has started yet. */
     const laneKeyOf = (lane: string): Promise<string> => {
       const found = known.get(lane);
       if (found && performance.now() < found.until) return found.key;
       const key = readQueueDepth(connection, laneQueue(lane)).then((depth) =>
         depth === undefined ? ORDER_ROUTING_KEY : laneKey(lane),
       );
-      known.set(lane, { key, until: performance.now() + LANE_KNOWN });
+      known.set(lane, { key, until: performance.now() + LANE_CACHE_TTL });
       return key;
     };
     let latest = Promise.resolve('');
@@ -241,11 +241,11 @@ async function connect(url: string, { name, prefix, timeout }: { name: string; p
   });
 }
 
-/** Programs in JavaScript may forget it. */
+/** Checks the key at run time, because JavaScript callers may omit it. */
 function keyOf(method: string, options: { key?: unknown } | undefined): string {
   const key = options?.key;
   if (typeof key === 'string' && key !== '') return key;
-  throw new TypeError(`${method} needs a key: a text that identifies the message, such as the ID of its row`);
+  throw new TypeError(`${method} needs a key: a string that identifies the message, such as the ID of its row`);
 }
 
 function sendAtOf(when: When): Date | undefined {

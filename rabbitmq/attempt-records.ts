@@ -17,7 +17,7 @@ export interface WrittenRecords {
   texts: readonly string[];
 }
 
-/** The text of more records would be a large object, and V8 maps new memory for each of those. */
+/** How many records to serialize at once. A longer string would be a large object, for which V8 maps new memory each time. */
 const WRITTEN_AT_ONCE = 100;
 const MARK = '\0';
 const SEPARATOR = `,${JSON.stringify(MARK)},`;
@@ -28,7 +28,7 @@ export function written(records: readonly AttemptRecord[]): WrittenRecords {
   return { records, texts };
 }
 
-/** Writes one list and cuts it at marks between the records. That allocates half as much memory as writing them separately. */
+/** Serializes one array and splits it at markers between the records. That allocates half as much memory as serializing them separately. */
 function textsOf(records: readonly AttemptRecord[]): string[] {
   const marked: unknown[] = [];
   for (const record of records) marked.push(record, MARK);
@@ -38,7 +38,6 @@ function textsOf(records: readonly AttemptRecord[]): string[] {
   return texts.length === records.length ? texts : records.map((record) => JSON.stringify(record));
 }
 
-/** The texts of the records with each outcome. */
 export function textsByOutcome({ records, texts }: WrittenRecords): Map<AttemptOutcome, string[]> {
   const byOutcome = new Map<AttemptOutcome, string[]>();
   records.forEach(({ outcome }, index) => {
@@ -52,17 +51,17 @@ export function textsByOutcome({ records, texts }: WrittenRecords): Map<AttemptO
 export const announcements = (outcome: AttemptOutcome, texts: readonly string[]): Publication[] =>
   texts.length === 0 ? [] : messagesOf(texts, { exchange: ATTEMPTS_EXCHANGE, routingKey: outcome });
 
-/** Successful attempts of one source that are not recorded. `first` of them were the first attempts of new messages. */
+/** A count of one source's successful attempts that are not recorded. `first` counts the first attempts of new messages among them. */
 const Tally = Type.Object({
   attempts: Type.Integer({ minimum: 1 }),
   first: Type.Integer({ minimum: 0 }),
-  /** The record that one of them would have. */
+  /** A sample record for one of the attempts. */
   example: AttemptRecord,
 });
 export type Tally = Static<typeof Tally>;
 const tallyValidator = Compile(Tally);
 
-/** In characters. The headers of a message have to fit into one frame, and the title of a row has its whole key. */
+/** A tally with more characters loses its title. Headers have to fit into one frame, and the title of a row contains its whole key. */
 const LONGEST_TALLY = 2_000;
 
 /** Announces a tally in a header. The body is an empty list of records, so subscribers that only read records are not affected. */
@@ -89,13 +88,13 @@ export function readTally(headers: Record<string, unknown> | undefined): Tally |
 export const logPublications = ({ texts }: WrittenRecords, ttl: number): Publication[] =>
   messagesOf(texts, { exchange: '', routingKey: ATTEMPT_LOG_QUEUE, expiration: ttl });
 
-/** Returns a function that makes records durable in that queue. A consumer writes them to the log. */
+/** Returns a function that makes records durable in the queue `attempt_log`. A consumer writes them to the log. */
 export const recordInQueue =
   (publish: Publish, ttl: number) =>
   (records: readonly AttemptRecord[]): Promise<void> =>
     publish(logPublications(written(records), ttl));
 
-/** Messages with JSON arrays of these texts, of at most `MAX_BATCH_BYTES` unless a single text is longer. */
+/** Packs serialized records into JSON arrays of at most `MAX_BATCH_BYTES`, unless a single record is larger. */
 function messagesOf(
   texts: readonly string[],
   route: Pick<Publication, 'exchange' | 'routingKey' | 'expiration'>,
@@ -108,7 +107,7 @@ function messagesOf(
   return [...messagesOf(texts.slice(0, middle), route), ...messagesOf(texts.slice(middle), route)];
 }
 
-/** Parses the body of such a message. Throws if it is not a list of attempt records. */
+/** Parses a message body. Throws if it is not a list of attempt records. */
 export function readRecords(body: Buffer): AttemptRecord[] {
   const records: unknown = JSON.parse(body.toString());
   if (!validator.Check(records)) throw new TypeError('the body is not a list of attempt records');

@@ -7,7 +7,7 @@ import type { Publication } from './publisher.ts';
 export const CHUNK_TYPE = 'ingestion:chunk';
 const CHUNK_BYTES = 250_000;
 
-/** Splits the publication of one version. Each body has a line of JSON, followed by the bytes of the chunk. */
+/** Splits the publication of one row version into chunks. Each body is a line of JSON, followed by the bytes of the chunk. */
 export function inChunks(whole: Publication): Publication[] {
   const { messageId, type: kind, body } = whole;
   // A chunk takes as much of a consumer's prefetch limit as a list of the same size.

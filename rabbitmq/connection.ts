@@ -47,7 +47,7 @@ export interface BrokerConnection {
   close: () => Promise<void>;
 }
 
-/** The user that a list of URLs names, as the broker knows it. */
+/** Returns the decoded user name of the first URL in a list. */
 export const userOf = (urls: string): string => loginIn(new URL(splitUrls(urls)[0] ?? ''))?.[0] || 'guest';
 
 /** The settings that all connections of a process share. */
@@ -113,16 +113,16 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
   const close = async () => {
     await closeQuietly(model);
     // Closes the socket if the broker did not respond.
-    breakOff(model, new Error('closed'));
+    destroySocket(model, new Error('closed'));
   };
   const { prefix, isForeign } = options;
   const check = () =>
-    checkNode({ model, prefix }, responseTimeout(FIRST_LIMIT)).catch((error: unknown) => {
+    checkNode({ model, prefix }, responseTimeout(FIRST_TIMEOUT)).catch((error: unknown) => {
       void close();
       throw lastError ?? error;
     });
   let pausedUntil = 0;
-  // A refusal says nothing about the cluster, and the broker logs each one as an error.
+  // We do not repeat a check that the user has no permission for: it says nothing about the cluster, and the broker logs each refusal as an error.
   if (!isForeign && (await check()) === 'answered')
     void watchNode({ model, prefix }, () => blocked || performance.now() < pausedUntil);
   const { version = '0' } = model.connection.serverProperties as unknown as { version?: string };
@@ -136,10 +136,10 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
     isBlocked: () => blocked,
     pause: () => {
       pausedUntil = Infinity;
-      const goOn = stopReading(model);
+      const resume = stopReading(model);
       return () => {
         pausedUntil = performance.now() + CATCH_UP;
-        goOn();
+        resume();
       };
     },
     close,
@@ -171,9 +171,9 @@ const shuffled = <T>(list: readonly T[]): T[] =>
 
 /** Milliseconds between health checks of a node. */
 const INTERVAL = 5_000;
-/** Milliseconds that the first health check may take, when another node may be better, and that later ones may take. */
-const FIRST_LIMIT = 5_000;
-const LIMIT = 10_000;
+/** The timeouts of health checks, in milliseconds. The first check fails sooner, because we can still try another node. */
+const FIRST_TIMEOUT = 5_000;
+const CHECK_TIMEOUT = 10_000;
 
 type Answer = 'answered' | 'forbidden';
 type Node = Pick<BrokerConnection, 'model' | 'prefix'>;
@@ -200,9 +200,9 @@ async function watchNode(node: Node, isBlocked: () => boolean): Promise<void> {
   model.once('close', () => closed.abort());
   while (!closed.signal.aborted) {
     await pause(INTERVAL, closed.signal);
-    await checkNode(node, responseTimeout(LIMIT)).catch((error: unknown) => {
-      // During an alarm the broker reads nothing from connections that publish.
-      if (!closed.signal.aborted && !isBlocked()) breakOff(model, error);
+    await checkNode(node, responseTimeout(CHECK_TIMEOUT)).catch((error: unknown) => {
+      // During an alarm the broker reads nothing from connections that publish, so a timeout is expected.
+      if (!closed.signal.aborted && !isBlocked()) destroySocket(model, error);
     });
   }
 }
@@ -222,7 +222,7 @@ function joinWrites(stream: Duplex): void {
 const socketOf = (model: ChannelModel): Duplex => (model.connection as unknown as { stream: Duplex }).stream;
 
 /** Closes the socket without waiting for the broker. */
-function breakOff(model: ChannelModel, reason: unknown): void {
+function destroySocket(model: ChannelModel, reason: unknown): void {
   const stream = socketOf(model);
   stream.destroy(reason instanceof Error ? reason : undefined);
 }

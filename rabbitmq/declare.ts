@@ -74,7 +74,7 @@ interface Part {
   /** Fails with 404 if it is missing. */
   check: Declare;
   declare: Declare;
-  /** Declares it as an earlier release did. That is sufficient. */
+  /** Declares it with the arguments of an earlier release, which we also accept. */
   declareReleased?: Declare;
 }
 
@@ -97,7 +97,7 @@ const partsOf = ({ exchanges, queues }: Topology): Part[] => [
   }),
 ];
 
-export interface Comparison {
+interface Comparison {
   name: string;
   isMissing: boolean;
   /** The broker's description of an argument that differs. */
@@ -141,8 +141,8 @@ export const offersDelayedExchange = async (access: BrokerAccess): Promise<boole
   (await refusalOfExchange(access, delayedExchange(access), [503, 406])) === undefined;
 
 /**
- * The same without declaring anything: the broker compares the type with that of an exchange that every virtual host has. It refuses this
- * in any case, and the code for an unknown type depends on its version.
+ * Like `offersDelayedExchange`, but changes nothing. It redeclares `amq.fanout` with the delayed type, which always fails, and reads from the error
+ * text whether the type is known. The reply code depends on the broker's version.
  */
 export const knowsDelayedExchange = async (access: BrokerAccess): Promise<boolean> => {
   const existing = { ...delayedExchange(access), name: 'amq.fanout' };
@@ -174,7 +174,7 @@ async function refusalOfExchange(
  * cluster has at that moment. If it is declared while the first of three nodes is alone, it keeps a single member and is lost
  * with that node. AMQP does not expose nodes and members, so this uses the management API.
  */
-export interface Replication {
+interface Replication {
   /** 1 disables the checks. */
   members: number;
   management: Management;
@@ -246,7 +246,7 @@ export async function findMissingMembers(
   const found = [];
   for (const queue of queues) {
     const path = `/queues/${management.vhost}/${encodeURIComponent(queue)}`;
-    // A classic queue, declared by hand, has none.
+    // A manually declared classic queue has no members.
     const { members: nodes = [] } = (await management.get(path)) as { members?: string[] };
     const advice =
       `queue ${queue} has ${nodes.length} of ${members} members and tolerates fewer node failures than it should. For each ` +

@@ -1,11 +1,11 @@
-// Removes single messages from a queue, for which AMQP has no command.
+// Removes individual messages from a queue. AMQP has no command for that.
 import type { Channel, ConfirmChannel, ConsumeMessage, Options } from 'amqplib';
 import { inTime, pause } from '../runtime/abort.ts';
 import { asUnavailable, type BrokerConnection, BrokerUnavailableError, closeQuietly } from './connection.ts';
 import { HEADERS } from './headers.ts';
 import { type Name, realName } from './topology.ts';
 
-/** Messages that are out of the queue at a time. A crash repeats at most this many. */
+/** How many messages we take from the queue at a time. A crash duplicates at most this many. */
 const BATCH = 200;
 /** In milliseconds. */
 const CONFIRM_TIMEOUT = 30_000;
@@ -32,14 +32,14 @@ export async function filterQueue(
   channel.on('error', (error: Error) => (failure = error));
   try {
     for (let left = (await channel.checkQueue(queue)).messageCount; left > 0 && !stop.aborted;) {
-      // Nothing could be put back.
+      // During an alarm, we could not republish the messages that we take.
       if (connection.isBlocked()) throw new BrokerUnavailableError('the broker has a memory or disk alarm');
       const wanted = Math.min(BATCH, left);
       const batch = await take(channel, queue, wanted);
       await putBack(channel, queue, batch, queueFilter);
       left = batch.length < wanted ? 0 : left - wanted;
     }
-    // The answer shows that the broker has the acknowledgments.
+    // This round trip ensures that the broker has received the acknowledgments.
     await channel.checkQueue(queue);
   } catch (error) {
     throw asUnavailable(failure ?? error);
@@ -86,7 +86,8 @@ async function putBack(
     return isSafe;
   });
   const confirms = await inTime(Promise.all(moves), CONFIRM_TIMEOUT);
-  // The broker holds back a burst of acknowledgments for a quorum queue, and forgets them if the channel closes. It passes a single one on at once.
+  // We acknowledge the batch in one frame if possible. For a quorum queue, the broker buffers a burst of acknowledgments and loses them if the
+  // channel closes, but it forwards a single one immediately.
   const last = batch.at(-1);
   if (last && safe.length === batch.length) channel.ack(last, true);
   else for (const message of safe) channel.ack(message);
@@ -95,7 +96,7 @@ async function putBack(
     throw new BrokerUnavailableError('the queue rejects messages, probably because it is full');
 }
 
-/** The broker counts an expiration from the moment of publishing, and refuses the name of another user. */
+/** Returns the properties for republishing. The broker would restart the expiration and refuse another user's ID, so both are adjusted. */
 function optionsOf({ properties }: ConsumeMessage): Options.Publish {
   const given = {
     ...properties,
@@ -103,7 +104,7 @@ function optionsOf({ properties }: ConsumeMessage): Options.Publish {
   } as Options.Publish;
   delete given.userId;
   if (given.expiration === undefined || given.timestamp === undefined) return given;
-  // The timestamp is in seconds. It moves on by as much as the expiration shrinks, so that the next move subtracts nothing twice.
+  // The timestamp is in seconds. We advance it by as much as the expiration shrinks, so that the next run does not subtract the same age again.
   const age = Math.max(0, Math.floor(Date.now() / 1_000) - given.timestamp);
   return {
     ...given,

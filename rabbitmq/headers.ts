@@ -1,34 +1,34 @@
 export const HEADERS = {
   /** Number of messages that the body names. A consumer uses it to limit the size of its batches. */
   members: 'members',
-  /** On a list for an intake queue whose messages have different kinds: the kind of each, as JSON. */
+  /** The kind of each message, as JSON. It is set on lists of mixed kinds for an intake queue. */
   types: 'types',
-  /** The version of the source rows in a message or a list. Counts only if the broker guarantees who published it, see `userId`. */
+  /** The version of the source rows in a message or a list. It is trusted only if the broker guarantees who published it, see `userId`. */
   version: 'version',
-  /** On versions that were read because all rows are published again, and not because they have changed. */
+  /** Marks rows that were published by a snapshot, not because they changed. */
   walk: 'walk',
-  /** On versions of rows for which an operator has requested a rerun: the version at which that was last requested. */
+  /** The version at which an operator last requested a rerun of these rows. */
   rerun: 'rerun',
   /** When a publisher was called, in microseconds since 1970. It tells a new message or command from a repeated one with the same key. */
   issued: 'issued',
-  /** On a ticket or a copy that replaces a redelivery. It counts as redelivered, too. */
+  /** Marks a ticket or a copy that replaces a redelivery, so that it counts as redelivered, too. */
   redelivered: 'redelivered',
-  /** Release 1.1.0 and earlier mark deliveries with it that have to run alone because their consumers crashed. */
+  /** Releases up to 1.1.0 set this on deliveries that have to run alone because their consumers crashed. */
   suspect: 'suspect',
-  /** On deliveries in the quarantine: their original properties as JSON. */
+  /** The original properties of a quarantined delivery, as JSON. */
   original: 'original',
-  /** Among the original headers of a ticket in the quarantine: the number of the lease under which its messages may run. */
+  /** The number of the lease under which the messages of a quarantined ticket may run. It is stored among the ticket's original headers. */
   lease: 'lease',
   /** The message's W3C Trace Context. */
   traceparent: 'traceparent',
-  /** On dead letters: their position, the reason and the last error. */
+  /** These four describe a dead letter: its last attempt and cycle, the reason and the last error. */
   attempt: 'attempt',
   cycle: 'cycle',
   reason: 'dead-letter-reason',
   error: 'dead-letter-error',
-  /** On a dead letter whose body is too large for our queues, and is left out: its size in bytes. */
+  /** The size in bytes of a dead letter's body, if the body was omitted because it is too large for our queues. */
   omitted: 'omitted-bytes',
-  /** On the exchange `attempts`: the number of successful attempts that are not recorded, as JSON. */
+  /** The tally of successful attempts that are not recorded, as JSON. It is used on the exchange `attempts`. */
   tally: 'tally',
   /** Delay of a message in the delayed-message exchange, in milliseconds. */
   delay: 'x-delay',

@@ -1,4 +1,4 @@
-// A source tells retention through the broker which messages it will not publish again, because consumers cannot ask it.
+// Heartbeats tell retention which messages a source will not publish again. They go through the broker, because consumers cannot call sources.
 import { claimedSource, fieldsOf, parsedOf } from '../messages/body.ts';
 import { NO_MESSAGE } from './descriptions.ts';
 import type { Publication } from './publisher.ts';
@@ -11,7 +11,10 @@ interface Heartbeat {
   at: number;
 }
 
-/** An intake queue is consumed even while its lane is paused, and consumers of earlier releases ignore tickets there. */
+/**
+ * A heartbeat travels as a ticket in an intake queue. That queue is consumed even while its lane is paused, and consumers of earlier releases ignore
+ * tickets there.
+ */
 export const publicationOfHeartbeat = (
   { source, at }: Heartbeat,
   expiration: number,

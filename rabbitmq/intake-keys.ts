@@ -9,19 +9,19 @@ export interface Sending {
   kind: string;
   /** Undefined if the sender knows only the name of the kind. */
   isOrdered: boolean | undefined;
-  /** True for a scheduled message and for a command, which must not overtake each other in any kind. */
+  /** True for scheduled messages and commands, which must not overtake each other even if the kind is unordered. */
   needsIntake: boolean;
 }
 
 /** Resolves with undefined if the message goes to the queue of its lane. Rejects with a `BrokerUnavailableError`. */
 export type IntakeKeyOf = (sending: Sending) => Promise<string | undefined>;
 
-/** Milliseconds for which a kind counts as not ordered before the broker is asked again. */
+/** How long to cache that a kind is not ordered, in milliseconds. */
 const UNBOUND_FOR = 1_000;
 
 /**
  * Consumers bind a routing key for each ordered kind, so the broker knows which kinds are ordered. Asking it needs no other permission than
- * publishing. The answers last as long as the connection of `publish`, which ends if a publication fails.
+ * publishing. The cache lasts as long as the connection of `publish`, which closes if a publication fails.
  */
 export function createIntakeKeys(publish: Publish): IntakeKeyOf {
   const answers = new Map<string, { isBound: Promise<boolean>; until: number }>();
@@ -40,7 +40,7 @@ export function createIntakeKeys(publish: Publish): IntakeKeyOf {
     const known = answers.get(key);
     if (known && performance.now() < known.until) return known.isBound;
     const ask = async () => {
-      // An alternate exchange takes messages with any key. It must not get those that a lane would have processed.
+      // An alternate exchange accepts any key, so every key would look bound and its messages would miss their lane. A second probe detects that.
       if (await isRouted(key)) return !(await isRouted(NOWHERE));
       answer.until = performance.now() + UNBOUND_FOR;
       return false;
@@ -53,7 +53,7 @@ export function createIntakeKeys(publish: Publish): IntakeKeyOf {
   return async ({ kind, isOrdered, needsIntake }) => {
     const key = orderedKey(kind);
     if (isOrdered) return key;
-    // A message and its commands take the same way, whatever their senders know about the kind.
+    // A message and its commands take the same route, whatever their senders know about the kind.
     const mayBeBound = (isOrdered === undefined || needsIntake) && Buffer.byteLength(key) <= LONGEST_KEY;
     if (mayBeBound && (await isBound(key))) return key;
     return needsIntake ? INTAKE_KEY : undefined;

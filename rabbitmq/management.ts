@@ -25,7 +25,7 @@ export interface Management {
   readonly get: (path: string) => Promise<unknown>;
 }
 
-/** Milliseconds for one request. */
+/** The timeout of one request, in milliseconds. */
 const TIMEOUT = 5_000;
 /** Distance between RabbitMQ's AMQP and management ports: 5672 and 15672, or 5671 and 15671 with TLS. */
 const PORT_DISTANCE = 10_000;

@@ -12,7 +12,7 @@ interface Delivery {
 const MAX_BYTES = 512 * 1024 * 1024;
 let usedBytes = 0;
 
-/** Its functions are synchronous, so that deliveries keep their order. */
+/** All methods are synchronous, so that deliveries keep their order. */
 export function createOverflow() {
   const places = new Map<Delivery, { file: { fd: number; bytes: number }; start: number; size: number }>();
 
@@ -42,7 +42,7 @@ export function createOverflow() {
       }
       return bytes;
     },
-    /** Restores a body if it was moved out, and returns how many bytes that takes. Bodies have to return in their order. */
+    /** Restores a body if it was moved out, and returns how many bytes that takes. Restore bodies in the order in which they were moved out. */
     moveIn(delivery: Delivery): number {
       const place = places.get(delivery);
       if (!place) return 0;

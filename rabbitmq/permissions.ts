@@ -3,9 +3,9 @@ import { type BrokerConnection, onChannel, replyCodeOf } from './connection.ts';
 import { type Name, NOWHERE, ORDERS_EXCHANGE, realName, type Topology } from './topology.ts';
 
 /**
- * Returns what the user of a connection may not do with a topology, such as `configure queue primary_queue`. The exchanges and queues may
- * be missing. Only sends requests that change nothing: the broker checks permissions first, and then refuses an invalid argument or
- * finds no binding to remove. Rejects with a `BrokerUnavailableError`.
+ * Returns the permissions that the user of a connection lacks for a topology, such as `configure queue primary_queue`. The exchanges and queues may
+ * be missing. Only sends requests that change nothing: the broker checks permissions first, and then refuses an invalid argument or finds no binding
+ * to remove. Rejects with a `BrokerUnavailableError`.
  */
 export async function findMissingPermissions(
   connection: BrokerConnection,
@@ -22,7 +22,7 @@ export async function findMissingPermissions(
   return findRefused(connection, requests);
 }
 
-/** Does the same for reading a queue. With `exchange`, the user also has to declare the queue and bind it to that exchange. */
+/** Returns the missing permissions for reading a queue. With `exchange`, the user also has to declare the queue and bind it to that exchange. */
 export function findMissingToRead(connection: BrokerConnection, queue: string, exchange?: string): Promise<string[]> {
   if (exchange === undefined) return findRefused(connection, [readQueue(queue)]);
   return findRefused(connection, [
@@ -32,7 +32,7 @@ export function findMissingToRead(connection: BrokerConnection, queue: string, e
   ]);
 }
 
-/** Does the same for declaring an exchange. The user also has to bind `queue` to it, and to write to its `alternate` exchange. */
+/** Returns the missing permissions for declaring an exchange. The user also has to bind `queue` to it, and to write to its `alternate` exchange. */
 export async function findMissingToRoute(
   connection: BrokerConnection,
   exchange: string,
@@ -78,7 +78,7 @@ async function findRefused(connection: BrokerConnection, requests: readonly Requ
 export async function mayPublish(connection: BrokerConnection, exchange: Name = ORDERS_EXCHANGE): Promise<boolean> {
   const publishing = onChannel(connection, (channel) => {
     channel.publish(realName(connection, exchange), NOWHERE, Buffer.alloc(0));
-    // Needs no permission, and fails if the broker has closed the channel.
+    // This round trip needs no permission, and fails if the broker has closed the channel because of the publication.
     return channel.prefetch(1);
   });
   return (await publishing.then(() => undefined, codeOf)) !== 403;

@@ -14,7 +14,7 @@ export interface Policy {
 }
 
 /** A policy that changes what an exchange or a queue does with messages. */
-export interface Conflict {
+interface Conflict {
   /** True if messages get lost, and false if they are only late or can be restored from the destination database. */
   isLoss: boolean;
   /** Names the policy, the queues and the remedy. */
@@ -66,7 +66,7 @@ export function findConflicts({ exchanges, queues, bindings }: Topology, policie
       return setting ? [{ setting, name, what, isLoss: false, remedy: undefined }] : [];
     }),
   ];
-  // One policy usually matches many queues.
+  // One policy usually matches many queues, so we report each effect once with all their names.
   const groups = new Map<string, { effect: Effect; names: string[] }>();
   for (const { name, ...effect } of effects) {
     const key = JSON.stringify(effect);
@@ -107,7 +107,7 @@ interface Effect {
   remedy?: string | undefined;
 }
 
-/** docs/upgrading.md recommends this delivery limit for queues that cannot have none. */
+/** docs/upgrading.md recommends this delivery limit for queues whose limit cannot be disabled. */
 const HARMLESS_LIMIT = 1_000_000;
 
 /**
@@ -195,7 +195,7 @@ function replaces({ value, policy }: Setting, known: Setting): boolean {
   return policy.isOperator !== known.policy.isOperator || known.value === 'reject-publish';
 }
 
-/** The broker uses Perl's syntax. Undefined if the pattern needs a part of it that JavaScript lacks. */
+/** Converts a policy's pattern from Perl syntax. Returns undefined if it uses a feature that JavaScript lacks. */
 function patternOf({ pattern }: Policy): RegExp | undefined {
   const source = pattern
     .replace(/^(\^?)\(\?i\)/, '$1')

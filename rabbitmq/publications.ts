@@ -12,7 +12,10 @@ const LONGEST_HEADER_TEXT = 200;
  */
 const LONGEST_NAME = 60;
 
-/** A dead letter with its original body, unless that is too large for our queues. Headers give its position and the reason. `expiration` is in milliseconds. */
+/**
+ * A dead letter with its original body, unless that is too large for our queues. Headers give its attempt, its cycle and the reason. `expiration` is
+ * in milliseconds.
+ */
 export function deadLetter(message: KeptMessage, expiration?: number): Publication {
   const { messageId, largeBytes } = message;
   const body = message.body();

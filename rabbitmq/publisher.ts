@@ -23,7 +23,7 @@ export interface Publication {
   body: Buffer;
   /** The AMQP type of a number depends on its size, unless it is given as in `{ '!': 'long', value: 1 }`. */
   headers: Record<string, string | number | { '!': 'long'; value: number }>;
-  /** False only for the delayed-message exchange, which would return every message that it delays. */
+  /** Whether the broker returns the message if it is unroutable. Must be false for the delayed-message exchange, which would return every message. */
   mandatory: boolean;
   messageId?: string;
   type?: string;
@@ -37,13 +37,13 @@ export interface Publication {
   correlationId?: string;
 }
 
-/** Resolves when the broker has confirmed all of them. */
+/** Resolves when the broker has confirmed all publications. */
 export type Publish = (publications: Publication[]) => Promise<void>;
 
 /** Timeout in milliseconds for messages that are published after the shutdown deadline. */
-const LAST_WORDS = 1_000;
-/** Milliseconds within which an intact connection answers. */
-const CHECK_LIMIT = 1_000;
+const SHUTDOWN_TIMEOUT = 1_000;
+/** The timeout of `isIntact`, in milliseconds. */
+const CHECK_TIMEOUT = 1_000;
 
 /** A message that is routed to no queue. Its confirm shows that publishing is not blocked by a memory or disk alarm. */
 export const PROBE: Publication = {
@@ -75,7 +75,7 @@ export async function createPublisher(connection: BrokerConnection) {
    */
   const returned: Message[] = [];
   let ended: BrokerUnavailableError | undefined;
-  /** Not a `Set`, which would keep confirmed messages in memory until the next full garbage collection. */
+  /** The callbacks that fail pending calls. A `Set` would keep confirmed messages in memory until the next full garbage collection. */
   let failAll: readonly ((error: BrokerUnavailableError) => void)[] = [];
 
   channel.on('error', (error: Error) => (ended = new BrokerUnavailableError(`the channel closed: ${error.message}`)));
@@ -108,7 +108,7 @@ export async function createPublisher(connection: BrokerConnection) {
     /**
      * Publishes messages and resolves when all of them are confirmed. Rejects with an `UnroutableError`, a `RefusedError`, or
      * another `BrokerUnavailableError`, which is also the error after `timeout` ms and when `cutOff` is aborted. If `cutOff`
-     * is already aborted, the timeout is at most `LAST_WORDS`. After a rejection, any of the messages may have arrived, and
+     * is already aborted, the timeout is at most `SHUTDOWN_TIMEOUT`. After a rejection, any of the messages may have arrived, and
      * all have to be published again.
      */
     publishAll(publications: readonly Publication[], timeout: number, cutOff?: AbortSignal): Promise<void> {
@@ -116,7 +116,7 @@ export async function createPublisher(connection: BrokerConnection) {
       if (publications.length === 0) return Promise.resolve();
       return new Promise((resolve, reject) => {
         let missing = publications.length;
-        const limit = cutOff?.aborted === true ? Math.min(timeout, LAST_WORDS) : timeout;
+        const limit = cutOff?.aborted === true ? Math.min(timeout, SHUTDOWN_TIMEOUT) : timeout;
         let failure: BrokerUnavailableError | undefined;
         const timer = setTimeout(() => {
           const why = connection.isBlocked() ? ' because of a memory or disk alarm' : '';
@@ -196,10 +196,13 @@ export async function openPublisher(
   try {
     const topology = options.topologyOf(connection);
     await declareTopology(connection, topology, options.logger, options.replication);
-    /** Whether the broker still answers and has the queues. A user who may not bind them only learns the former. Never rejects. */
+    /**
+     * Whether the broker still answers and has the queues. Without permission to bind the queues, it only checks that the broker answers. Never
+     * rejects.
+     */
     const isIntact = async (): Promise<boolean> => {
       const binding = declareBindings(connection, topology).then(() => true);
-      return (await inTime(binding, CHECK_LIMIT).catch((error: unknown) => replyCodeOf(error) === 403)) ?? false;
+      return (await inTime(binding, CHECK_TIMEOUT).catch((error: unknown) => replyCodeOf(error) === 403)) ?? false;
     };
     return { connection, publisher: await createPublisher(connection), isIntact };
   } catch (error) {

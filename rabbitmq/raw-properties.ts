@@ -35,7 +35,7 @@ export function keepRawProperties({ model }: Pick<BrokerConnection, 'model'>): v
     const frame = receive();
     if (end < rest.length && frame && frame.fields) {
       const start = rest[0] === HEADER_FRAME ? FRAME_START + HEADER_START : FRAME_START;
-      // A view would keep the bodies around it in memory.
+      // We copy the bytes, because a view would keep the surrounding bodies in memory.
       Object.defineProperty(frame.fields, RAW, { value: Buffer.from(rest.subarray(start, end)) });
     }
     return frame;
@@ -54,11 +54,11 @@ export function rawRoutingKeyOf({ fields }: Pick<Message, 'fields'>): Buffer {
   const raw = (fields as { [RAW]?: Buffer })[RAW];
   if (!raw) throw new Error('the connection does not keep the raw fields of its deliveries');
   const afterText = (at: number) => at + 1 + raw.readUInt8(at);
-  // It follows the method (4 bytes), the consumer tag, the delivery tag with a flag (9 bytes), and the exchange.
+  // The routing key follows the method (4 bytes), the consumer tag, the delivery tag with a flag (9 bytes), and the exchange.
   return raw.subarray(afterText(afterText(4) + 9) + 1);
 }
 
-/** In the order of the protocol. A number is a fixed size in bytes. */
+/** The AMQP properties in wire order. A number is a fixed size in bytes. */
 const PROPERTIES = [
   ['contentType', 'text'],
   ['contentEncoding', 'text'],
@@ -76,7 +76,7 @@ const PROPERTIES = [
   ['clusterId', 'text'],
 ] as const;
 
-/** Properties whose values are still encoded. Texts do not include their length. */
+/** Properties whose values are still encoded. Strings do not include their length prefix. */
 export type SplitProperties = Partial<Record<Exclude<(typeof PROPERTIES)[number][0], 'headers'>, Buffer>> & {
   /** Names are read as Latin-1, which keeps every byte. Values begin with their type. */
   headers?: [name: string, value: Buffer][];
@@ -144,7 +144,7 @@ export const filterTable = (value: Buffer, keeps: (entry: [string, Buffer]) => b
     ? Buffer.concat([Buffer.from('F'), joinTable(splitTable(value.subarray(5)).filter(keeps))])
     : value;
 
-/** Encodes the value of a header: a text, or a list of texts. */
+/** Encodes a string or a list of strings as a header value. */
 export const headerValueOf = (value: Buffer | string | readonly string[]): Buffer =>
   typeof value === 'string' || Buffer.isBuffer(value)
     ? Buffer.concat([Buffer.from('S'), withLength(4, Buffer.from(value))])
@@ -170,7 +170,7 @@ export function publishRaw(
     pushConfirmCallback: (callback: typeof confirmed) => void;
   };
   const { ch: number, connection } = internals;
-  // The broker would close the whole connection.
+  // An oversized frame would make the broker close the whole connection.
   if (FRAME_START + HEADER_START + properties.length >= connection.frameMax)
     throw new RangeError(`its properties have ${properties.length} bytes, which do not fit into a frame of the broker`);
   const frameOf = (type: number, ...payload: Buffer[]) =>

@@ -13,10 +13,10 @@ const UNACKNOWLEDGED_BYTES = 32 * 1024 * 1024;
 /** How long a pause may last, in milliseconds. The broker closes a connection if it cannot finish writing a message within 30 s. */
 const MAX_PAUSE = 10_000;
 /** Smallest prefetch limit, regardless of how many messages each delivery names. */
-const SHORTEST_PREFETCH = 3;
+const MIN_PREFETCH = 3;
 /** A prefetch limit that is too high by this factor is lowered at once, because waiting until it is reached would take too much memory. */
 const FAR_TOO_HIGH = 16;
-/** Milliseconds without a delivery after which slow messages may have used up the prefetch limit. */
+/** After this many milliseconds without a delivery, we check whether slow messages have used up the prefetch limit. */
 const STALL = 50;
 
 interface SubscriptionOptions {
@@ -30,16 +30,15 @@ interface SubscriptionOptions {
 }
 
 /**
- * Consumes a queue in small batches. Up to about `most` messages are unacknowledged at a time, fewer if their bodies are
- * large. AMQP can only limit the number of deliveries, so the prefetch
- * limit adapts to their weight, and the connection is paused while too many bytes are unacknowledged. When the channel
- * closes, all unacknowledged deliveries return to the queue. After `stop` is aborted, `next` resolves with an empty list, and
+ * Consumes a queue in small batches. Up to about `maxInFlight` messages are unacknowledged at a time, fewer if their bodies are large. AMQP can only
+ * limit the number of deliveries, so the prefetch limit adapts to their weight, and the connection is paused while too many bytes are unacknowledged.
+ * When the channel closes, all unacknowledged deliveries return to the queue. After `stop` is aborted, `next` resolves with an empty list, and
  * deliveries that were already taken can still be acknowledged.
  */
 export async function createSubscription(
   connection: BrokerConnection,
   name: Name,
-  most: number,
+  maxInFlight: number,
   { weigh, isLast, stop, keepsOrder }: SubscriptionOptions = {},
 ) {
   const queue = realName(connection, name);
@@ -48,11 +47,11 @@ export async function createSubscription(
   const waiting: ConsumeMessage[] = [];
   /** Totals of `waiting`. */
   const ready = { messages: 0, bytes: 0 };
-  /** Oldest first. Not a `Set`, which would keep acknowledged bodies in memory until the next full garbage collection. */
+  /** The oldest comes first. A `Set` would keep acknowledged bodies in memory until the next full garbage collection. */
   let unacknowledged: ConsumeMessage[] = [];
   let bytes = 0;
-  let goOn: (() => void) | undefined;
-  // Our own messages are small enough to trickle through a paused connection.
+  let unpause: (() => void) | undefined;
+  // Only other programs' queues overflow to disk. Our own messages are small enough to trickle through a paused connection.
   const overflow = typeof name === 'string' ? createOverflow() : undefined;
   let pauseTimer: NodeJS.Timeout | undefined;
   let noRoom = '';
@@ -75,8 +74,8 @@ export async function createSubscription(
 
   const resume = () => {
     clearInterval(pauseTimer);
-    goOn?.();
-    goOn = undefined;
+    unpause?.();
+    unpause = undefined;
     noRoom = '';
   };
   const makeRoom = () => {
@@ -91,8 +90,8 @@ export async function createSubscription(
   const countBytes = (change: number) => {
     bytes += change;
     if (bytes <= UNACKNOWLEDGED_BYTES || isClosed) resume();
-    else if (!goOn) {
-      goOn = connection.pause();
+    else if (!unpause) {
+      unpause = connection.pause();
       if (overflow) pauseTimer = setInterval(makeRoom, MAX_PAUSE).unref();
     }
   };
@@ -104,7 +103,7 @@ export async function createSubscription(
       if (keepsOrder) void closeQuietly(channel);
       return;
     }
-    // It returns to the queue when the channel closes.
+    // An ignored delivery returns to the queue when the channel closes.
     if (isClosed) return;
     unacknowledged.push(delivery);
     waiting.push(delivery);
@@ -118,23 +117,23 @@ export async function createSubscription(
     await channel.prefetch(prefetch);
     return { prefetch, tag: (await channel.consume(queue, take)).consumerTag };
   };
-  // The weight of deliveries is not known yet.
-  let consumer = await consume(weigh ? Math.min(most, 10 * SHORTEST_PREFETCH) : most);
+  // The prefetch limit starts low, because we do not know yet how many messages a delivery holds.
+  let consumer = await consume(weigh ? Math.min(maxInFlight, 10 * MIN_PREFETCH) : maxInFlight);
   let isChanging = false;
   /** Moving average of messages per delivery. It keeps the prefetch limit stable when lists and single messages alternate. */
   let average: number | undefined;
   const fittingPrefetch = () =>
-    Math.min(most, Math.max(SHORTEST_PREFETCH, Math.ceil(most / Math.max(1, average ?? 1))));
+    Math.min(maxInFlight, Math.max(MIN_PREFETCH, Math.ceil(maxInFlight / Math.max(1, average ?? 1))));
   /**
-   * A quorum queue takes back deliveries that are in transit to a canceled consumer and counts them as delivered. At the prefetch limit,
-   * nothing is in transit.
+   * Whether the consumer has reached its prefetch limit, so that nothing is in transit. That is the best time to replace it: a quorum queue requeues
+   * deliveries that are in transit to a canceled consumer, and counts them as delivered.
    */
   const isAtLimit = () =>
     unacknowledged.filter(({ fields }) => fields.consumerTag === consumer.tag).length >= consumer.prefetch;
   /** True if most of the prefetch limit is unused, or used by messages that are done. A consumer that is merely busy must not fetch more. */
   const hasRoom = (inProgress: number): boolean => {
     const delivered = unacknowledged.reduce((sum, delivery) => sum + weightOf(delivery), 0);
-    return inProgress < most && 2 * inProgress < Math.max(most, delivered);
+    return inProgress < maxInFlight && 2 * inProgress < Math.max(maxInFlight, delivered);
   };
   const adaptPrefetch = (weight: number): void => {
     average ??= weight;
@@ -187,14 +186,14 @@ export async function createSubscription(
 
   return {
     /**
-     * Returns at least one delivery, and up to about `limit` messages. Resolves as soon as there are that many, or `timeout`
-     * ms after the first one. Returns fewer if their bodies are large, and an empty list once the subscription is closed.
-     * Rejects with a `BrokerUnavailableError` if its channel closed.
+     * Returns at least one delivery, and up to about `limit` messages. Resolves as soon as there are that many, or `timeout` ms after the first one.
+     * Returns fewer if their bodies are large, and an empty list once the subscription is closed. Rejects with a `BrokerUnavailableError` if its
+     * channel closed.
      *
-     * `inProgress` returns how many of the messages that were taken count toward `most`. One slow message keeps its whole delivery unacknowledged, so a
-     * few of them can use up the prefetch limit. In that case, more deliveries are fetched.
+     * `inProgress` returns how many of the messages that were taken count toward `maxInFlight`. One slow message keeps its whole delivery
+     * unacknowledged, so a few of them can use up the prefetch limit. In that case, more deliveries are fetched.
      */
-    async next(limit: number, timeout: number, inProgress = () => most): Promise<ConsumeMessage[]> {
+    async next(limit: number, timeout: number, inProgress = () => maxInFlight): Promise<ConsumeMessage[]> {
       const isEmpty = () => waiting.length === 0;
       while (isEmpty() && !isClosed && !isDrained && !ended) {
         await until(() => !isEmpty(), unacknowledged.length > 0 ? STALL : undefined);
@@ -223,10 +222,7 @@ export async function createSubscription(
       if (overflow) countBytes(batch.reduce((sum, delivery) => sum + overflow.moveIn(delivery), 0));
       return batch;
     },
-    /**
-     * Acknowledges deliveries. Those without an older unacknowledged delivery, which is most of a batch, share a single
-     * frame. The others are acknowledged one by one.
-     */
+    /** Acknowledges deliveries. The oldest consecutive ones, usually most of a batch, share a single frame. The rest are acknowledged one by one. */
     acknowledge(deliveries: readonly ConsumeMessage[]): void {
       if (deliveries.length === 0) return;
       const given = new Set(deliveries);
@@ -280,12 +276,12 @@ export async function createSubscription(
 }
 export type Subscription = Awaited<ReturnType<typeof createSubscription>>;
 
-/** In deliveries. All consumers of a queue need the same limit, in every release, so it must never change. */
+/** All consumers of an ordered queue need the same prefetch limit, in every release, so it must never change. */
 const ORDERED_PREFETCH = 400;
 
 /**
- * Consumes a queue so that the next consumer continues in the same order. A quorum queue puts returned deliveries behind those that were
- * returned earlier, so a consumer has to take all of these, and to return all of its own at once. It therefore has a constant prefetch
+ * Consumes a queue so that the next consumer continues in the same order. A quorum queue puts returned deliveries behind those that were returned
+ * earlier, so a consumer has to fetch all returned deliveries, and to return everything that it holds at once. It therefore has a constant prefetch
  * limit, and never rejects a delivery or cancels itself. It closes its channel instead.
  */
 export async function subscribeInOrder(connection: BrokerConnection, name: Name, stop: AbortSignal) {

@@ -10,10 +10,10 @@ import { DELAYED_EXCHANGE, laneKey, ORDERS_EXCHANGE, RETRIES_EXCHANGE, waitHeade
 
 /** The AMQP `type` property of a ticket. */
 export const TICKET_TYPE = 'ticket';
-/** Most messages that one ticket can name. */
+/** The maximum number of messages in one ticket. */
 export const MAX_NAMED = 200;
 
-/** A message that is due, and the position of its last finished attempt, which the ticket continues. */
+/** A message that is due, with the cycle and number of its last finished attempt. */
 const Named = Type.Object({
   id: Type.String({ pattern: `^${UUID_TEXT}$` }),
   cycle: Type.Integer({ minimum: 0, maximum: 2 ** 31 - 1 }),
@@ -89,9 +89,9 @@ const pluginTransport = (delays: readonly number[]): RetryTransport => ({
   }),
 });
 
-/** Milliseconds by which a ticket may be late with transport `ttl`. For long delays, it is a tenth of the delay. */
+/** How late a ticket may be with transport `ttl`, in milliseconds. Long delays allow a tenth of the delay. */
 const TTL_PRECISION = 500;
-/** Delays with jitter, and those that handlers ask for, have no dedicated queue. Their tickets pass through several of these. */
+/** Delays with jitter, and those that handlers ask for, have no dedicated queue. Their tickets pass through several queues with these delays. */
 const TTL_STEPS = [TTL_PRECISION, 2_000, 15_000, 120_000];
 
 function ttlTransport(delays: readonly number[]): RetryTransport {
@@ -116,8 +116,8 @@ function ttlTransport(delays: readonly number[]): RetryTransport {
 export type Due = Named & { lane: string };
 
 /**
- * Creates the tickets that bring messages back after `dueIn` milliseconds. Messages with the same lane and delay share a ticket. With its
- * name as `userId`, a consumer vouches that their last attempts are recorded.
+ * Creates the tickets that bring messages back after `dueIn` milliseconds. Messages with the same lane and delay share a ticket. A consumer passes
+ * its `userId` to vouch that the last attempts of the messages are recorded.
  */
 export function ticketsFor(
   waiting: readonly (Due & { dueIn: number })[],

@@ -12,7 +12,7 @@ export interface Topology {
   queues: Queue[];
   bindings: Binding[];
 }
-export interface Binding {
+interface Binding {
   exchange: string;
   queue: string;
   routingKey: string;
@@ -70,7 +70,7 @@ export const quarantineQueue = (lane: string): OwnName =>
 /** The routing key from `orders` and `orders_delayed` to the queue of a lane. */
 export const laneKey = (lane: string): string => (lane === PRIMARY_LANE ? ORDER_ROUTING_KEY : `lane_${lane}`);
 
-/** Passes messages to the line of a lane in their order, see `consumer/scheduler/intake.ts`. */
+/** The queue that passes a lane's messages to the scheduler in order, see `consumer/scheduler/intake.ts`. */
 export const intakeQueue = (lane: string): OwnName => ownName(`intake_${lane}`);
 /** The routing key from `orders` to the intake queue of an ordered kind. */
 export const orderedKey = (kind: string): string => `ordered_${kind}`;
@@ -108,7 +108,7 @@ export const delayedExchange = (broker: Pick<Broker, 'prefix'>): Exchange => ({
  * Handlers and outages can take longer than its default of 30 minutes, and heartbeats detect a consumer that hangs.
  */
 export const TIMEOUT_ARGUMENT = 'x-consumer-timeout';
-/** In milliseconds, 24 days. */
+/** About 24 days, in milliseconds. */
 const CONSUMER_TIMEOUT = 2 ** 31 - 1;
 
 /**
@@ -124,14 +124,14 @@ export const quorumQueue = (broker: Broker, name: OwnName, more: Queue['argument
   },
 });
 
-/** For web processes, which subscribe to attempts, see `subscription.ts`. */
+/** The topology of web processes, which subscribe to attempts, see `subscription.ts`. */
 export const webTopology = (broker: Broker): Topology => ({
   exchanges: [attemptsExchange(broker)],
   queues: [],
   bindings: [],
 });
 
-/** For source APIs. They declare the queue too, because their messages would be unroutable before the first consumer starts. */
+/** The topology of source APIs. They declare the queue too, because their messages would be unroutable before the first consumer starts. */
 export const sourceTopology = (broker: Broker, lanes: readonly string[] = [PRIMARY_LANE]): Topology =>
   lanesTopology(broker, lanes);
 
@@ -146,8 +146,8 @@ export const orderedLanesOf = ({ all }: Lanes): string[] =>
   [...all.values()].flatMap(({ name, ordered }) => (ordered ? name : []));
 
 /**
- * The intake queues of some lanes, without their exchange. We never remove the binding of a kind, because a consumer with an older config
- * would end its order that way.
+ * The intake queues of some lanes, without their exchange. We never remove the binding of a kind, because a consumer with an older config would
+ * otherwise turn off ordering for that kind.
  */
 export const intakeTopology = (broker: Broker, lanes: Lanes, names = orderedLanesOf(lanes)): Topology => ({
   exchanges: [],
@@ -168,7 +168,7 @@ export const withIntake = (topology: Topology, { queues, bindings }: Topology): 
   bindings: [...bindings, ...topology.bindings],
 });
 
-/** For the desk, which publishes tickets, dead letters and attempt records. */
+/** The topology of the desk, which publishes tickets, dead letters and attempt records. */
 export function deskTopology(broker: Broker, lanes: readonly string[] = [PRIMARY_LANE]): Topology {
   const { exchanges, queues, bindings } = lanesTopology(broker, lanes);
   return {
@@ -183,12 +183,12 @@ export function deskTopology(broker: Broker, lanes: readonly string[] = [PRIMARY
 }
 
 /**
- * Most bytes of attempts that wait for Kafka. This is about a million attempts, or 20 minutes at 1,000 per second. Without a
- * limit, a long outage of Kafka would fill the disk, and RabbitMQ would block all publishers.
+ * The size limit of the queue for Kafka. This is about a million attempts, or 20 minutes at 1,000 per second. Without a limit, a long outage of Kafka
+ * would fill the disk, and RabbitMQ would block all publishers.
  */
 const MAX_BYTES_FOR_KAFKA = 1024 ** 3;
 
-/** For the Kafka relay. After its first start, the queue keeps attempts while the relay or Kafka is unavailable. */
+/** The topology of the Kafka relay. After its first start, the queue keeps attempts while the relay or Kafka is unavailable. */
 export const kafkaRelayTopology = (broker: Broker): Topology => ({
   exchanges: [attemptsExchange(broker)],
   queues: [
@@ -203,10 +203,7 @@ export const kafkaRelayTopology = (broker: Broker): Topology => ({
   bindings: [bindingOf(broker, ATTEMPTS_EXCHANGE, KAFKA_QUEUE, '#')],
 });
 
-/**
- * For consumers. Transport `ttl` needs a queue for each of `ttlDelays` (ms), and transport `plugin` needs the delayed
- * exchange.
- */
+/** The topology of consumers. Transport `ttl` needs a queue for each of `ttlDelays` (ms), and transport `plugin` needs the delayed exchange. */
 export function consumerTopology(
   broker: Broker,
   retry: { ttlDelays: readonly number[]; delayedExchange: boolean },
@@ -214,7 +211,7 @@ export function consumerTopology(
 ): Topology {
   const { exchanges, queues, bindings } = deskTopology(broker, lanes);
   const delays = [...new Set(retry.ttlDelays)];
-  // Their messages may crash the process that runs them, so they run one at a time, even with several consumers.
+  // Quarantined messages may crash the process that runs them, so they run one at a time, even with several consumers.
   const quarantines = lanes.map((lane) =>
     quorumQueue(broker, quarantineQueue(lane), { 'x-single-active-consumer': true }),
   );
