@@ -3,13 +3,8 @@ import { countRows, lastChange, latestVersion } from '../../tables/capture/chang
 import { publishAgain, spellKeys } from '../../tables/capture/former-keys.ts';
 import { countEntries, inspectRows, rowsThatFit, snapshotProgress } from '../../tables/capture/inspect.ts';
 import { OUTBOX } from '../../tables/capture/outbox.ts';
-import {
-  blameFilters,
-  type PublishableRow,
-  readKeys,
-  type OfTarget,
-  withSettings,
-} from '../../tables/capture/pages.ts';
+import { blameFilters, readKeys, type OfTarget, withSettings } from '../../tables/capture/pages.ts';
+import type { PublishableRow } from '../../tables/capture/row-texts.ts';
 import { onSource } from '../../tables/capture/server.ts';
 import { recountRows } from '../../tables/capture/snapshots.ts';
 import {

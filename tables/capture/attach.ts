@@ -35,7 +35,7 @@ import {
 export const planAttach = async (client: pg.ClientBase, names: readonly string[]): Promise<Step[]> =>
   planTables(client, await describeTables(client, names));
 
-/** The same for tables that have been described. */
+/** Like `planAttach`, but for tables that are already described. */
 export async function planTables(client: pg.ClientBase, tables: readonly TableShape[]): Promise<Step[]> {
   const steps = await planShared(client);
   let all = await readAttachments(client);
@@ -95,7 +95,7 @@ comment on table ${changesOf(table)} is '${listComment(table)}';
 async function planNew(client: pg.ClientBase, given: TableShape, all: readonly Attachment[]): Promise<Step[]> {
   await refuseInheritance(client, given);
   const { name } = given;
-  // A table that has taken the place of an attached one continues its messages.
+  // A table that replaces an attached one under the same name keeps its message IDs.
   const previous = all.find((one) => one.name === name);
   const holder = previous && (await findHolder(client, previous));
   const hasList = previous?.stem !== undefined && (await exists(client, changesOf({ stem: previous.stem })));
@@ -126,7 +126,7 @@ async function refuseInheritance(client: pg.ClientBase, { name, isPartitioned }:
     throw new ConfigurationError(`${name} is a partition of an attached table, which already publishes its rows`);
 }
 
-/** Keeps the list with its entries, and the state of the triggers that exist. */
+/** Plans the update of an attached table. It preserves the change list and whether existing triggers are enabled. */
 async function planUpdate(
   client: pg.ClientBase,
   table: TableShape,
@@ -146,7 +146,7 @@ async function planUpdate(
   ];
 }
 
-/** Updates what an attachment has, even if its table is gone or has lost its key. It adds no trigger that an operator has dropped. */
+/** Updates the existing objects of an attachment, even if its table is gone or has lost its key. It does not recreate dropped triggers. */
 export async function planRefresh(client: pg.ClientBase, attachment: Attachment): Promise<Step[]> {
   const steps = await planList(client, attachment);
   if ((await findHolder(client, attachment))?.name !== attachment.name) return steps;
@@ -184,9 +184,9 @@ async function planPartitions(client: pg.ClientBase, table: TableShape): Promise
 }
 
 /**
- * The grants without which `pg_dump` fails for the owner of the database, of an attached table, or of another table if that role can read all
- * of them. A role that looks into our schema first is left out, because it could then no longer create tables. So are the
- * tables of a destination in the same database, which contain password hashes.
+ * Finds the grants that application owners need to run `pg_dump`. These are the owners of the database and of attached tables, and other table owners
+ * who can read all tables. We skip a role that searches our schema first, because it could then no longer create tables. We also skip the tables of a
+ * destination in the same database, which contain password hashes.
  */
 const MISSING_GRANTS = `
     with own as (select oid as schema from pg_namespace where nspname = 'ingestion'),
@@ -222,7 +222,7 @@ end
 $$;
 `;
 
-/** The permissions that a source needs if not its user, but an administrator runs the SQL. */
+/** Plans the grants that the source's user needs if an administrator runs the SQL instead. */
 export async function planGrants(client: pg.ClientBase, names: readonly string[]): Promise<Step> {
   const [{ user } = { user: '' }] = await rowsOf<{ user: string }>(client, 'select quote_ident(current_user) as user');
   const tables = (await describeTables(client, names)).map(({ name }) => name);
@@ -244,8 +244,8 @@ export const lacksAccess = (client: pg.ClientBase): Promise<boolean> =>
   );
 
 /**
- * Hands tables over to a source, which publishes all their rows again, so that their messages move to its books. The outbox follows if no
- * table is named, or if its source has lost its last table.
+ * Hands tables over to a source, which publishes all their rows again, so that their messages move to its balance. The outbox follows if no table is
+ * named, or if its source has lost its last table.
  */
 export async function planHandover(client: pg.ClientBase, names: readonly string[], source: string): Promise<Step> {
   const tables = (await describeTables(client, names)).map(({ name }) => pg.escapeLiteral(name));

@@ -10,14 +10,14 @@ export type Database = Pool | pg.ClientBase;
 
 /** A row of `ingestion.attached_tables`. It remains after its table is detached. */
 export interface Attachment extends RecordedKey {
-  /** The name of the table when `attach` or a source last looked. */
+  /** The name of the table when `attach` or a source last checked it. */
   name: string;
   namespace: string;
-  /** Undefined if the table is known to be detached. */
+  /** The base name of the table's change list and functions. Undefined if the table is known to be detached. */
   stem: string | undefined;
   /** The only source that may publish it. Undefined until a source has opened it. */
   source: string | undefined;
-  /** False if `attach` has not run in this database since release 1.2.0, which had no columns for these three. */
+  /** False if the database was last attached by release 1.2.0, which had no columns for the stem, the key and the source. */
   hasColumns: boolean;
   /** Null until a source has opened the table. Undefined if the database has no column for it. */
   keyShape?: KeyShape | null;
@@ -83,20 +83,17 @@ export async function findAttachment(client: Database, given: string): Promise<A
   return (table && attachmentOf(all, table)) ?? all.find(({ name }) => names.includes(name));
 }
 
-/** The columns from which the message IDs of a table are derived no longer identify its rows. */
-export class KeyChangedError extends ConfigurationError {}
-
-/** Rejects with a `KeyChangedError` if the list contains the values of other columns than the key. */
+/** Rejects with a `ConfigurationError` if the table's key is no longer the one that its change list was created for. */
 export async function requireSameKey(client: Database, table: TableShape, attachment: Attachment): Promise<void> {
   // Release 1.2.0 did not record the key, and only accepted primary keys.
   const isSame = attachment.key
     ? isRecordedKey(table.columns, table.key, attachment)
     : table.hasPrimaryKey && (await countKeyColumns(client, table)) === table.key.length;
   if (!isSame)
-    throw new KeyChangedError(`${lostKey(table, attachment)}. Restore it, or detach the table and attach it again`);
+    throw new ConfigurationError(`${lostKey(table, attachment)}. Restore it, or detach the table and attach it again`);
 }
 
-/** In a list, the key comes before the column `n`. Counting this way includes columns that were dropped with their type. */
+/** Counts the key columns of a change list, which precede the column `n`. This includes columns that were dropped along with their type. */
 async function countKeyColumns(client: Database, table: TableShape): Promise<number> {
   const text = `select attnum - 1 as count from pg_attribute where attrelid = to_regclass($1) and attname = 'n'`;
   return (await askSource<{ count: number }>(client, { text, values: [changesOf(table)] }))[0]?.count ?? 0;
@@ -106,7 +103,7 @@ export const lostKey = ({ name }: Pick<TableShape, 'name'>, { key }: RecordedKey
   `${name} was attached with ${key ? `the key (${key.join(', ')})` : 'a key'}, which is now gone, not unique, or allows nulls`;
 
 /**
- * SQL that records the new name of a table. An attachment that has this name gets a suffix. If its kind is not known, all rows are
+ * SQL that records the new name of a table. Another attachment with that name gets a suffix. If the table's kinds are not recorded, all rows are
  * published again, because the default kind of a copy follows the name of its table.
  */
 export function renameSql(all: readonly Attachment[], { namespace, stem }: Attachment, name: string): string {

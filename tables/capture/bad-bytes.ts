@@ -3,11 +3,11 @@ import { isDatabaseError } from '../../db/errors.ts';
 import { isolateRefused, type Pool } from '../../db/pool.ts';
 import { askSource } from './server.ts';
 
-/** Bytes that the server cannot convert to UTF-8. The encoding SQL_ASCII accepts any bytes, and WIN1252 has five without a meaning. */
+/** Bytes that the server cannot convert to UTF-8. The encoding SQL_ASCII accepts any bytes, and WIN1252 has five undefined ones. */
 export class BadBytes {
-  /** As in a string constant `E'...'`, such as `Jos\351`. */
+  /** The bytes as they are escaped in a string constant `E'...'`, such as `Jos\351`. */
   readonly escaped: string;
-  /** With U+FFFD in place of everything that is not UTF-8. */
+  /** The decoded string, with U+FFFD in place of invalid UTF-8. */
   readonly lossy: string;
   /** The encoding of the database. */
   readonly encoding: string;
@@ -24,8 +24,8 @@ const isUnconvertible = (error: unknown): boolean =>
   isDatabaseError(error, 'character_not_in_repertoire', 'untranslatable_character');
 
 /**
- * Reads rows whose texts may contain bad bytes, for which the server would refuse the whole result. `read` selects each such text as
- * `select(expression)`. If it fails because of bad bytes, it is called again to read the texts as bytes, and these are converted one by one.
+ * Reads rows that may contain invalid bytes, for which the server would refuse the whole result. `read` must wrap each text expression in `select`.
+ * If it fails because of invalid bytes, it is called again to read raw bytes, which are then converted value by value.
  */
 export async function readTexts<Result extends { rows: unknown[][] }>(
   pool: Pool,
@@ -68,14 +68,14 @@ async function convert(pool: Pool, values: readonly Buffer[]): Promise<Map<unkno
 
 const MARK = '<invalid bytes> ';
 
-/** The text that stands for a value of a key in messages and cursors. */
+/** Returns the string that represents a key value in messages and cursors. */
 export const keyText = (value: string | BadBytes): string =>
   typeof value === 'string' ? value : `${MARK}${value.escaped}`;
 
-/** Whether a text may be one that `keyText` has made of bad bytes. */
+/** Whether a string may be the result of `keyText` for invalid bytes. */
 export const isMarked = (text: string): boolean => text.startsWith(MARK);
 
-/** SQL that reverses `keyText`. A database in UTF8 has no bad bytes, so a text that looks like them is the key itself. */
+/** SQL that reverses `keyText`. A UTF8 database has no invalid bytes, so there a string with the marker is a literal key. */
 export const unmarked = (text: string): string => `
   case when ${text} ~ $re$^${MARK}([ -[\\]-~]|\\\\\\\\|\\\\[0-3][0-7][0-7])*$$re$ and current_setting('server_encoding') <> 'UTF8'
        then convert_from(decode(substr(${text}, ${MARK.length + 1}), 'escape'), current_setting('server_encoding')::name) else ${text} end`;

@@ -1,4 +1,4 @@
-// A running source attaches and detaches the tables that its patterns match. It hardly waits for a lock, and tries again later instead.
+// A running source attaches and detaches the tables that its patterns match. It waits only briefly for locks, and retries later.
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
@@ -14,26 +14,26 @@ import { warnOfPublications } from './warnings.ts';
 
 /** Writers and migrations queue behind a request for a lock, so this is also how long they may have to wait. */
 const LOCK_TIMEOUT = '100ms';
-const TURN = `hashtextextended('ingestion.attach', 0)`;
+const LOCK = `hashtextextended('ingestion.attach', 0)`;
 
 /**
- * Plans and runs steps while no other process of a source does, and resolves with whether there were any. An error closes the connection,
- * which ends its transaction and its turn.
+ * Plans and runs steps under an advisory lock that all source processes share, and resolves with true if there were any steps. An error closes the
+ * connection, which rolls back its transaction and releases the lock.
  */
 export const runBriefly = (pool: Pool, plan: (client: PoolClient) => Promise<Step[]>): Promise<boolean> =>
   onSource(() =>
     withClient(pool, async (client) => {
-      await client.query(`set local lock_timeout = '1s'; select pg_advisory_lock(${TURN})`);
+      await client.query(`set local lock_timeout = '1s'; select pg_advisory_lock(${LOCK})`);
       const steps = await plan(client);
       for (const step of steps) await client.query(asScript([step], LOCK_TIMEOUT));
-      await client.query(`select pg_advisory_unlock(${TURN})`);
+      await client.query(`select pg_advisory_unlock(${LOCK})`);
       return steps.length > 0;
     }),
   );
 
 /**
- * Attaches a table, unless it has our triggers. Its name stays with the `source` whose books count its earlier messages. Rejects with an error for
- * which `isLocked` is true if the table is busy.
+ * Attaches a table, unless it already has our triggers. If `source` is given, the table stays assigned to it, because its balance counts the earlier
+ * messages. If the table is busy, rejects with an error that `isLocked` recognizes.
  */
 export const attachBriefly = (pool: Pool, name: string, source: string | undefined): Promise<boolean> =>
   runBriefly(pool, async (client) => {
@@ -47,8 +47,8 @@ export const attachBriefly = (pool: Pool, name: string, source: string | undefin
   });
 
 /**
- * Attaches the table that has the name of an attachment afresh, unless the attachment has changed since it was read. It takes one transaction,
- * because a table that is only detached would stay so.
+ * Detaches and reattaches the table with an attachment's name, unless the attachment has changed since it was read. Both happen in one transaction,
+ * because a table that was left detached would stay detached.
  */
 export const attachAgainBriefly = (pool: Pool, attachment: Attachment, startsOver: boolean): Promise<boolean> =>
   runBriefly(pool, async (client) => {
@@ -80,7 +80,7 @@ export const detachBriefly = (pool: Pool, attachment: Attachment, expected: stri
     return isSame && name === expected ? [detachStep(attachment, holder)] : [];
   });
 
-/** Whether the destination has no row of a table. Otherwise, it may have some. */
+/** True if no row of the table can be in the destination. False means that some may be. */
 export const hasPublishedNothing = (client: Database, { namespace }: Attachment): Promise<boolean> =>
   onSource(() =>
     hasRow(client, 'select from ingestion.attached_tables where namespace = $1 and published = 0 and walk is null', [

@@ -14,7 +14,7 @@ import {
   WITHOUT_SYNC,
 } from './pages.ts';
 import { changesOf, keyNames } from './table.ts';
-import { type KeptTarget, walksOf } from './targets.ts';
+import { type KeptTarget, snapshotsOf } from './targets.ts';
 
 type Attached = Pick<Publishable, 'shape'>;
 
@@ -28,7 +28,7 @@ export async function probeTable(client: Pool | pg.ClientBase, table: Publishabl
   );
 }
 
-/** Adds rows to the list of changes, whether they exist or not. The types of the table must not change their keys. */
+/** Adds keys to the change list, whether or not their rows exist. The keys must survive a cast to the table's key types unchanged. */
 export async function listKeys(
   pool: Pool,
   { shape }: Publishable,
@@ -44,8 +44,8 @@ export async function listKeys(
 }
 
 /**
- * Removes what was published from the list of changes. Rows that have changed since stay in it. Resolves with false, and changes nothing, if
- * the server was restarted or replaced, or the list was rewritten, after the entries were read.
+ * Removes published entries from the change list. Rows that have changed since stay in it. Resolves with false, and changes nothing, if the server
+ * was restarted or replaced, or the list was rewritten, after the entries were read.
  */
 export async function confirmChanges(
   pool: Pool,
@@ -54,10 +54,10 @@ export async function confirmChanges(
 ): Promise<boolean> {
   const confirm = async (lockTimeout: string, locking: string) => {
     const list = changesOf(shape);
-    // The subquery makes PostgreSQL go to the places instead of scanning.
+    // The subquery makes PostgreSQL fetch the rows by ctid instead of scanning the list.
     const given = 'ctid = any (array(select unnest($2::tid[])))';
     const found = locking ? `ctid = any (array(select ctid from ${list} where ${given} ${locking}))` : given;
-    // A place may have been used again, so the number has to match, too.
+    // A ctid may have been reused, so the entry number has to match, too.
     const text = `
       with gone as (
         delete from ${list} where ${found} and n = any ($3::bigint[]) and ${serverOf(shape)} = $4 returning rows
@@ -73,14 +73,15 @@ export async function confirmChanges(
     const [, here] = await askTogether(pool, statements);
     return here === 1;
   };
-  // A writer that has merged entries holds them until its transaction ends. Skipping them at once would lock each entry before deleting it.
+  // A writer that has merged entries locks them until its transaction ends. `skip locked` is only the fallback, because it costs an extra lock per
+  // entry.
   return confirm('20ms', '').catch((error: unknown) => {
     if (!isLocked(error)) throw error;
     return confirm('0', 'for update skip locked');
   });
 }
 
-/** Resolves with the last entry in the list of changes, or undefined if it is empty. */
+/** Resolves with the number of the last entry in the change list, or undefined if the list is empty. */
 export async function lastChange(pool: Pool, { shape }: Publishable): Promise<string | undefined> {
   const text = `select ${lastEntryOf(shape)}::text as last`;
   return (await askBriefly<{ last: string | null }>(pool, text))[0]?.last ?? undefined;
@@ -91,7 +92,7 @@ export async function hasPublished(pool: Pool, { shape }: Publishable): Promise<
   return (await askSource(pool, { text, values: [shape.name] })).length > 0;
 }
 
-/** SQL for whether all rows of a table are being published, or will be. `name` is an expression for its name. */
+/** SQL for whether a snapshot of a table is running or due. `name` is an SQL expression for the table's name. */
 export const isInSnapshot = (name: string): string => `
   exists (select from ingestion.attached_tables a, pg_control_system() s
            where a.name = ${name} and (walk_requested or walk is not null or a.system_identifier <> s.system_identifier))`;
@@ -102,7 +103,7 @@ export async function latestVersion(pool: Pool): Promise<number> {
   return (await askSource<{ version: number }>(pool, text))[0]?.version ?? 0;
 }
 
-export interface RowCounts {
+interface RowCounts {
   rows: number;
   /** New rows that have not been published yet, minus deleted ones whose deletion has not been published yet. */
   unpublished: number;
@@ -119,7 +120,7 @@ const estimateOf = (name: string): string => `
   (with recursive tree as (select to_regclass(${pg.escapeLiteral(name)})::oid as id union select inhrelid from tree join pg_inherits on inhparent = id)
    select coalesce(sum(greatest(reltuples, 0)), 0)::float8 from tree join pg_class on oid = id where relkind = 'r')`;
 
-/** Counts the rows of a table. Its snapshots are those in which the target with the `slot` takes part, by default all. */
+/** Counts the rows of a table. With `slot`, it only considers the snapshots that include that target. */
 export async function countRows(pool: Pool, { shape }: Attached, slot?: string): Promise<RowCounts> {
   const [row] = await askBriefly<{
     published: number | null;
@@ -148,7 +149,7 @@ export async function countRows(pool: Pool, { shape }: Attached, slot?: string):
   );
   const { published = null, estimate = 0, unpublished = 0, changed = 0, walked = 0, seconds = null } = row ?? {};
   const target = row?.targets?.find((one) => one.slot === slot);
-  const own = walksOf({ walk: row?.version ?? null, lastWalk: row?.lastWalk ?? null }, target);
+  const own = snapshotsOf({ walk: row?.version ?? null, lastWalk: row?.lastWalk ?? null }, target);
   const lastWalk = own.lastWalk ?? undefined;
   const walk = seconds === null || own.walk === null ? undefined : { rows: walked, seconds };
   if (published !== null) {
@@ -162,7 +163,7 @@ export async function countRows(pool: Pool, { shape }: Attached, slot?: string):
 
 /** The changes that wait to be published. */
 export interface Backlog {
-  /** Entries in a list of changes or in the outbox, plus an estimate of the rows that a snapshot has yet to publish. */
+  /** Entries in a change list or in the outbox, plus an estimate of the rows that a snapshot has yet to publish. */
   size: number;
   /** The numbers of the oldest and the newest entry, or null if there is none. */
   oldest: number | null;

@@ -39,7 +39,7 @@ export async function checkAttachment(client: Database, table: TableShape, sourc
   return attachment;
 }
 
-/** Like `checkAttachment`, but also reserves the table for the source, and catches up with it. */
+/** Like `checkAttachment`, but also reserves the table for the source, and calls `catchUp`. */
 export async function claimTable(client: Database, table: TableShape, source: string): Promise<Attachment> {
   const attachment = await checkAttachment(client, table, source);
   await catchUp(client, table, attachment);
@@ -52,7 +52,10 @@ export async function claimTable(client: Database, table: TableShape, source: st
   return claimed.length > 0 ? attachment : checkAttachment(client, table, source);
 }
 
-/** Records a new name of the table, and lets its list follow a new type of its key. Until then, the triggers keep such changes elsewhere. */
+/**
+ * Records a table's new name, and adapts its change list to a new key type. Until then, the triggers put changes that do not fit in
+ * `unlisted_changes`.
+ */
 export async function catchUp(client: Database, table: TableShape, attachment: Attachment): Promise<void> {
   if (attachment.name !== table.name)
     await askSource(client, renameSql(await readAttachments(client), attachment, table.name));
@@ -83,7 +86,7 @@ export async function readOutboxSource(client: Database): Promise<string | null 
 }
 
 /**
- * Whether a source publishes the outbox. Sources of different tables can share a database, and one of them does. Rejects with a
+ * Whether a source publishes the outbox. Sources of different tables can share a database, and only one of them publishes its outbox. Rejects with a
  * `ConfigurationError` if the outbox belongs to another source, and one of the two has nothing else to publish.
  */
 export async function ownsOutbox(

@@ -5,7 +5,7 @@ import { baseTypeOf, textOf } from '../../db/exact-text.ts';
 import { isolateRefused, rowsOf } from '../../db/pool.ts';
 
 export interface ColumnType {
-  /** Without quotes. */
+  /** The unquoted name. */
   name: string;
   /** The type as the table declares it. */
   declared: string;
@@ -16,15 +16,15 @@ export interface ColumnType {
 }
 
 /**
- * How a value is written for hashing. `text` is how its type writes it, and `given` is the text as it was published, which only differs after a
- * `map`. The others make equal values of different types look the same.
+ * The ways to format a value for hashing. `text` is its type's output. `given` is the string that was published, which only differs after a `map`.
+ * The others normalize equal values of different types.
  */
 export const FORMS = ['text', 'given', 'number', 'json', 'time', 'trimmed'] as const;
 export type Form = (typeof FORMS)[number];
 
 /** One side of a comparison. `transact` runs statements with the settings under which values have the same text on every server. */
 export interface Compared {
-  /** As in SQL. */
+  /** The table name as an SQL identifier. */
   table: string;
   /** An SQL condition on the columns of the table. Other rows count as missing. */
   where?: string | undefined;
@@ -42,13 +42,13 @@ export interface KeyRange {
   upTo: Key | null;
 }
 
-export interface RowDigest {
+interface RowDigest {
   digest: string;
   /** One digest for each column. */
   columns: string[];
 }
 
-/** Resolves with the columns of a table or view, which are none if it does not exist. */
+/** Resolves with the columns of a table or view, or with an empty list if it does not exist. */
 export const describeColumns = (client: pg.Pool | pg.ClientBase, table: string): Promise<ColumnType[]> =>
   rowsOf(
     client,
@@ -77,18 +77,18 @@ const familyOf = (type: string): Form | undefined =>
   FAMILIES.find(([, types]) => types.includes(type.replace('[]', '')))?.[0];
 const isArray = ({ type }: ColumnType): boolean => type.endsWith('[]');
 
-/** The form in which a column of the source is compared with one of the destination. With `isMapped`, it may be published as any text. */
+/** Chooses the form for comparing a source column with a destination column. With `isMapped`, the published value may be any string. */
 export function formOf(source: ColumnType, destination: ColumnType, isMapped = false): Form {
   if (source.declared === destination.declared) return 'text';
   const plain = isMapped ? 'given' : 'text';
   const form = familyOf(destination.type);
-  // Spaces at the end of a text only mean nothing in a column that pads it.
+  // Trailing spaces are insignificant only in a `character` column, which pads its values.
   if (form === undefined || (form === 'trimmed' && destination.type.replace('[]', '') !== 'character')) return plain;
   if (isArray(destination)) return isArray(source) && familyOf(source.type) === form ? form : plain;
   return isMapped || (!isArray(source) && [form, 'trimmed'].includes(familyOf(source.type) ?? '')) ? form : plain;
 }
 
-/** Whether all values of a column can be written in a form. A text may or may not be a number, for example. */
+/** Whether all values of a column can be converted to a form. For example, a text column may hold values that are not numbers. */
 export const hasForm = ({ type }: ColumnType, form: Form): boolean =>
   form === 'text' || form === 'given' || familyOf(type) === form;
 
@@ -114,13 +114,13 @@ const relationOf = ({ table, where }: Compared): string =>
 
 const rowOf = ({ columns }: Compared): string => `row(${columns.map(valueOf).join(', ')})::text`;
 
-/** Hashes the UTF-8 bytes of a text. SQL_ASCII keeps the bytes that it was given, and a conversion would refuse invalid ones. */
+/** Hashes the UTF-8 bytes of a string. SQL_ASCII keeps the bytes that it was given, and a conversion would refuse invalid ones. */
 const digestOf = (text: string): string =>
   `md5(convert_to(${text}, case getdatabaseencoding() when 'SQL_ASCII' then 'SQL_ASCII' else 'UTF8' end))`;
 
 const namesOf = ({ key }: Pick<Compared, 'key'>): string[] => key.map(({ name }) => `t.${pg.escapeIdentifier(name)}`);
 
-/** The type to which a key of the other side is cast. It must not cut the key short, as `character` and `bit` would. */
+/** The type to which a key of the other side is cast. It must not truncate the key, as `character` and `bit` would. */
 export const castOf = ({ type, order }: Pick<ColumnType, 'type' | 'order'>): string =>
   order === 'integer' ? 'bigint' : type.replace(/^character(?! )/, 'bpchar').replace(/^bit(?! )/, '"bit"');
 
@@ -143,7 +143,7 @@ export const keyTextOf = (side: Compared): string =>
     .map((name) => `${name}::text collate "C"`)
     .join(', ')}]`;
 
-export interface RangeHash {
+interface RangeHash {
   rows: number;
   hash: string;
   /** The key of the last row if there were `limit` rows. */
@@ -229,7 +229,7 @@ export const findKeys = (side: Compared, keys: readonly Key[]): Promise<(Key | n
 /** The digest of a row whose values cannot be converted. No stored row has it. */
 const UNFIT: RowDigest = { digest: 'unfit', columns: [] };
 
-/** Resolves with the digests that rows with these published values have. A row without values can equal no other. */
+/** Computes the digests of rows from their published values. A missing or unconvertible row gets a digest that matches no stored row. */
 export async function digestValues(
   side: Compared,
   rows: readonly (Readonly<Record<string, unknown>> | undefined)[],

@@ -2,17 +2,17 @@
 import pg from 'pg';
 import { isDatabaseError } from '../../db/errors.ts';
 
-/** Shorter texts are often equal, or part of another one, by chance. */
+/** The minimum lengths of compared values. Shorter strings are often equal, or contained in each other, by chance. */
 export const SHORTEST = { equal: 4, contained: 8 };
-/** So are zeros, the null of JSON, and timestamps. */
+/** Matches other values that are often equal by chance: zeros, JSON null and timestamps. */
 const COMMON = '^([0.]*$|null$|[0-9-]{10}[ T][0-9:]{8})';
-/** Unrelated tables share words such as statuses, dates, UUIDs, and JSON with nothing but flags. */
+/** Matches values that unrelated tables often share: words such as statuses, dates, UUIDs, and JSON with nothing but flags. */
 const ORDINARY = String.raw`^([A-Z]?[a-z_]{1,20}|[A-Z_]{1,20}|\d{4}-\d\d-\d\d|[0-9a-f]{8}-[0-9a-f-]{27}|([][{}, 0]|"\w+":|true|false|null)+)$`;
 /** A string in JSON. If a colon follows, it is the name of a field. */
 const QUOTED = String.raw`("(?:[^"\\]|\\.)*")(\s*:)?`;
 /** Larger values are not compared, because a config may leave them out to save reading them. */
 const LARGEST_BYTES = 10_000;
-/** The rows of a new column that are looked for, and the rows of another table among which they are. */
+/** Sample sizes: how many values of a new column we search for, and how many rows of another table we search. */
 export const SAMPLE = { sought: 200, searched: 20_000 };
 
 interface Column {
@@ -52,9 +52,9 @@ export interface Part {
   name: string;
   columns: readonly Column[];
   where?: string | undefined;
-  /** Even its ordinary values count, except inside of JSON. */
+  /** If true, even `ORDINARY` values count as matches, except inside JSON. */
   isSecret?: boolean;
-  /** Searching it has taken too long, so only as many rows are read as for a sample. */
+  /** A previous search took too long, so only `SAMPLE.sought` rows are read. */
   isSlow?: boolean;
 }
 
@@ -67,7 +67,7 @@ function textsOf({ name, columns, where = 'true', isSlow }: Part): string {
            where length(whole) >= ${SHORTEST.contained}`;
 }
 
-/** The values are the texts themselves and the strings in their JSON. Only hashes leave the database, or appear in its log. */
+/** SQL that hashes each whole value, and each string inside a JSON value. Only hashes leave the database or appear in its log. */
 const valuesOf = (texts: string) => `
   select v, v = whole as is_whole, hashtextextended(quoted, 0) as hash from (${texts}) texts, lateral (
     select whole, to_json(whole)::text union all
@@ -78,7 +78,7 @@ const valuesOf = (texts: string) => `
 export const sampleOf = (name: string, column: Column, where?: string): string =>
   `select distinct hash::text from (${valuesOf(`${textsOf({ name, columns: [column], where })} limit ${SAMPLE.sought}`)}) sample`;
 
-/** SQL for those of the `hashes` whose values are in the first rows of a part. */
+/** SQL that selects the `hashes` whose values occur in the first rows of a part. */
 export const findAmong = (part: Part, hashes: readonly string[]): string => `
   select hash::text from (select * from (${valuesOf(textsOf(part))}) sample where hash in (select unnest('{${hashes.join()}}'::int8[])) offset 0) found
    where v !~ '${COMMON}' and (${part.isSecret ? `is_whole and v !~ '^[[{]' or` : ''} v !~ ${pg.escapeLiteral(ORDINARY)}) group by hash`;

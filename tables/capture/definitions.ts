@@ -71,7 +71,7 @@ const DEFINITIONS = `
            where tree.root = roots.root and tgname ~ '^ingestion_(insert|update|delete|move|truncate)') as triggers
     from roots order by place`;
 
-/** Reads the definitions of tables, in the order of their names. It is empty for a table that does not exist. Locks none of them. */
+/** Reads one definition for each name, without locking the tables. A missing table has an empty definition. */
 export const readDefinitions = (client: Pool | pg.ClientBase, names: readonly string[]): Promise<Definition[]> =>
   askSource<Definition>(client, { name: 'read_definitions', text: DEFINITIONS, values: [names] });
 
@@ -83,7 +83,7 @@ export const missingTriggers = ({ triggers }: Definition): string[] =>
       ),
   );
 
-/** The names whose values differ. Those that only one side has are ignored. */
+/** Returns the names that both sides have, but with different values. */
 const differing = <Value>(
   before: ByName<Value>,
   now: ByName<Value>,
@@ -94,7 +94,7 @@ const differing = <Value>(
   );
 
 /**
- * Returns why published rows may have changed without an entry in the list of changes, or undefined if they have not. `published` are the
+ * Returns why published rows may have changed without an entry in the change list, or undefined if they have not. `published` are the
  * names of the columns that matter. VACUUM FULL and CLUSTER replace files without altering a column, and `set not null` does the opposite.
  */
 export function unlistedChange(before: Definition, now: Definition, published: readonly string[]): string | undefined {
@@ -112,7 +112,7 @@ export function unlistedChange(before: Definition, now: Definition, published: r
   return undefined;
 }
 
-/** Reads the definitions that sources have kept, by table. Resolves with undefined if release 1.2.0 has attached the database. */
+/** Reads the stored definitions, by table name. Resolves with undefined if release 1.2.0 attached the database. */
 export async function readKeptDefinitions(client: Pool | pg.ClientBase): Promise<Map<string, Definition> | undefined> {
   const found = await askSource(
     client,
@@ -124,8 +124,8 @@ export async function readKeptDefinitions(client: Pool | pg.ClientBase): Promise
   return new Map(rows.map(({ name, definition }) => [name, definition]));
 }
 
-/** Keeps a definition. If the published rows are outdated, it also requests a snapshot, and they count as changed until that has ended. */
-export async function keepDefinition(
+/** Stores a definition. With `isOutdated`, it also requests a snapshot, and all published rows count as changed until the snapshot ends. */
+export async function saveDefinition(
   pool: Pool,
   name: string,
   definition: Definition,
@@ -155,7 +155,7 @@ export async function readAccess(
     text: `select has_table_privilege(id, 'select') as "mayRead", row_security_active(id) as "hasPolicy" from to_regclass($1) id`,
     values: [table],
   }).catch((error: unknown) => {
-    // The user may not even use its schema.
+    // The user lacks USAGE on the table's schema.
     if (isDatabaseError(error, 'insufficient_privilege')) return [];
     throw error;
   });

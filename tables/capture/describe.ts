@@ -24,7 +24,7 @@ interface CatalogType extends Named {
 const useOf = (id: string, modifier: string): string =>
   `'id', ${id}::text, 'modified', case when ${modifier} <> -1 then format_type(${id}, ${modifier}) end`;
 
-/** The row type of a table would take the name of that table's copy, so it counts as `other`, as do types that no extension provides. */
+/** A table's row type counts as `other`, because its name would clash with that table's copy. So do custom base types outside of extensions. */
 const TYPES = `
   with recursive parts as not materialized (
     select t.oid as whole, p.* from pg_type t, lateral (
@@ -70,7 +70,7 @@ async function readTypes(client: Client, uses: readonly Use[]): Promise<(use: Us
 }
 
 function modifiersOf(name: string, modified: string | null): string[] {
-  // An interval without its limits holds the same values, with the same texts.
+  // We drop the modifiers of an interval, because a plain interval holds the same values and prints them the same way.
   if (modified === null || name === 'interval') return [];
   return /\(([^()]+)\)[^()]*$/.exec(modified)?.[1]?.split(',') ?? [];
 }

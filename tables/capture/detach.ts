@@ -7,14 +7,14 @@ import type { Step } from './steps.ts';
 import { changesOf } from './table.ts';
 import { dropAllSql, type Holder } from './triggers.ts';
 
-/** Returns the steps that detach tables, which may no longer exist. Without names, it removes what the tables have shared. */
+/** Returns the steps that detach tables, which may no longer exist. Without names, it removes the objects that all tables share. */
 export async function planDetach(client: pg.ClientBase, names: readonly string[]): Promise<Step[]> {
   if (names.length === 0) return [await planRemoval(client)];
   const steps: Step[] = [];
   for (const attachment of await findAttached(client, names)) {
     const holder = await findHolder(client, attachment);
     const { subject, sql } = detachStep(attachment, holder);
-    // A table that was renamed finds its messages under the new name when it is attached again.
+    // Records the current name of a renamed table, so that it keeps its message IDs if it is attached again.
     const name = pg.escapeLiteral(subject);
     const rename = `
 update ingestion.attached_tables set name = ${name}
@@ -24,7 +24,7 @@ update ingestion.attached_tables set name = ${name}
   return steps;
 }
 
-/** The namespace of the message IDs stays, and so do the names of the key from which they are derived. */
+/** Detaching keeps the namespace of the message IDs, and the names of the key columns from which they are derived. */
 export function detachStep({ name, namespace, stem = '', hasColumns }: Attachment, holder: Holder | undefined): Step {
   const forget = `update ingestion.attached_tables set published = null, walk = null, walked = null${hasColumns ? ', stem = null' : ''}
  where namespace = '${namespace}';\n`;

@@ -1,9 +1,9 @@
-// What `init --from` has to know about two databases, besides the list of tables.
+// Queries with which `init --from` inspects the source and the destination. Tables are listed in `listing.ts`.
 import pg from 'pg';
 import { hasRow, rowsOf } from '../../db/pool.ts';
 import type { Step } from './steps.ts';
 
-interface Survey {
+interface DatabaseFacts {
   database: string;
   /** The major version of PostgreSQL. */
   version: number;
@@ -14,8 +14,8 @@ interface Survey {
   grant: string;
 }
 
-export async function discoverDatabase(client: pg.ClientBase): Promise<Survey> {
-  const [survey] = await rowsOf<Survey>(
+export async function discoverDatabase(client: pg.ClientBase): Promise<DatabaseFacts> {
+  const [facts] = await rowsOf<DatabaseFacts>(
     client,
     `select current_database() as database, current_setting('server_version_num')::int / 10000 as version,
             pg_is_in_recovery() as "isStandby",
@@ -24,11 +24,11 @@ export async function discoverDatabase(client: pg.ClientBase): Promise<Survey> {
                  else format('grant usage, create on schema ingestion to %I', current_user) end as grant
        from (select) one left join pg_namespace n on nspname = 'ingestion'`,
   );
-  if (survey === undefined) throw new Error('PostgreSQL has not described the database');
-  return survey;
+  if (facts === undefined) throw new Error('PostgreSQL has not described the database');
+  return facts;
 }
 
-/** The columns of each table that can hold a text or bytes. */
+/** Reads the columns of each table that can hold text or bytes. */
 export const readTextColumns = (client: pg.ClientBase, tables: readonly string[]) =>
   rowsOf<{ table: string; columns: string[] }>(
     client,
@@ -38,14 +38,14 @@ export const readTextColumns = (client: pg.ClientBase, tables: readonly string[]
     [tables],
   );
 
-/** Returns those of the names for which the database has a table. */
+/** Returns the `tables` that exist in the database. */
 export async function findExisting(client: pg.ClientBase, tables: readonly string[]): Promise<string[]> {
   const text = `select format('%I.%I', nspname, relname) as name from pg_class c join pg_namespace n on n.oid = relnamespace
                  where format('%I.%I', nspname, relname) = any ($1) order by 1`;
   return (await rowsOf<{ name: string }>(client, text, [tables])).map(({ name }) => name);
 }
 
-/** Returns those of the tables that a source has published, or has begun to publish. */
+/** Returns the `tables` that a source has published, or has begun to publish. */
 export async function findPublished(client: pg.ClientBase, tables: readonly string[]): Promise<string[]> {
   if (!(await hasRow(client, `select where to_regclass('ingestion.attached_tables') is not null`))) return [];
   const text = `select name from ingestion.attached_tables

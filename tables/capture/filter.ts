@@ -15,7 +15,7 @@ const UNSTEADY = ['now', 'statement_timestamp', 'transaction_timestamp', 'age', 
 
 const ONLY_ROW = 'A row is only read again when it changes, so the filter must depend on its columns alone';
 
-/** Without comments, and in lower case except for quoted names. */
+/** Splits a filter into tokens, without comments. Everything but quoted names is lowercased. */
 const tokensOf = (where: string): string[] =>
   (where.match(TOKENS) ?? [])
     .filter((token) => !/^(--|\/\*)/.test(token))
@@ -23,13 +23,13 @@ const tokensOf = (where: string): string[] =>
 
 const unquoted = (token: string): string => (token.startsWith('"') ? token.slice(1, -1).replaceAll('""', '"') : token);
 
-/** Those of the `columns` whose names occur in a filter. */
+/** Returns the `columns` that a filter mentions. */
 export function columnsIn(where: string, columns: readonly string[]): string[] {
   const names = tokensOf(where).map(unquoted);
   return columns.filter((name) => names.includes(name));
 }
 
-/** Returns what the text of a filter shows to be wrong with it, and the names of the functions that it calls. */
+/** Checks a filter without a database. Returns its fault, if any, and the names of the functions that it calls. */
 export function scanFilter(where: string): { fault: string | undefined; calls: string[] } {
   const tokens = tokensOf(where);
   const calls = tokens.flatMap((token, n) => (tokens[n + 1] === '(' ? unquoted(token) : []));
@@ -49,7 +49,7 @@ export async function checkFilter(client: Database, table: string, kind: string,
   const refusal = (fault: string) => new FilterError(`The option where of kind ${kind} on ${table} ${fault}`);
   const { fault, calls } = scanFilter(where);
   if (fault !== undefined) throw refusal(fault);
-  // Stable functions of the user may read other tables. Built-in ones mostly depend on settings, which the source fixes.
+  // Stable user-defined functions may read other tables, so we refuse them. Built-in ones mostly depend on settings, which the source pins.
   const text = `
     select proname::text as name from pg_proc where proname = any ($1::name[]) group by proname
     having bool_and(provolatile = 'v' or (provolatile = 's' and pronamespace <> 'pg_catalog'::regnamespace))

@@ -1,5 +1,5 @@
-// A message belongs to one spelling of a key. After a migration, the types of a table may reject that spelling, or change it, as from 1 to 1.00.
-// A list of changes cannot hold such a former key, so its deletion waits in a table of its own.
+// A message ID is derived from the key's text form, its *spelling*. After a migration, the key's types may reject that spelling or change it, as from
+// 1 to 1.00. A change list cannot hold such a *former key*, so its deletion waits in `ingestion.former_keys`.
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { forKeys, type Key } from './compare.ts';
@@ -10,12 +10,12 @@ import { type Page, type Publishable, readPageOfKeys, type SpelledKey, withSetti
 import { askSource } from './server.ts';
 import type { TableShape } from './table.ts';
 
-/** Finds out how the types of a table spell some keys. */
+/** Converts keys to the table's current types, and returns the resulting spellings. */
 export async function spellKeys(pool: Pool, shape: TableShape, keys: readonly Key[]): Promise<SpelledKey[]> {
   const columns: Map<string | undefined, string | undefined>[] = [];
   for (const [n, { type, baseType = type }] of shape.key.entries()) {
     const values = [...new Set(keys.map((key) => key[n] ?? ''))];
-    // A wider column writes the integer 1 as 1.00.
+    // A numeric column may have spelled the integer 1 as 1.00, which only casts to an integer through `numeric`.
     const via = /^(smallint|integer|bigint)$/.test(baseType) ? '::numeric' : '';
     const text = `select value${via}::${type}::text as text from unnest($1::text[]) with ordinality v (value, n) order by n`;
     const found = await forKeys(values, (some) =>
@@ -29,7 +29,7 @@ export async function spellKeys(pool: Pool, shape: TableShape, keys: readonly Ke
   });
 }
 
-/** Has the source publish the rows with these keys again, or the deletion of each key that no row spells like this. */
+/** Makes the source publish these keys again: as the current row, or as a deletion if no row has exactly this spelling. */
 export async function publishAgain(pool: Pool, table: Publishable, keys: readonly Key[]): Promise<void> {
   const { shape } = table;
   const [current, former]: [Key[], Key[]] = [[], []];
@@ -37,7 +37,7 @@ export async function publishAgain(pool: Pool, table: Publishable, keys: readonl
     (key.every((value, n) => value === spelled?.[n]) ? current : former).push(key);
   await listKeys(pool, table, current);
   if (former.length === 0) return;
-  if (!shape.listsTexts)
+  if (!shape.isSchemaCurrent)
     throw new ConfigurationError(
       `An earlier release has attached ${shape.name}, so keys that its types no longer allow cannot be deleted. Repeat attach`,
     );

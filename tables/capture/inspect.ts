@@ -18,15 +18,15 @@ import { sizeOf } from './row-texts.ts';
 import { changesOf, keyNames, type TableShape } from './table.ts';
 
 /** The digests of a row, and whether its source still has to publish it. */
-export interface RowState {
-  /** The transaction that has written the row, or null if there is no such row or it is filtered. */
+interface RowState {
+  /** The `xmin` of the row, or null if the row is missing or filtered. */
   stamp: string | null;
   isPending: boolean;
   digest: string | null;
   columns: string[] | null;
 }
 
-/** Resolves with the rows that a snapshot has published so far, or with null unless one is in progress or has been requested. */
+/** Resolves with the number of rows that a snapshot has published so far, or with null if no snapshot is running or requested. */
 export async function snapshotProgress(pool: Pool, { shape }: Publishable): Promise<number | null> {
   const text = `
     select case when walk is null or walk_requested then 0 else walked_rows::float8 end as rows
@@ -35,8 +35,8 @@ export async function snapshotProgress(pool: Pool, { shape }: Publishable): Prom
 }
 
 /**
- * Resolves with the state of each row, or with null if the database refuses to read it. Only a row that spells its key alike counts. Call it
- * after reading the rows, so that a stamp is never older than the text.
+ * Resolves with the state of each row, or with null if the database refuses to read it. A row only matches if its key has exactly the same spelling.
+ * Call it after reading the rows, so that a stamp is never older than the values.
  */
 export async function inspectRows(
   shape: TableShape,
@@ -66,7 +66,7 @@ export async function inspectRows(
 
 const ABSENT: RowState = { stamp: null, isPending: false, digest: null, columns: null };
 
-/** The bytes that one question of a comparison covers, unless a single row has more. */
+/** The maximum number of bytes that one comparison request covers, unless a single row is larger. */
 const RANGE_BYTES = 32 * 1024 * 1024;
 
 /** Lowers `limit` to the rows at the beginning of a range that can be compared at once. Only a table with TOAST data can have large rows. */
@@ -83,9 +83,9 @@ export const rowsThatFit = (shape: TableShape, side: Compared, range: KeyRange, 
     return (await rowsOf<{ n: number }>(client, text, [limit, ...values]))[0]?.n ?? limit;
   });
 
-/** Counts the entries in the list of changes up to the entry `last`, and the former keys. */
+/** Counts the entries in the change list up to the entry `last`, and the former keys. */
 export async function countEntries(pool: Pool, { shape }: Publishable, last: string): Promise<number> {
-  const former = shape.listsTexts ? `(select count(*) from ${formerKeysOf(shape)})` : '0';
+  const former = shape.isSchemaCurrent ? `(select count(*) from ${formerKeysOf(shape)})` : '0';
   const text = `select (count(*) + ${former})::int as entries from ${changesOf(shape)} where n <= $1`;
   return (await askSource<{ entries: number }>(pool, { text, values: [last] }))[0]?.entries ?? 0;
 }

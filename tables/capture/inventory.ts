@@ -6,13 +6,13 @@ import { chooseKey, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './key
 import { askSource } from './server.ts';
 import { OWN_TRIGGERS } from './table.ts';
 
-/** A column of the same table whose values a column may have. For `key` and `filter`, it is the column itself. */
+/** Another column of the same table from which a column may have its values. For `key` and `filter`, it is the column itself. */
 export interface ColumnOrigin {
   name: string;
   how: 'renamed' | 'computed' | 'similar' | 'replaced' | 'copied' | 'key' | 'filter';
 }
 
-/** A table whose rows another one may have. */
+/** Another table from which a table may have its rows. */
 export interface TableOrigin {
   name: string;
   how: 'renamed' | 'detached' | 'attached' | 'similar' | 'copied';
@@ -22,7 +22,7 @@ interface History<Origin> {
   origins?: Origin[] | undefined;
   /** When the source found it. Undefined if it existed at the first start, or if the config did not cover it. */
   addedAt?: string | undefined;
-  /** It appeared with the name of a secret while the source had `newSecrets: 'wait'`. */
+  /** True if the name suggested a secret when it appeared, and the source had `newSecrets: 'wait'`. */
   isSecret?: boolean | undefined;
 }
 
@@ -32,38 +32,38 @@ export interface KnownColumn extends History<ColumnOrigin> {
   /** As in `pg_type.typcategory`. */
   category?: string;
   isKey?: boolean;
-  /** The names that no other column had before it. By default, its current name. */
+  /** The names of this column that no other column had before. By default, this is its current name. */
   ownNames?: string[] | undefined;
-  /** It has appeared next to hidden columns, so a migration may fill it from them. */
+  /** True if the column was added to a table with hidden columns, so that a migration may fill it from them. */
   isWatched?: boolean | undefined;
-  /** A table that had a hidden column of this name when it appeared. */
+  /** Another table that had a hidden column of the same name when this column appeared. */
   hiddenIn?: string | undefined;
   /** The column from which it has inherited `isSecret`. */
   secretOf?: string | undefined;
-  /** It is newer than its table, or its type is. */
+  /** True if the column was added, or its type changed, after the table was created. */
   isAdded?: boolean | undefined;
-  /** It has yet to be compared with what other tables withhold: at once, or when it gets values. */
+  /** Set until the column is compared with the hidden values of other tables. `due` means now, and `awaited` means once it has values. */
   sample?: 'due' | 'awaited' | undefined;
   /** The other tables whose withheld values were found in it. */
   copiedFrom?: string[] | undefined;
 }
 
 export interface KnownTable extends History<TableOrigin> {
-  /** Its OID. */
+  /** The table's OID. */
   id: number;
   name: string;
   stem?: string | null;
-  /** The tables of which it is a partition or a child, at any level. Undefined if they are not known. */
+  /** The OIDs of its parent tables, at any level. Undefined if they are not known. */
   ancestors?: number[];
   /** Empty if they are not known. */
   columns: KnownColumn[];
-  /** The names that its columns no longer have. */
+  /** The names of its dropped or renamed columns. */
   formerNames?: string[];
   /** The config has hidden some of its data. */
   hides?: boolean;
-  /** It has appeared after the database was attached. */
+  /** True if the table appeared after the database was attached. */
   isLater?: boolean | undefined;
-  /** Another table had its name before, so its entry was not written for it. */
+  /** True if another table had this name before, so that the config entry was written for that other table. */
   isSuccessor?: boolean | undefined;
 }
 
@@ -71,14 +71,14 @@ export interface Inventory {
   /** Changes when a dump is restored, which assigns other OIDs and column numbers. Null if it is not known. */
   epoch: string | null;
   tables: KnownTable[];
-  /** The exact names in the config that have had a table. */
+  /** The exact table names in the config that have ever matched a table. */
   named?: string[];
 }
 
 export interface CatalogTable extends KnownTable {
   ancestors: number[];
   isPartition: boolean;
-  /** The search path finds it without its schema. */
+  /** True if the table is on the search path. */
   isVisible: boolean;
   /** `inputs` are the names from which a generated column is computed. */
   columns: (KnownColumn & { inputs: string[]; isEmpty?: boolean })[];
@@ -111,10 +111,10 @@ const CATALOG = `
          lateral (select not relispartition or stem is not null or c.oid = any ($1::oid[]) as is_described) d
    where relkind in ('r', 'p', 'f') and nspname !~ '^(pg_|information_schema$|ingestion$)' order by c.oid`;
 
-/** The same as in `ingestion.note_tables`. */
+/** This must match the epoch that `ingestion.note_tables` computes. */
 const EPOCH = `select system_identifier || ' ' || to_regclass('ingestion.attached_tables')::oid as epoch from pg_control_system()`;
 
-/** There may be thousands of partitions, so they only have columns if they are attached, or were tables of their own `before`. */
+/** Reads all tables. There may be thousands of partitions, so we read their columns only if they are attached or were standalone in `before`. */
 export async function readCatalog(client: Database, before: Inventory | undefined): Promise<Catalog> {
   const [{ epoch } = { epoch: null }] = await askSource<Pick<Catalog, 'epoch'>>(client, EPOCH);
   const recordedOf = await readRecordedKeys(client);
@@ -137,7 +137,7 @@ export async function readCatalog(client: Database, before: Inventory | undefine
   return { epoch, tables };
 }
 
-/** SQL for whether a name still means the same table with the same columns, and that has no other partitions or children. */
+/** SQL for whether a name still refers to the same table, with the same columns and no new partitions or children. */
 export function isAsCataloged({ id, name, columns }: KnownTable, { tables }: Inventory): string {
   const family = [id, ...tables.flatMap((one) => (one.ancestors?.includes(id) ? one.id : []))];
   const names = JSON.stringify(Object.fromEntries(columns.map((one) => [one.number, one.name])));
@@ -147,11 +147,11 @@ export function isAsCataloged({ id, name, columns }: KnownTable, { tables }: Inv
     and not exists (select from pg_inherits where inhparent = any ('{${family.join()}}') and inhrelid <> all ('{${family.join()}}'))`;
 }
 
-export interface KeptInventories {
+interface KeptInventories {
   /** False if the database has not been updated since release 1.3.0, or has never been attached. */
   canKeep: boolean;
   own: Inventory | undefined;
-  /** The tables as `attach` has first seen them. */
+  /** The tables as they were at the first `attach`. */
   attached: Inventory | undefined;
 }
 
@@ -166,7 +166,7 @@ export async function readInventories(client: Database, source: string): Promise
 }
 
 /** Resolves with false, and changes nothing, if another process has replaced the inventory `before`. */
-export async function keepInventory(
+export async function saveInventory(
   client: Database,
   source: string,
   before: Inventory | undefined,

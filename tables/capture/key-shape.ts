@@ -1,4 +1,5 @@
-// Message IDs are derived from the key. So a table whose key is replaced starts over, with a new namespace and a snapshot.
+// Records the shape of a table's key. Message IDs are derived from the key, so if it is replaced, the table starts over with a new namespace and a
+// snapshot.
 import pg from 'pg';
 import { readColumns } from './describe.ts';
 import type { Attachment, Database } from './attachments.ts';
@@ -19,8 +20,8 @@ export const startOverSql = (table: string): string =>
 const STARTS_OVER = `, key_since = ingestion.next_version(), namespace = gen_random_uuid(), former_namespaces = former_namespaces || namespace,
   published = null, walk_requested = true, walk = null, walked = null, walked_rows = 0, reruns = null`;
 
-/** Records the current key, unless another process has been faster. */
-export async function keepKeyShape(
+/** Records the current key, unless another process has already replaced the namespace. */
+export async function saveKeyShape(
   client: Database,
   { namespace }: Attachment,
   shape: KeyShape,

@@ -34,9 +34,9 @@ export const uniqueKeysOf = (table: string): string => `(
 
 /** The columns that were the key when a table was attached. Message IDs are derived from their values, so the choice has to last. */
 export interface RecordedKey {
-  /** Undefined if release 1.2.0 has attached the table. */
+  /** Undefined if release 1.2.0 attached the table. */
   key: readonly string[] | undefined;
-  /** They identify a column that has been renamed. */
+  /** The column numbers, which still identify a column after a rename. */
   keyNumbers: readonly number[] | undefined;
 }
 
@@ -46,9 +46,9 @@ export interface KeyShape {
   columns?: readonly (Field & { id: string })[];
   /** The table may start over without an operator, for example because its messages have been retired. */
   isReleased?: true;
-  /** A column of the key has been renamed. A copy can only follow that with a description of the same table, which it may have missed. */
+  /** A key column was renamed. A copy can only follow the rename through a description of the same table, which it may have missed. */
   wasRenamed?: true;
-  /** A column of the key has got another type. A copy may have kept a wider one, which spells the key differently. */
+  /** The type of a key column changed. A copy may have kept a wider type, which spells the key differently. */
   wasRetyped?: true;
 }
 
@@ -66,12 +66,12 @@ export async function readRecordedKeys(client: pg.Pool | pg.ClientBase) {
     readable.length > 0 ? await askSource<RecordedKey & { name: string; stem: string | null }>(client, text) : [];
   return ({ name, stem }: { name: string; stem: string | null }): RecordedKey | undefined => {
     if (stem !== null) return all.find((one) => one.stem === stem);
-    // The numbers belong to an earlier table with this name.
+    // The recorded column numbers belong to an earlier table with this name, so only the names apply.
     return { key: all.find((one) => one.name === name)?.key, keyNumbers: undefined };
   };
 }
 
-/** Finds the columns of a recorded key as `ingestion.find_key` does. Those that have been dropped are undefined. */
+/** Finds the columns of a recorded key as `ingestion.find_key` does. Dropped columns are undefined. */
 const columnsOfKey = <Column extends NumberedColumn>(
   columns: readonly Column[],
   { key = [], keyNumbers }: RecordedKey,

@@ -1,4 +1,4 @@
-// The table in which triggers list the keys of changed rows, and SQL for its columns.
+// SQL for the *change list*, the table in which triggers record the keys of changed rows.
 import type pg from 'pg';
 import { rowsOf } from '../../db/pool.ts';
 import type { Attachment } from './attachments.ts';
@@ -59,16 +59,16 @@ truncate ${list};`;
 alter table ${list} ${changes.join(', ')};${indexSql(list, keys)}`;
 }
 
-/** SQL for the number up to which the current entries of a list go, or null if it is empty. It reads only the beginning of a long list. */
+/** SQL for an upper bound on the current entry numbers of a list, or null if it is empty. For a long list, it uses the clock instead of a full scan. */
 export const lastEntryOf = (table: Stem): string =>
   `(select greatest(max(n), case when count(*) = 10000 then ${CLOCK} end) from (select n from ${changesOf(table)} limit 10000) e)`;
 
 /** SQL for the values of the key in the entry `c`, with the types of the table. A value that its type rejects is null. */
-export const keyOfEntry = ({ key, listsTexts }: TableShape): string[] =>
+export const keyOfEntry = ({ key, isSchemaCurrent }: TableShape): string[] =>
   key.map(({ customType }, n) => {
     if (!customType) return `c.k${n + 1}`;
     const value = `c.k${n + 1}::${customType}`;
-    return listsTexts
+    return isSchemaCurrent
       ? `case when ingestion.is_valid(c.k${n + 1}::text, pg_typeof(null::${customType})) then ${value} end`
       : value;
   });
@@ -81,7 +81,7 @@ export const isEntryOf = ({ key }: TableShape, values: readonly string[]): strin
     )
     .join(' and ');
 
-/** SQL that converts the `texts` of a key to the types of its list, whichever release has created that. */
+/** SQL that converts the `texts` of a key to the column types of its change list, whichever release created the list. */
 export const asListed = (table: TableShape, texts: readonly string[]): string[] =>
   table.key.map(({ type, customType }, n) =>
     customType

@@ -5,15 +5,15 @@ import { OWN_TRIGGERS } from './table.ts';
 
 /** A table that a pattern can match. */
 export interface ListedTable {
-  /** Its OID. */
+  /** The table's OID. */
   id: number;
-  /** With its schema, as in SQL. */
+  /** The schema-qualified SQL name. */
   name: string;
   /** The names of its columns, without quotes. */
   columns: string[];
   /** The number of rows according to the statistics. Undefined if the table has never been analyzed. */
   rows: number | undefined;
-  /** The names of the columns of its key, without quotes. Empty if it has none. */
+  /** The unquoted names of the key columns. Empty if the table has no key. */
   key: string[];
   /** False if a unique index stands in for the primary key. */
   hasPrimaryKey: boolean;
@@ -37,7 +37,7 @@ interface Facts {
   hasHeirs: boolean;
   hasPolicy: boolean;
   mayUseSchema: boolean;
-  /** The table and its partitions, as far as the user lacks a permission on them. */
+  /** The table and partitions on which the user lacks a permission, separated by commas. */
   forbidden: string | null;
 }
 

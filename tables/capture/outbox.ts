@@ -7,18 +7,18 @@ import { askBriefly, WAITS_BRIEFLY, withSettings } from './pages.ts';
 
 export const OUTBOX = 'ingestion.outbox';
 
-/** Messages that applications have sent, oldest first. */
+/** An entry that an application has written to the outbox. */
 export interface Sent {
   n: string;
   messageId: string;
   kind: string | BadBytes;
   data: string | BadBytes;
   sendAt?: Date | undefined;
-  /** It is not a message, but cancels the earlier one with its ID. The books do not count it. */
+  /** True if the entry cancels the earlier message with the same ID. The balance does not count such entries. */
   cancels?: boolean;
 }
 
-/** An outbox of release 1.2.0 lacks these columns. In a lateral subquery, their names then refer to this row. */
+/** Defaults for the columns that an outbox of release 1.2.0 lacks. In a subquery, the name of a missing column resolves to this row. */
 const ADDED_COLUMNS = '(select null::timestamptz as send_at, false as cancels) added';
 
 export const hasOutbox = (client: Pool | pg.ClientBase): Promise<boolean> =>
@@ -64,7 +64,7 @@ export async function readOutbox(pool: Pool, { limit, last }: { limit: number; l
 }
 
 export async function confirmOutbox(pool: Pool, sent: readonly Sent[]): Promise<void> {
-  // After a failover, another message may have the number of one that was lost.
+  // After a failover, a new message may reuse the number of a lost one, so the ID has to match, too.
   const text = `
     with gone as (delete from ingestion.outbox where n = any ($1::bigint[]) and message_id = any ($2::uuid[]) returning n)
     update ingestion.outbox_sent set messages = messages + (select count(*) from gone where n <> all ($3::bigint[]))`;
@@ -74,7 +74,7 @@ export async function confirmOutbox(pool: Pool, sent: readonly Sent[]): Promise<
   );
 }
 
-/** Counts the messages of a source. One that has handed the outbox over keeps those that it has sent. */
+/** Counts the outbox messages of a source. After a handover, the messages that a source has already sent still count for it. */
 export async function countOutbox(pool: Pool, source: string): Promise<{ rows: number; unpublished: number }> {
   // Release 1.2.0 had no columns for sources.
   const [row] = await askBriefly<{

@@ -24,8 +24,6 @@ import { type BadBytes, isMarked, keyText, readTexts, unmarked } from './bad-byt
 import { asListed, isEntryOf, keyOfEntry } from './list.ts';
 import { changesOf, keyNames, type TableShape } from './table.ts';
 
-export type { PublishableRow, Selection };
-
 /** An attached table, and what is published of its rows. */
 export interface Publishable {
   shape: TableShape;
@@ -34,12 +32,12 @@ export interface Publishable {
   isCurrent?: string | undefined;
 }
 
-/** The table has to be opened again, because a page would not fit what is known about it. */
+/** The table has changed since it was opened, so it has to be opened again before a page can be read. */
 export class TableChangedError extends ConfigurationError {}
 
-/** Entries in the list of changes of one server. */
+/** Identifies entries of a change list. They are only valid while `serverOf` still returns `server`. */
 export interface Entries {
-  /** SQL arrays of their numbers, and of their places in the table, where they are found faster than in its index. */
+  /** SQL arrays of the entries' numbers and ctids. A lookup by ctid is faster than one in the index. */
   numbers: string;
   places: string;
   server: string;
@@ -52,7 +50,7 @@ export interface Rerun {
   /** The first and the last key. A bound may have fewer values than the key has columns, and one without values is open. */
   from: Key;
   to: Key;
-  /** The types to which the bounds belong. They mean nothing once a migration has given the key others. */
+  /** The key types at the time of the request. The bounds are ignored once a migration changes these types. */
   types: string;
 }
 
@@ -63,7 +61,7 @@ export interface Page {
   rows: PublishableRow[];
   /** The same rows for each target. */
   byTarget: PublishableRow[][];
-  /** Their entries in the list of changes. Empty during a snapshot. */
+  /** The change list entries of these rows. Empty during a snapshot. */
   entries: Entries;
   /** The reruns of the table that were requested before this version, oldest first. */
   reruns: readonly Rerun[];
@@ -71,7 +69,7 @@ export interface Page {
   isFull: boolean;
 }
 
-/** During an outage, a row may change a million times. Its other entries follow in the next run. */
+/** The maximum number of entries per page. A row may change a million times during an outage, and its remaining entries follow in the next run. */
 const MAX_ENTRIES = 50_000;
 
 interface Read {
@@ -80,7 +78,7 @@ interface Read {
   limit: number;
 }
 
-/** The primary key of table `t`, to sort by it, and as the texts in `PublishableRow`. */
+/** SQL for the key columns of table `t`. `orderOf` sorts by them, and `keyOf` selects them as text. */
 const orderOf = ({ key }: TableShape) => key.map(({ name }) => `t.${name}`).join(', ');
 const keyOf = ({ key }: TableShape, select: Select) => key.map(({ name }) => select(`t.${name}::text`)).join(', ');
 
@@ -91,7 +89,7 @@ const keyTexts = (values: readonly string[]) =>
 const keyValues = ({ key }: TableShape, values: readonly string[]) =>
   key.map(({ type }, n) => `(${keyTexts(values)[n] ?? "''"})::${type}`).join(', ');
 
-/** The key as one more selection after those of the targets, if one of them needs it. */
+/** Returns an extra selection for the key's values if any target needs them. It follows the selections of the targets. */
 const keySelectionOf = (targets: readonly Selection[]): Selection[] =>
   targets.flatMap(({ keyValues: values }) => (values ? { values } : [])).slice(0, 1);
 
@@ -132,7 +130,7 @@ export function readChanges(
   const isLater = after ? `and (${order}) > (${asListed(shape, keyTexts(after)).join(', ')})` : '';
   // Equal keys with different spellings have different messages. If a page ends between them, the others follow in the next run.
   const spellings = shape.key.flatMap(({ baseType = '', customType }, n) =>
-    ONE_SPELLING.test(baseType) || (customType && shape.listsTexts) ? [] : `k${n + 1}::text`,
+    ONE_SPELLING.test(baseType) || (customType && shape.isSchemaCurrent) ? [] : `k${n + 1}::text`,
   );
   const entries = `
     (select ${order}, string_agg(n::text, ',') as numbers, string_agg(place, '","') as places
@@ -169,7 +167,7 @@ export function readRows(pool: Pool, table: Publishable, { after, limit }: Read)
 /** One target of a table. */
 export type OfTarget = Selection & { shape: TableShape };
 
-/** A key as a message or a destination has it, and as the types of the table spell it. The latter is null if they reject it. */
+/** A key as a message or the destination spells it, and its spelling under the table's current types. `spelled` is null if they reject the key. */
 export interface SpelledKey {
   key: Key;
   spelled: Key | null;
@@ -181,7 +179,7 @@ function lookUpKeys(table: Publishable, keys: readonly SpelledKey[], select: Sel
   const given = `
     (select null as numbers, null as places, n, e, ${texts.join(', ')}
        from json_array_elements(${pg.escapeLiteral(JSON.stringify(keys))}) with ordinality k (e, n) offset 0) c`;
-  // A domain may reject null.
+  // A domain may reject null, so we do not cast it.
   const values = key.map(({ type }, n) => {
     const text = `(c.e -> 'spelled' ->> ${n})`;
     return `case when ${text} is not null then (${unmarked(text)})::${type} end`;
@@ -189,7 +187,7 @@ function lookUpKeys(table: Publishable, keys: readonly SpelledKey[], select: Sel
   return `${lookUp(table, given, values, select)} order by c.n`;
 }
 
-/** Reads the rows with the first of these keys, as far as they fit into a page. */
+/** Reads the rows with these keys, in order, until the page is full. */
 export const readPageOfKeys = (pool: Pool, table: Publishable, keys: readonly SpelledKey[]): Promise<Page> =>
   readPage(pool, table, Infinity, (select) => lookUpKeys(table, keys, select));
 
@@ -232,13 +230,12 @@ export const setLocally = (settings: Readonly<Record<string, string>>): string =
     .map(([name, value]) => `set_config('${name}', '${value}', true)`)
     .join(', ');
 
-/** After a crash of the server, versions continue with its clock, and confirmed rows that are in the list again are published again. */
+/** Asynchronous commits are safe here. After a server crash, versions continue from its clock, and a lost confirmation only publishes rows again. */
 export const WITHOUT_SYNC = { synchronous_commit: 'off' };
 
 /**
- * For transactions that read or confirm pages. A list that grows quickly has
- * no statistics, so PostgreSQL would sort all of it for each page. Before PostgreSQL 18, a disabled plan counts as so expensive that it turns on
- * JIT compilation.
+ * The settings for transactions that read or confirm pages. They force index scans: a fast-growing list has no statistics, so PostgreSQL would sort
+ * all of it for each page. JIT is off because before PostgreSQL 18, the high cost of a disabled plan would trigger it.
  */
 const PAGE_SETTINGS = `${FINDS_OPERATORS}, ${setLocally({
   ...TEXT_SETTINGS,
@@ -255,7 +252,7 @@ export const withSettings = <T>(pool: Pool, work: (client: PoolClient) => Promis
     }),
   );
 
-/** Identifies a server and the file of a list. After a failover or a rewrite, another entry may have the same number and place. */
+/** Identifies a server and the file of a list. After a failover or a rewrite, another entry may have the same number and ctid. */
 export const serverOf = (shape: TableShape): string =>
   `concat_ws(' ', extract(epoch from pg_postmaster_start_time()), pg_relation_filenode('${changesOf(shape)}'))`;
 
@@ -267,8 +264,8 @@ export const isLocked = (error: unknown): boolean =>
   error instanceof Error && isDatabaseError(error.cause, 'lock_not_available');
 
 /**
- * Runs statements without parameters in one transaction and one round trip, and resolves with the rows of the last one. It hardly waits for a
- * locked table, and rejects with an error for which `isLocked` is true.
+ * Runs statements without parameters in one transaction and one round trip, and resolves with the rows of the last one. It waits only briefly for a
+ * locked table, and then rejects with an error that `isLocked` recognizes.
  */
 export const askBriefly = <Row extends pg.QueryResultRow>(client: Pool | pg.ClientBase, text: string): Promise<Row[]> =>
   onSource(async () => {
@@ -280,7 +277,7 @@ export const askBriefly = <Row extends pg.QueryResultRow>(client: Pool | pg.Clie
     return results.at(-1)?.rows ?? [];
   });
 
-/** Takes one transaction and one round trip, which is why its statements have no parameters. */
+/** Reads a page in one transaction and one round trip, which is why the statements have no parameters. */
 async function readPage(
   pool: Pool,
   table: Publishable,
@@ -291,12 +288,11 @@ async function readPage(
   const { head, tail, rows } = await readTexts(pool, async (select) => {
     const statements = [
       `select ${PAGE_SETTINGS}`,
-      // The limit comes last, because it must not apply to the lock on versions. No function in a filter may write.
+      // The lock timeout is set after `next_version`, whose lock it must not affect. Read-only mode keeps functions in filters from writing.
       `select ingestion.next_version()::float8, ${serverOf(shape)}, ${WAITS_BRIEFLY}, ${setLocally({ transaction_read_only: 'on' })}`,
-      // A statement of its own, so that it sees all rows that were committed before the version was assigned.
+      // This is a separate statement, so that it sees all rows that were committed before the version was assigned.
       queryOf(select),
-      // The table is locked against migrations by now.
-      // A database that release 1.2.0 has attached lacks the column `reruns`.
+      // Our read has locked the table against migrations, so `isCurrent` is reliable. `to_jsonb` copes with release 1.2.0, which lacks `reruns`.
       `select ${isCurrent}, (select to_jsonb(a) -> 'reruns' from ingestion.attached_tables a where name = ${pg.escapeLiteral(shape.name)})`,
     ];
     const query = { text: statements.join(';'), rowMode: 'array' as const };
@@ -335,7 +331,7 @@ async function readPage(
   };
 }
 
-export interface ListedRow {
+interface ListedRow {
   key: string[];
   /** Whether a version of it has ever been published. */
   published: boolean;

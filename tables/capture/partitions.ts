@@ -1,4 +1,4 @@
-// Partitions come and go with their rows, and no trigger fires for that. These checks notice when a table needs a snapshot because of it.
+// No trigger fires when a partition is attached, detached or dropped with its rows. These checks detect when a table needs a snapshot as a result.
 import pg from 'pg';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { isDatabaseError } from '../../db/errors.ts';
@@ -9,7 +9,7 @@ import { askBriefly, type Entries, isLocked } from './pages.ts';
 import { isCanceled } from './server.ts';
 import { changesOf, keyNames, type TableShape } from './table.ts';
 
-/** Resolves with why the rows of a table may have changed since the definition `before`, or with undefined if its list has all changes. */
+/** Resolves with the reason why rows may have changed since the definition `before`, or with undefined if the change list is complete. */
 export async function partitionChange(
   pool: Pool,
   shape: TableShape,
@@ -17,11 +17,11 @@ export async function partitionChange(
   now: Definition,
 ): Promise<string | undefined> {
   const known = Object.keys(before.files);
-  // A restored or replaced table has only new IDs.
+  // If all OIDs are new, the table was restored or replaced, which is not a change of partitions.
   if (!shape.isPartitioned || !known.some((id) => id in now.files)) return undefined;
   if (known.some((id) => !(id in now.files))) return 'a partition was dropped or detached';
   const watched = new Set(Object.keys(before.triggers).map((name) => /^(\d+) ingestion_truncate_/.exec(name)?.[1]));
-  // The first file of a table has its ID. A partition with partitions has no file.
+  // A table's `relfilenode` equals its OID until it is rewritten or truncated. It is 0 for a partition that is itself partitioned.
   const leaves = Object.entries(now.files).filter(([, file]) => file !== 0);
   if (leaves.some(([id, file]) => !watched.has(id) && file !== (before.files[id] ?? Number(id))))
     return 'a partition may have been truncated before it had a trigger for that';
@@ -31,7 +31,10 @@ export async function partitionChange(
     : undefined;
 }
 
-/** No page is read from an unknown partition, so each row that was inserted since it became one still has its entry. */
+/**
+ * Whether new partitions may have rows that the change list lacks. No page is read from an unknown partition, so each row that was inserted after it
+ * was attached still has its entry.
+ */
 async function mayHaveUnlistedRows(pool: Pool, shape: TableShape, ids: readonly string[]): Promise<boolean> {
   const list = changesOf(shape);
   const key = shape.key.map(({ name }) => `t.${name}`);

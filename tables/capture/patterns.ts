@@ -6,7 +6,10 @@ import { findHolder, readAttachments } from './attachments.ts';
 import { isAttached } from './detach.ts';
 import { listTables } from './listing.ts';
 
-/** `skipped` says which matching tables cannot be sources, and why. A missing permission is no reason, because `--dry-run` grants it. */
+/**
+ * `skipped` says which matching tables cannot be sources, and why. Tables with missing permissions are not skipped, because the `--dry-run` script
+ * grants them.
+ */
 export async function tablesToAttach(
   client: pg.ClientBase,
   given: readonly string[],

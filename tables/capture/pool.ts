@@ -2,8 +2,8 @@ import type { Logger } from '../../runtime/logger.ts';
 import { createPool, type Pool } from '../../db/pool.ts';
 
 /**
- * The texts of values must not depend on the settings of a database or a user. A policy that hides rows must cause an error, because they
- * would count as deleted. Each statement has to see what was committed before. And JIT compilation would take longer than the statements.
+ * The text form of values must not depend on the settings of a database or a user. A policy that hides rows must cause an error, because they would
+ * count as deleted. Each statement has to see what was committed before. And JIT compilation would take longer than the statements.
  */
 const SESSION = `
   set timezone to 'UTC'; set datestyle to 'ISO, MDY'; set intervalstyle to 'postgres'; set bytea_output to 'hex'; set extra_float_digits to 1;

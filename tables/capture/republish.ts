@@ -1,7 +1,7 @@
-// Requests to publish rows again. They use the snapshots and the list of changes, so they survive crashes like any other change.
+// Requests to publish rows again. They use the snapshots and the change list, so they survive crashes like any other change.
 //
-// A rerun also has to make consumers process rows that they know. The source keeps the version at which it was requested, and every later
-// version of those rows carries that number. So it does not matter which of them reaches a consumer first, or how often.
+// A rerun also has to make consumers process rows that they have already processed. The source keeps the version at which it was requested, and every
+// later version of those rows carries that number. So it does not matter which of them reaches a consumer first, or how often.
 import { castOf, type Key } from './compare.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
 import { FINDS_OPERATORS } from '../../db/search-path.ts';
@@ -15,7 +15,7 @@ type Attached = Pick<Publishable, 'shape'>;
 
 type Bounds = Pick<Rerun, 'from' | 'to'>;
 
-/** A range is forgotten after this many microseconds, which versions count, so that ranges do not pile up. */
+/** How long the rerun of a range is kept, so that ranges do not pile up. The unit is microseconds, as for versions. */
 const RANGE_KEPT = 30 * 24 * 60 * 60 * 1_000_000;
 
 const typesOf = ({ key }: TableShape): string[] =>
@@ -35,7 +35,7 @@ function isWithin(shape: TableShape, columns: readonly string[], { from, to }: B
   return `${compare('>=', from)} and ${compare('<=', to)}`;
 }
 
-/** Whether the database can keep reruns. One that release 1.2.0 has attached cannot. */
+/** Whether the database can store reruns, which it cannot if release 1.2.0 attached it. */
 export const keepsReruns = (pool: Pool): Promise<boolean> =>
   onSource(() =>
     hasRow(pool, `select from pg_attribute where attrelid = 'ingestion.attached_tables'::regclass and attname = $1`, [
@@ -56,7 +56,7 @@ export const requestRepublish = (
   onSource(() =>
     inTransaction(pool, async (client) => {
       await client.query(`select ${FINDS_OPERATORS}`);
-      const bounds = { from: await fixed(client, shape, given.from), to: await fixed(client, shape, given.to) };
+      const bounds = { from: await normalize(client, shape, given.from), to: await normalize(client, shape, given.to) };
       const isIdle = !(await hasRow(client, `select from ${changesOf(shape)} limit 1`, []));
       const rows = isWhole(bounds) ? undefined : await listRange(client, shape, bounds);
       if (rerun !== undefined && rows !== 0) await addRerun(client, shape, { kind: rerun, ...bounds }, isIdle);
@@ -65,8 +65,8 @@ export const requestRepublish = (
     }),
   );
 
-/** A text such as `today` has to keep the meaning that it has now. */
-async function fixed(client: PoolClient, shape: TableShape, bound: Key): Promise<Key> {
+/** Normalizes a bound, so that a relative value such as `today` keeps its current meaning. */
+async function normalize(client: PoolClient, shape: TableShape, bound: Key): Promise<Key> {
   const types = typesOf(shape);
   const texts = bound.map((_, n) => `$${n + 1}::text::${types[n] ?? ''}::text`);
   const [row] = await rowsOf<{ key: Key }>(client, `select array[${texts.join(', ')}]::text[] as key`, bound);

@@ -1,4 +1,4 @@
-// SQL that writes the rows of a page as texts, within a budget of bytes, and the code that reads them.
+// Builds the SQL that serializes the rows of a page within a byte budget, and parses the result.
 import pg from 'pg';
 import { MAX_ROW_BYTES, MAX_ROW_JSON } from '../../messages/body.ts';
 import { BadBytes, keyText } from './bad-bytes.ts';
@@ -18,11 +18,11 @@ export interface Selection {
 export interface PublishableRow {
   /** The values of the primary key as text. */
   key: readonly string[];
-  /** Its `values`. Undefined if the row was deleted, is filtered, is too large, or has bad bytes. */
+  /** The serialized `values` of the selection. Undefined if the row was deleted, is filtered, is too large, or has bad bytes. */
   text: string | undefined;
   /** The size and the largest column of a row that exceeds `MAX_ROW_BYTES` or `MAX_ROW_JSON`. */
   tooLarge: { bytes: number; column: string } | undefined;
-  /** Set if the key counts as deleted because the table now spells it like this. */
+  /** The key's new spelling. It is set if the old spelling counts as deleted for that reason. */
   successor?: readonly string[];
   /** The text, or else a value of the key, if it cannot be converted to UTF-8. */
   badBytes?: BadBytes;
@@ -37,19 +37,19 @@ export interface PublishableRow {
 /** See `readTexts`. */
 export type Select = (text: string) => string;
 
-/** The columns of a page: numbers and places of the entries, the text for each target, and the key. */
+/** The columns of a page: numbers and ctids of the entries, the text for each target, and the key. */
 export type RowColumns = [string | null, string | null, ...(string | BadBytes | null)[]];
 
-/** These take the place of a row's text. The last two are followed by the field of `PublishableRow` as JSON. */
+/** Markers that replace a row's text. The last two are followed by the JSON of the `PublishableRow` field with the same name. */
 const MARKS = { filtered: '', unread: '>', tooLarge: '!', successor: '=' };
 
 /**
- * A page ends with the row that exceeds its bytes. SQL cannot stop at a running total, and a window would build the texts of all rows first. So a
- * setting of the transaction counts down.
+ * A transaction-local setting that counts down the page's byte budget. The page ends with the row that exceeds it. SQL cannot stop at a running
+ * total, and a window function would serialize all rows first.
  */
 const ROOM = 'ingestion.room';
 export const EMPTY_PAGE = { [ROOM]: String(8 * 1024 * 1024) };
-/** Rows with fewer bytes are not counted, because that would slow them down. */
+/** Rows with fewer bytes do not count against the budget, because counting would slow down reading them. */
 const SMALL_ROW = 1_000;
 
 type Column = TableShape['columns'][number];
@@ -57,7 +57,7 @@ type Column = TableShape['columns'][number];
 /** PostgreSQL knows the length of these values without reading them. */
 const hasLength = ({ baseType = '' }: Column): boolean => /^(text|bytea|character( varying)?)$/.test(baseType);
 
-/** SQL for the bytes of a column of row `t`. It does not read the value, so other types count as they are stored. */
+/** SQL for the size of a column of row `t`, in bytes. It does not read the value, so types without `hasLength` count with their stored size. */
 export const sizeOf = (column: Column): string =>
   `coalesce(${hasLength(column) ? 'octet_length' : 'pg_column_size'}(t.${column.name}), 0)::int8`;
 
@@ -127,7 +127,7 @@ export function dropUnread(rows: RowColumns[], targets: number): boolean {
 
 const hasBadBytes = (value: unknown): value is BadBytes => value instanceof BadBytes;
 
-/** The row of the target at `index`, out of `targets`. */
+/** Parses a result row for the target at `index`. `targets` is the number of targets. */
 export function rowOf(columns: RowColumns, index: number, targets: number): PublishableRow {
   const text = columns[2 + index];
   const key = columns.slice(2 + targets) as (string | BadBytes)[];

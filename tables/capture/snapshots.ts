@@ -1,17 +1,18 @@
 import { hasRow, inTransaction, type Pool, type PoolClient } from '../../db/pool.ts';
 import { askSource, onSource } from './server.ts';
-import { type Publishable, type PublishableRow, WAITS_BRIEFLY } from './pages.ts';
+import { type Publishable, WAITS_BRIEFLY } from './pages.ts';
+import type { PublishableRow } from './row-texts.ts';
 import { changesOf } from './table.ts';
 import type { KeptTarget } from './targets.ts';
 
-export interface Snapshot {
+interface Snapshot {
   /** The version at which it began. Another process may have ended it, and begun the next one. */
   version: string;
   /** The key of the last row that was published. */
   after: string[] | undefined;
   rows: number;
   beganAt: Date;
-  /** The slots of the targets that take no part in it. */
+  /** The slots of the targets that this snapshot skips. */
   skips: string[];
 }
 
@@ -52,7 +53,7 @@ export async function advanceSnapshot(
   return advanced.length > 0;
 }
 
-/** Counts the rows of a table that meets `condition`, and makes the other `changes`. Those in the list of changes have not been published yet. */
+/** Recounts a table's published rows and applies `changes`, if its attachment meets `condition`. Rows in the change list are not published yet. */
 const countPublished = (pool: Pool, { shape }: Publishable, condition: string, changes = ''): Promise<void> =>
   onSource(() =>
     inTransaction(pool, async (client) => {

@@ -3,20 +3,20 @@ import pg from 'pg';
 import { CodedError, reasonOf } from '../../runtime/logger.ts';
 import { isDatabaseError } from '../../db/errors.ts';
 
-/** SQL that runs in a transaction of its own, and locks at most one table of the application. */
+/** SQL that runs in a separate transaction, and locks at most one table of the application. */
 export interface Step {
   /** The object that it changes, such as the name of the table. */
   subject: string;
   sql: string;
   /** Whether it creates tables or columns, which a subscriber of logical replication would lack. */
   addsTables?: boolean;
-  /** Without it, everything is correct, but slower. */
+  /** True if the step only improves performance. */
   isOptional?: boolean;
   /** The list that it rebuilds. Writers wait for that, and the longer the list is, the longer they wait. */
   rebuilds?: string;
 }
 
-/** Milliseconds for which a step is repeated while transactions use its table. */
+/** How long to retry a step while its table is busy, in milliseconds. */
 const RETRY_FOR = 60_000;
 /** The shortest pause between two attempts, in milliseconds. */
 const SHORTEST_PAUSE = 50;
@@ -44,7 +44,7 @@ async function runStep(client: pg.ClientBase, step: Step): Promise<void> {
         const why = `transactions or a vacuum have been using ${step.subject} for a minute. Repeat the command when it is less busy`;
         throw new CodedError('TABLE_BUSY', why, { cause: error });
       }
-      // Writers get more time than they have just waited behind us.
+      // We pause for longer than the attempt has blocked writers, so that they can catch up.
       await setTimeout(SHORTEST_PAUSE + 1.5 * (Date.now() - startedAt));
     }
   }
@@ -66,11 +66,11 @@ export function dollarQuoted(body: string): string {
 }
 
 /**
- * SQL that follows the first lock of a step. Until then, we held nothing that the application could wait for. Now PostgreSQL would abort
- * a writer that has waited for `deadlock_timeout` while we wait for that writer, so the step has to fail first. `isExclusive`: the
- * following locks conflict with readers, too.
+ * SQL that makes a step lose any deadlock. It follows the step's first lock, after which writers can be waiting for us. PostgreSQL would abort such a
+ * writer after `deadlock_timeout` if we also wait for it, so the step has to fail sooner. Set `isExclusive` if the following locks conflict with
+ * readers, too.
  */
-export function giveWay(table: string, isExclusive: boolean): string {
+export function avoidDeadlock(table: string, isExclusive: boolean): string {
   const readers = isExclusive ? '' : ` and mode not in ('AccessShareLock', 'RowShareLock')`;
   return `
 -- From here on, this transaction fails rather than cause a deadlock.

@@ -6,20 +6,20 @@ import { chooseKey, lacksKey, type NumberedColumn, readRecordedKeys, type Unique
 import { askSource, SourceUnavailableError } from './server.ts';
 
 interface Column extends NumberedColumn {
-  /** As in SQL, with quotes if necessary. */
+  /** The SQL identifier, quoted if necessary. */
   name: string;
   type: string;
   /** The type without its domains and modifiers. */
   baseType?: string;
-  /** The type below its domains, unless that is built in. A list of changes has such keys as text. */
+  /** The type without its domains, unless that is a built-in type. A change list stores such key columns as text. */
   customType?: string | null;
 }
 
 /** A table of the user, as the database describes it. */
 export interface TableShape {
-  /** With its schema, as in SQL. */
+  /** The schema-qualified SQL name. */
   name: string;
-  /** Those of the key come first. */
+  /** The key columns come first. */
   columns: readonly Column[];
   /** The primary key, or the unique key that stands in for it. */
   key: readonly Column[];
@@ -27,10 +27,13 @@ export interface TableShape {
   isPartitioned: boolean;
   /** Our triggers on it, as `TRIGGERS` names them. Empty unless it is attached. */
   triggers: readonly string[];
-  /** The end of the names of its objects in schema `ingestion`, such as `public_invoices`. It stays the same if the table is renamed. */
+  /** The suffix of the names of the table's objects in schema `ingestion`, such as `public_invoices`. It stays the same if the table is renamed. */
   stem: string;
-  /** False if the database still has the functions of release 1.3.0 or older, whose lists have the types of their keys. */
-  listsTexts?: boolean;
+  /**
+   * False if schema `ingestion` is still from release 1.3.0 or older. It then lacks `is_valid` and `former_keys`, and change lists store custom key
+   * types as they are, not as text.
+   */
+  isSchemaCurrent?: boolean;
 }
 
 /** Types with lower IDs are built in, and never change. */
@@ -42,7 +45,7 @@ export const TRIGGERS = ['ingestion_truncate', 'ingestion_insert', 'ingestion_up
 /** SQL for the name of a trigger without the suffix that it has on a partitioned table. */
 const TRIGGER_NAME = `regexp_replace(tgname, '(insert|update|delete)_[0-9a-f]{8}$', '\\1')`;
 
-/** Selects those triggers as `g`, with their `stem`. It leaves out the copies that partitions inherit. */
+/** Selects our triggers as `g`, with their `stem`. It leaves out the copies that partitions inherit. */
 export const OWN_TRIGGERS = `
   (select tgrelid, ${TRIGGER_NAME} as tgname, substring(proname from '^note_[a-z]+_(.*)') as stem
      from pg_trigger join pg_proc p on p.oid = tgfoid join pg_namespace on nspname = 'ingestion' and pg_namespace.oid = pronamespace
@@ -57,11 +60,11 @@ export async function describeTable(client: pg.Pool | pg.ClientBase, given: stri
     keys: UniqueKey[];
     triggers: string[];
     stem: string | null;
-    listsTexts: boolean;
+    isSchemaCurrent: boolean;
   }>(client, {
     text: `select c.oid::int8::float8 as id, format('%I.%I', nspname, relname) as name, relkind as kind, triggers, stem,
             ${uniqueKeysOf('c.oid')} as keys,
-            exists (select from pg_proc where proname = 'is_valid' and pronamespace = to_regnamespace('ingestion')) as "listsTexts"
+            exists (select from pg_proc where proname = 'is_valid' and pronamespace = to_regnamespace('ingestion')) as "isSchemaCurrent"
        from pg_class c join pg_namespace n on n.oid = relnamespace,
             lateral (select coalesce(array_agg(tgname), '{}') as triggers, min(stem) as stem from ${OWN_TRIGGERS} where tgrelid = c.oid) own
       where c.oid = to_regclass($1)`,
@@ -84,7 +87,7 @@ export async function describeTable(client: pg.Pool | pg.ClientBase, given: stri
        from pg_attribute where attrelid = $1::oid and attnum > 0 and not attisdropped order by attnum`,
     values: [table.id],
   });
-  const { name, keys, triggers, stem, listsTexts } = table;
+  const { name, keys, triggers, stem, isSchemaCurrent } = table;
   const key = chooseKey(columns, keys, (await readRecordedKeys(client))(table));
   if (key.length === 0) throw new ConfigurationError(lacksKey(name));
   return {
@@ -95,7 +98,7 @@ export async function describeTable(client: pg.Pool | pg.ClientBase, given: stri
     isPartitioned: table.kind === 'p',
     triggers,
     stem: stem ?? stemOf(name),
-    listsTexts,
+    isSchemaCurrent,
   };
 }
 
@@ -104,12 +107,12 @@ export const digestOf = (text: string): string => createHash('sha256').update(te
 /** The stem that a table gets when it is attached under this name. */
 export function stemOf(name: string): string {
   const plain = name.replaceAll(/[^a-z0-9_]+/gi, '_').toLowerCase();
-  // Two tables must not share it, and PostgreSQL cuts names after 63 characters.
+  // Stems must be unique, and PostgreSQL truncates names to 63 characters, so long or ambiguous names get a hash.
   const isUnique = /^[a-z0-9]+\.[a-z0-9_]+$/.test(name) && plain.length <= 45;
   return isUnique ? plain : `${plain.slice(0, 36)}_${digestOf(name)}`;
 }
 
 export const changesOf = ({ stem }: Pick<TableShape, 'stem'>): string => `ingestion.changes_${stem}`;
 
-/** Columns of the list of changes: k1, k2 and so on. */
+/** Columns of the change list: k1, k2 and so on. */
 export const keyNames = ({ key }: Pick<TableShape, 'key'>): string[] => key.map((_, n) => `k${n + 1}`);

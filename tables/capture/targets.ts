@@ -1,4 +1,4 @@
-// A source database remembers the kinds of each table: their message IDs, and the options with which their rows were published.
+// A *target* is a table together with one of its kinds. The source database records each target's message IDs and publishing options.
 import { isDeepStrictEqual } from 'node:util';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { RUNNING_DATABASE_ID } from '../../db/same-database.ts';
@@ -7,51 +7,51 @@ import { askSource } from './server.ts';
 
 /** An entry of `ingestion.attached_tables.targets`. It remains after its kind has left the config. */
 export interface KeptTarget {
-  /** Part of its message IDs, so it never changes. It is empty for the first kind of a table, which has the IDs of release 1.2.0. */
+  /** The slot is part of the target's message IDs, so it never changes. It is empty for a table's first kind, which keeps the IDs of release 1.2.0. */
   slot: string;
   kind: string;
   /** A hash of the options that determine its messages. Null if the config no longer names it. */
   digest: string | null;
-  /** The columns of a copy that has no list of them, and therefore follows its table. */
+  /** The current columns of a copy whose config lists none, and which therefore follows its table. */
   columns?: readonly string[];
-  /** The columns that it no longer has. The destination still has their last values. */
+  /** The columns that are no longer published. The destination still has their last values. */
   former?: readonly string[];
   /** A hash of the files of the table, if new columns may start without a snapshot. A rewrite changes it. */
   files?: string;
-  /** The columns that wait for a decision. Rows are published without them meanwhile. */
+  /** The columns that are withheld until an operator allows or hides them. */
   waiting?: readonly string[];
   /** The `RUNNING_DATABASE_ID` with which a source has last opened it. With that, a consumer notices that its destination is the source. */
   database?: string;
-  /** It took no part in the snapshots after its own `lastWalk`, up to and including the one with the version `until`. */
+  /** The target skipped all snapshots after its own `lastWalk`, up to and including version `until`. */
   skipped?: { until: number; lastWalk: number | null };
 }
 
 /** The versions at which the current and the last complete snapshot of a table began. */
-export interface Walks {
+interface SnapshotVersions {
   walk: number | null;
   lastWalk: number | null;
 }
 
-export interface KeptTargets extends Walks {
-  /** Null until a source has opened the table. Undefined if the database has no column for them, because release 1.2.0 has attached it. */
+export interface KeptTargets extends SnapshotVersions {
+  /** Null until a source has opened the table. Undefined if the database has no column for them, because release 1.2.0 attached it. */
   targets: readonly KeptTarget[] | null | undefined;
   isRequested: boolean;
 }
 
 /** A kind that the config gives to a table. */
 export interface WantedTarget extends Pick<KeptTarget, 'kind' | 'columns' | 'files' | 'waiting' | 'database'> {
-  /** The columns that may have had values from the start. */
+  /** The columns that may have had values as soon as they were added, such as those with a default. */
   filled?: readonly string[];
   aliases: readonly string[];
   digest: string;
-  /** It uses only what release 1.2.0 offered, so that release has probably published the same messages. */
+  /** True if the target uses only options of release 1.2.0, so that release probably published the same messages. */
   isPlain: boolean;
 }
 
 export const namespaceOf = (namespace: string, slot: string): string => (slot ? `${namespace}/${slot}` : namespace);
 
 /** The snapshots of a table as one of its targets sees them. */
-export function walksOf({ walk, lastWalk }: Walks, target: KeptTarget | undefined): Walks {
+export function snapshotsOf({ walk, lastWalk }: SnapshotVersions, target: KeptTarget | undefined): SnapshotVersions {
   const { until = 0, lastWalk: own = null } = target?.skipped ?? {};
   return { walk: (walk ?? 0) > until ? walk : null, lastWalk: (lastWalk ?? 0) > until ? lastWalk : own };
 }
@@ -71,7 +71,7 @@ export function planTargets(table: string, kept: KeptTargets, wanted: readonly W
   const active = before.filter(({ digest }) => digest !== null);
   const targets: KeptTarget[] = before.map((one) => ({ ...one, digest: null }));
   const outdated: string[] = [];
-  // The order of the config must not decide which kind is the first.
+  // We sort by name, because the order in the config must not decide which kind gets the first slot.
   for (const { aliases, isPlain, filled = [], ...target } of wanted.toSorted((a, b) => (a.kind < b.kind ? -1 : 1))) {
     const { kind } = target;
     const previous =
@@ -106,7 +106,7 @@ function isOutdated(before: KeptTarget | undefined, now: KeptTarget, filled: rea
   );
 }
 
-export type TargetPlan = ReturnType<typeof planTargets>;
+type TargetPlan = ReturnType<typeof planTargets>;
 
 export const readDatabaseId = async (client: Database): Promise<string> =>
   (await askSource<{ id: string }>(client, `select ${RUNNING_DATABASE_ID} as id`))[0]?.id ?? '';
@@ -122,24 +122,24 @@ export async function readTargets(client: Database, namespace: string): Promise<
 }
 
 /**
- * Stores a plan, and begins a snapshot for its outdated targets alone, so that the handlers of other kinds do not run again. That replaces a
- * snapshot in progress, and includes its targets. Resolves with false, and changes nothing, if `kept` is no longer true.
+ * Stores a plan, and begins a snapshot for its outdated targets alone, so that the handlers of other kinds do not run again. That replaces a snapshot
+ * in progress, and includes its targets. Resolves with false, and changes nothing, if `kept` is outdated.
  */
-export async function keepTargets(
+export async function saveTargets(
   client: Database,
   namespace: string,
   kept: KeptTargets,
   plan: TargetPlan,
 ): Promise<boolean> {
   if (kept.targets === undefined || isDeepStrictEqual(kept.targets, plan.targets)) return true;
-  // A requested snapshot is for all targets.
+  // A snapshot that is already requested covers all targets, so we do not begin another one.
   const [{ version } = { version: null }] =
     plan.outdated.length === 0 || kept.isRequested
       ? []
       : await askSource<{ version: number }>(client, 'select ingestion.next_version()::float8 as version');
   const targets = plan.targets.map((target): KeptTarget => {
     if (version === null) return target;
-    const { walk, lastWalk } = walksOf(kept, target);
+    const { walk, lastWalk } = snapshotsOf(kept, target);
     const until = plan.outdated.includes(target.slot) || walk !== null ? version - 1 : version;
     const isNew = kept.targets?.every(({ slot, digest }) => slot !== target.slot || digest === null);
     return { ...target, skipped: { until, lastWalk: isNew ? null : lastWalk } };

@@ -1,5 +1,5 @@
 import pg from 'pg';
-import { dollarQuoted, giveWay } from './steps.ts';
+import { dollarQuoted, avoidDeadlock } from './steps.ts';
 import { changesOf, digestOf, FIRST_CUSTOM_ID, keyNames, type TableShape, TRIGGERS } from './table.ts';
 
 type Stem = Pick<TableShape, 'stem'>;
@@ -17,8 +17,8 @@ export const keyLiteral = ({ key }: TableShape): string =>
 export const keyNumbersOf = ({ key }: TableShape): string => `'{${key.map(({ number }) => number).join()}}'`;
 
 /**
- * SQL that creates or replaces the functions of a table. They run with the rights of their owner for everyone who writes to the table.
- * Those for rows avoid the cost of setting `search_path`, so they must not use an operator, which could be the writer's own.
+ * SQL that creates or replaces the functions of a table. They run with the rights of their owner for everyone who writes to the table. The row
+ * triggers avoid the cost of setting `search_path`, so they must not use an operator, which the writer could override.
  */
 export function functionsSql(table: TableShape): string {
   const { key, stem } = table;
@@ -27,7 +27,7 @@ export function functionsSql(table: TableShape): string {
   const variablesOf = (row: string) => keys.map((name) => `${row}_${name}`).join(', ');
   const insert = (row: string, rows: number) =>
     `insert into ${list} (${keys.join(', ')}, rows) values (${variablesOf(row)}, ${rows})`;
-  const insertOrMerge = (row: string, rows: number) => `if ${IS_TURN_TO_MERGE} then
+  const insertOrMerge = (row: string, rows: number) => `if ${SHOULD_MERGE} then
       ${insert(row, rows)} returning ctid into place;
       perform ${shortenerOf(table)}(place);
     else
@@ -67,7 +67,7 @@ export function functionsSql(table: TableShape): string {
     end if;
   exception when others then null;
   end;`;
-  // A partition inherits the triggers for rows, so whoever creates or attaches one needs the permission for their functions.
+  // Partitions inherit row triggers, so any user who creates or attaches a partition needs EXECUTE on their functions.
   const permit = (what: string) =>
     table.isPartitioned && what !== 'truncated'
       ? `grant execute on function ${noteOf(table, what)}() to public`
@@ -81,7 +81,7 @@ ${permit(what)};
   const isSameKey = key
     .map(({ name, baseType = '', customType }, n) => {
       const [now, before] = [`new_k${n + 1}`, valuesOf('old')[n] ?? ''];
-      // The text of a null is empty.
+      // `key_text` turns null into an empty string, so null needs a separate check.
       if (customType)
         return `old.${name} is distinct from null and pg_catalog.texteq(${now}, ${before} collate pg_catalog."C")`;
       if (baseType === 'text') return `pg_catalog.texteq(${now}, ${before} collate pg_catalog."C")`;
@@ -140,9 +140,9 @@ create or replace function ${adapterOf(table)} returns void language sql securit
 }
 
 /**
- * Keeps a list short while no source reads it. Writers call this function for some of their entries, and it replaces the entries with the key of
- * the one at `place` with a new one that has their sum. A source confirms entries by their places and numbers, so it cannot remove the new one
- * unread. The oldest entry stays, because it shows how long the row has been waiting, and whether it is new.
+ * SQL for the function that keeps a list short while no source reads it. Writers call it now and then. It merges the entries that share the key of
+ * the entry at `place` into a new one. A source confirms entries by ctid and number, so it cannot remove the new one unread. The oldest entry stays,
+ * because it shows how long the row has been waiting and whether it is new.
  */
 function shortenerSql(table: TableShape): string {
   const list = changesOf(table);
@@ -178,10 +178,10 @@ const FIXED_SIZE: Readonly<Record<string, string>> = {
 /** A key of fewer bytes always fits into the index of its list. */
 const SHORT_KEY = 2_000;
 /**
- * True for one change in 64. Counting would always pick the same rows if they change in turns, and `random()` would disturb a writer that has
+ * True for one change in 64. A counter would always pick the same rows if they change in rotation, and `random()` would disturb a writer that has
  * called `setseed`.
  */
-const IS_TURN_TO_MERGE =
+const SHOULD_MERGE =
   "pg_catalog.int4eq(pg_catalog.int4and(pg_catalog.hashfloat8(pg_catalog.date_part('epoch', pg_catalog.clock_timestamp())), 63), 0)";
 
 const FIXED_PATH = '\n  set search_path = pg_catalog, pg_temp';
@@ -209,7 +209,7 @@ export function triggersSql(table: TableShape): string {
   const always = `alter table ${name} ${missing.map((one) => `enable always trigger ${triggerName(table, one)}`).join(', ')};`;
   const guarded = missing[0] === 'ingestion_truncate' || !table.isPartitioned;
   return `
-${guarded ? first + giveWay(name, false) : giveWay(name, false) + first}
+${guarded ? first + avoidDeadlock(name, false) : avoidDeadlock(name, false) + first}
 ${others.join('\n')}
 -- Only the owner can make them note changes that come by logical replication, too.
 ${ifPermitted(always)}`;
@@ -224,7 +224,7 @@ export const unsuffixedTriggers = (table: TableShape): string => `
     select from pg_trigger where tgname ~ '^ingestion_(insert|update|delete)$' and ${table.isPartitioned}
        and tgfoid in (to_regproc('${noteOf(table, 'new')}'), to_regproc('${noteOf(table, 'gone')}'))`;
 
-/** Replaces those triggers. Only the owner of the table could rename them, and before PostgreSQL 15, their copies would keep the old names. */
+/** Replaces the `unsuffixedTriggers`. Only the owner of the table could rename them, and before PostgreSQL 15, their copies would keep the old names. */
 export const replaceTriggersSql = (table: TableShape): string => `
 do ${dollarQuoted(`
 begin
@@ -258,7 +258,7 @@ export const unwatchedPartitions = (table: TableShape): string => `
 export function partitionsSql(table: TableShape): string {
   // The name differs between tables, because a partition can move from one to another.
   const trigger = `ingestion_truncate_${digestOf(table.stem)}`;
-  return `${giveWay(table.name, false)}
+  return `${avoidDeadlock(table.name, false)}
 -- Partitions inherit the triggers for rows, but not the one for TRUNCATE.
 do ${dollarQuoted(`
 declare
@@ -276,14 +276,18 @@ end`)};
 /** The table that has the triggers of a list. */
 export type Holder = Pick<TableShape, 'name' | 'isPartitioned'> & { isPartition?: boolean };
 
-/** Drops functions with their triggers. Only the owner of a table could drop those directly. */
+/** Drops functions and, by cascade, their triggers. Only the table's owner could drop the triggers directly. */
 function dropSql(stem: Stem, functions: readonly string[], table: Holder | undefined): string {
   const drop = `\ndrop function if exists ${functions.map((what) => `${noteOf(stem, what)}()`).join(', ')} cascade;\n`;
   if (!table) return drop;
-  if (!table.isPartitioned) return drop + giveWay(table.name, true);
-  // Writers lock the table before its partitions. In the opposite order, we would hardly ever get all of them.
+  if (!table.isPartitioned) return drop + avoidDeadlock(table.name, true);
+  // Writers lock the table before its partitions, so we do the same. In the opposite order, we would rarely get all the locks.
   return (
-    ifPermitted(`lock table only ${table.name};`) + giveWay(table.name, true) + NOTE_FUNCTIONS + drop + REFUSE_ORPHANS
+    ifPermitted(`lock table only ${table.name};`) +
+    avoidDeadlock(table.name, true) +
+    NOTE_FUNCTIONS +
+    drop +
+    REFUSE_ORPHANS
   );
 }
 

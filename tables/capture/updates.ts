@@ -16,7 +16,7 @@ export const OUTDATED =
   'The database has triggers or functions of an earlier release, which change lastval() and can block migrations of the application. ' +
   'Run: order-ingestion attach DATABASE_URL. If this user may not, let an administrator run what the command prints with --dry-run';
 
-/** A longer list is published first, because writers wait while it is rebuilt. */
+/** A list with more entries is not rebuilt until it has been published, because writers wait during the rebuild. */
 const MAX_REBUILT_ENTRIES = 100_000;
 /** Milliseconds until a failed update is repeated. Each attempt on a busy table delays its writers. */
 const RETRY = { busy: 5_000, refused: 60_000 };
@@ -51,7 +51,7 @@ interface Options {
 export function createUpdater({ pool, system, migrates, logger }: Options) {
   /** When to try again, for each subject that has steps left. */
   const pending = new Map<string, number>();
-  /** The shared objects are updated once, so that sources of two releases do not take turns. */
+  /** The shared objects are updated once, so that sources of two releases do not keep overwriting each other. */
   let hasShared = false;
 
   /** Resolves with the steps that are left. */
@@ -96,7 +96,7 @@ export function createUpdater({ pool, system, migrates, logger }: Options) {
     try {
       wasOutdated = await updateAll(unchanged);
     } catch (error) {
-      // Opening the tables reports why our own ones cannot be read.
+      // If our own tables cannot be read, `openTables` reports the reason.
       if (!isRefusal(error)) throw error;
     }
     return wasOutdated;

@@ -7,7 +7,7 @@ export const PARTIAL_DUMPS =
   'A dump of single schemas or tables (pg_dump -n or -t) will contain our triggers, but not the schema ingestion that they need. To restore ' +
   "it elsewhere, leave them out: pg_restore -l DUMP | grep -v ' TRIGGER .* ingestion_' > list; pg_restore -L list -d DATABASE_URL DUMP";
 
-/** Returns what the owner of a database should know about it and about these tables, each with its remedy. Changes nothing. */
+/** Returns warnings about the setup of a database and these tables, each with its remedy. Changes nothing. */
 export const warnOfSetup = async (client: pg.ClientBase, names: readonly string[]): Promise<string[]> => [
   ...(await warnOfEncoding(client)),
   ...(await warnOfSearchPath(client)),

@@ -10,9 +10,9 @@ import { digestOf, OWN_TRIGGERS, type TableShape } from './table.ts';
 
 /** The pending work of a source. */
 export interface Work {
-  /** The last entry of each list of changes that is not empty, by the name of its table, and the last message in the outbox. */
+  /** The last entry of each change list that is not empty, by the name of its table, and the last message in the outbox. */
   changes: ReadonlyMap<string, string>;
-  /** The tables whose rows are all being published, or will be. */
+  /** The tables for which a snapshot is running or due. */
   snapshots: ReadonlySet<string>;
   /** The tables that have former keys to publish. */
   former: ReadonlySet<string>;
@@ -21,12 +21,12 @@ export interface Work {
 const WAITS_BRIEFLY = { name: 'wait_briefly', text: `select set_config('lock_timeout', '200ms', true)` };
 
 /**
- * Asks all lists for work with one prepared statement. It does not touch the tables of the application, so their locks do not affect it.
- * Rejects with an error for which `isLocked` is true if one of our own tables is locked.
+ * Asks all lists for work with one prepared statement. It does not touch the tables of the application, so their locks do not affect it. Rejects with
+ * an error that `isLocked` recognizes if one of our own tables is locked.
  */
 export async function findWork(
   pool: Pool,
-  tables: readonly Pick<TableShape, 'name' | 'stem' | 'listsTexts'>[],
+  tables: readonly Pick<TableShape, 'name' | 'stem' | 'isSchemaCurrent'>[],
   hasOutbox: boolean,
 ): Promise<Work> {
   const changes = new Map<string, string>();
@@ -41,7 +41,7 @@ export async function findWork(
     parts.push(`
       select name, null from ingestion.attached_tables
        where walk_requested or walk is not null or system_identifier <> (select system_identifier from pg_control_system())`);
-  if (tables.some(({ listsTexts }) => listsTexts))
+  if (tables.some(({ isSchemaCurrent }) => isSchemaCurrent))
     parts.push('select name, -1 from ingestion.attached_tables where stem in (select stem from ingestion.former_keys)');
   if (parts.length === 0) return { changes, snapshots, former };
   const text = parts.join(' union all ');
@@ -69,7 +69,7 @@ const STAMP = `
            ${stampOf('pg_enum c')}) as stamp
     from attached`;
 
-/** A text that changes with nearly every migration. It is much cheaper to read than the definitions of the tables. */
+/** Reads a fingerprint that changes with nearly every migration. It is much cheaper to read than the definitions of the tables. */
 export const readCatalogStamp = async (pool: Pool): Promise<string | undefined> =>
   (await askSource<{ stamp: string }>(pool, { name: 'read_catalog_stamp', text: STAMP }))[0]?.stamp;
 
@@ -82,8 +82,8 @@ const CONDITIONS = `
    where tgname = 'ingestion_insert'`;
 
 /**
- * Returns a text for each attached table that changes with whatever publishing needs besides its `Definition`: its keys, the permissions,
- * its list, its source, and a lock. A table with unlisted changes has none, because only opening it moves them to its list.
+ * Returns a fingerprint for each attached table. It covers what publishing depends on besides the `Definition`: keys, permissions, the change list,
+ * the source and exclusive locks. A table with unlisted changes gets none, because it must be reopened to move them to its list.
  */
 export async function readConditions(pool: Pool): Promise<Map<string, string>> {
   const all = await readAttachments(pool);

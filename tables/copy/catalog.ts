@@ -10,7 +10,7 @@ import type { Statement } from '../../db/together.ts';
  */
 
 export interface Column {
-  /** Without quotes, like all names of columns here. */
+  /** The unquoted name, like all column names in this file. */
   name: string;
   type: string;
   baseType: string;
@@ -36,7 +36,7 @@ export interface Table {
   isClosed: boolean;
   /** The columns of each unique index that applies to all rows, and is checked at once. */
   uniqueKeys: string[][];
-  /** Changes whenever the rest of this description may have. */
+  /** Changes whenever the rest of this description may have changed. */
   fingerprint: string;
 }
 
@@ -44,7 +44,7 @@ export interface Table {
 export interface Side {
   /** The OID of the table. For a partition, it is that of the partitioned table. */
   id: number;
-  /** The table or partition, as in SQL. */
+  /** The SQL name of the table or partition. */
   table: string;
   /** SQL expressions with unqualified column names. */
   values: string[];
@@ -82,7 +82,7 @@ const namesOf = (table: string, numbers: string, name = 'attname::text') =>
   `array(select ${name} from unnest(${numbers}) with ordinality k (attnum, place)
            join pg_attribute n on n.attrelid = ${table} and n.attnum = k.attnum order by place)`;
 
-/** Fixes how values are read and compared, until the transaction ends. It precedes the description, whose names of types depend on it. */
+/** Pins how values are parsed and compared until the transaction ends. Run it before `describeTables`, whose type names depend on it. */
 export const FIX_SETTINGS = {
   name: 'fix_copy_settings',
   text: `select set_config('array_nulls', 'on', true), set_config('xmloption', 'content', true), ${FINDS_OPERATORS}`,
@@ -100,7 +100,7 @@ const fingerprintOf = (id: string) => `md5(concat(row_security_active(${id}), ${
   array(select concat(indexrelid, indisvalid) from pg_index where indrelid = ${id} order by indexrelid),
   array(select concat(g.oid, ' ', g.xmin) from ${withPartitions(id)} p (part) join pg_trigger g on tgrelid = part order by g.oid)))`;
 
-/** Finds one row if a description still applies to the table with this name. */
+/** A statement that returns one row if a description still matches the table with this name. */
 export const findUnchanged = (name: string, { fingerprint }: Table): Statement => ({
   name: 'find_unchanged_copy',
   text: `select from (select to_regclass($1)::oid as id offset 0) t where ${fingerprintOf('id')} = $2`,

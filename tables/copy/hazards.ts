@@ -2,7 +2,7 @@ import pg from 'pg';
 import { baseTypeOf } from '../../db/exact-text.ts';
 import { hasRow, rowsOf } from '../../db/pool.ts';
 
-/** Reads what `doctor` needs to know about copied tables, beyond what a consumer reads. */
+/** Catalog queries about copied tables that only `doctor` needs. */
 
 /** Resolves with the types of a table's columns by name, without their domains. */
 export async function readTypes(client: pg.Pool | pg.ClientBase, table: string): Promise<Map<string, string>> {

@@ -15,18 +15,20 @@ import {
 import { copiesAmong, hasAll, isSameRow, type Part, POSITION, quoted, withChanges } from './parts.ts';
 
 /**
- * Finds out how changes of copies depend on each other. With regard to a constraint, a change can make a value *arrive* in its table, and make
- * one *leave*. A reference that arrives needs its parent. A parent that leaves needs its references to leave. A unique value that arrives
- * needs to leave the row that has it.
+ * Finds the dependencies between changes of copies. For a constraint, a value *arrives* when a change adds it to the table, and *leaves* when a
+ * change removes it. There are three rules:
+ * - A reference can only arrive if its parent exists.
+ * - A parent can only leave once its references have left.
+ * - A unique value can only arrive once it has left its previous row.
  */
 
 /** A change can only be written together with `other` or after it. Without `other`, the change that it needs is not among the given ones. */
 export interface Need {
   attempt: Attempt;
   other: Attempt | undefined;
-  /** Says what is wrong as long as the need is not met. */
+  /** The error to report while the dependency is not met. */
   reason: string;
-  /** If PostgreSQL checks this need row by row: the column of `other` in which a temporary value meets it. */
+  /** Set if PostgreSQL checks the constraint row by row. It names the column of `other` in which a temporary value resolves the conflict. */
   spare: Spare | undefined;
 }
 
@@ -52,9 +54,9 @@ export async function findNeeds(client: pg.ClientBase, parts: readonly Part[], k
 }
 
 /**
- * Rejects with a `StillReferencedError` if one statement with these changes would make a foreign key change or delete rows of a copy. Only
- * their source may do that: it publishes no row that it still has unchanged, so nothing would bring such a row back. `when` is
- * `before parking` if temporary values are going to separate the old children of a value from its new ones.
+ * Rejects with a `StillReferencedError` if one statement with these changes would make a foreign key change or delete rows of a copy. Only their
+ * source may do that: it does not republish unchanged rows, so nothing would bring such a row back. `when` is `before parking` if temporary values
+ * are going to separate the old children of a value from its new ones.
  */
 export async function refuseCascades(
   client: pg.ClientBase,
@@ -305,7 +307,7 @@ function arriving(parts: readonly Part[], side: Side): string | undefined {
   );
 }
 
-/** The changes that take a value from their row, with this value and the row's place. Undefined if there can be none. */
+/** The changes that remove a value from their row, with this value and the row's `PLACE`. Undefined if there can be none. */
 function leaving(parts: readonly Part[], side: Side): string | undefined {
   const values = valuesOf(side);
   return unionOf(

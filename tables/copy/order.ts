@@ -11,8 +11,8 @@ export interface Group {
   parked: ({ attempt: Attempt } & Spare)[];
 }
 
-export interface Order {
-  /** Each group comes after those that it needs. Neighbors can be joined. */
+interface Order {
+  /** Each group comes after the groups that it depends on. Adjacent groups can be merged. */
   groups: Group[];
   /** The attempts that need a change that is missing, directly or through others. */
   blocked: { attempt: Attempt; reason: string }[];

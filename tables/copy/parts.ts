@@ -7,7 +7,7 @@ import { withoutOutdated } from '../../db/destination/messages/replaced-keys.ts'
 import { tableOf } from '../../db/destination/sinks/table.ts';
 import { type Column, describeTables, FIX_SETTINGS, type Table } from './catalog.ts';
 
-/** The changes of one copy, as statements see them. */
+/** The changes of one copy, with the table description that their statements need. */
 export interface Part {
   kind: TableKind;
   table: Table;
@@ -20,7 +20,7 @@ export interface Part {
   gone: Attempt[];
   /** The columns by which a new row is recognized as a deleted one whose primary key has changed. */
   naturalKey?: Column[];
-  /** The names that columns of the key have in the table, by those in the messages, if they differ. */
+  /** Maps key column names in the messages to the names in the table, where they differ. */
   renamed?: ReadonlyMap<string, string>;
 }
 
@@ -34,9 +34,9 @@ export const changesCopy = ({ outcome }: Attempt): boolean =>
   usesCopySink(outcome.kind);
 
 /** Changes of one copy with the same columns. */
-export interface Changes extends Pick<Part, 'kind' | 'put' | 'gone'> {
+interface Changes extends Pick<Part, 'kind' | 'put' | 'gone'> {
   key: readonly string[];
-  /** Undefined until a row is stored, if the copy has no list of columns. */
+  /** If the copy has no list of columns, they come from the first stored row, and are undefined until then. */
   columns: readonly string[] | undefined;
   /** The version of one of the changes. */
   version: number;
@@ -67,7 +67,7 @@ export function changesOf(attempts: readonly Attempt[]): Changes[] {
   return found.sort((a, b) => a.version - b.version);
 }
 
-/** A new message still has the key that its version was made from. Later, an operator may have edited its body. */
+/** Only the body of a new message is sure to have the original key. Later, an operator may have edited it, so we use the key of the version. */
 const keyOf = ({ state, content, version }: Message): object =>
   state === 'new' && content && 'message' in content
     ? fieldsOf(fieldsOf(content.message).key)
@@ -125,7 +125,7 @@ function renamesOf({ columns, uniqueKeys }: Table, key: readonly string[]): Map<
 }
 
 export function emptyPart(kind: TableKind, table: Table, key: readonly string[], others = kind.columns): Part {
-  // PostgreSQL reports a column that does not exist.
+  // A missing column gets a placeholder, so that PostgreSQL reports it when the statement runs.
   const columnOf = (name: string): Column =>
     table.columns.find((column) => column.name === name) ?? { ...MISSING, name };
   const columns = [...new Set([...key, ...others])].map(columnOf);
@@ -138,7 +138,6 @@ const MISSING = {
 
 export const quoted = ({ name }: Pick<Column, 'name'>): string => pg.escapeIdentifier(name);
 
-/** Whether `columns` include all of `names`. */
 export const hasAll = (columns: readonly Column[], names: readonly string[]): boolean =>
   names.every((name) => columns.some((column) => column.name === name));
 
@@ -187,7 +186,7 @@ export function withChanges(parts: readonly Part[]): { text: string; values: str
 export const rowsIn = (part: Part, attempts: readonly Attempt[]): Row[] =>
   attempts.map((attempt) => withNamesOf(part, rowOf(attempt) ?? {}));
 
-/** A column that was dropped since may have had the new name. */
+/** Applies the renames to a row. They overwrite any field with the new name, which belongs to a column that has since been dropped. */
 const withNamesOf = ({ renamed }: Part, row: Row): Row =>
   renamed ? { ...row, ...Object.fromEntries([...renamed].map(([from, to]) => [to, row[from] ?? null])) } : row;
 
@@ -200,7 +199,7 @@ const keysOfGone = (part: Part): Row[] =>
     return successor ? { ...key, [SUCCESSOR.name]: [withNamesOf(part, successor.key)] } : key;
   });
 
-/** Leaves out the deletions that would hit the row of another spelling. A column of type `numeric(10, 2)` even stores 1 and 1.00 alike. */
+/** SQL for the deletions, except those that would hit a row whose key has another spelling. A `numeric(10, 2)` column even stores 1 and 1.00 alike. */
 function goneFrom(part: Part, json: string): string {
   const { key, gone, kind } = part;
   if (gone.length === 0 || !(gone.some(successorOf) || key.some(({ hasSpellings }) => hasSpellings)))

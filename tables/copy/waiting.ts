@@ -16,11 +16,11 @@ import { TOTALS_NOW } from '../../db/destination/totals.ts';
 import type { Group } from './order.ts';
 import { writeCopies } from './write.ts';
 
-/** Limits of what is read together. Large rows have as many bytes again, so that they do not crowd out the others. */
+/** The limits of one read. Large rows have a separate byte budget of the same size, so that they do not crowd out the others. */
 const MAX_MESSAGES = 50_000;
 const MAX_BYTES = 32 * 1024 * 1024;
 
-/** If more messages wait than can be read, each order brings other rows together. The IDs of numbered rows ascend with their keys. */
+/** If more messages wait than can be read, each sort order selects a different subset. The IDs of numbered rows ascend with their keys. */
 export const SELECTIONS = ['message_id desc', 'message_id', 'random()'] as const;
 
 /** Copies have no handler that could fail, so a transient error means that the row waits for others. */
@@ -34,7 +34,7 @@ export const hasUnfinished = (pool: Pool, kinds: readonly string[]): Promise<boo
     [kinds],
   );
 
-/** Reads the messages of copies that wait for other rows or have died of that, except in paused lanes. */
+/** Reads the messages of copies that wait for other rows or became dead letters while waiting, except in paused lanes. */
 export async function readWaiting(
   pool: Pool,
   kinds: readonly string[],

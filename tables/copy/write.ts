@@ -30,7 +30,7 @@ import {
   withChanges,
 } from './parts.ts';
 
-/** Keeps a table equal to a table of a source. The values are the source's own texts, so they need no check. */
+/** Keeps a table equal to a table of a source. The values are in the source's own text form, so they need no check. */
 const copySink: Sink<TableKind> = {
   accept: (kind, row) => ({ state: 'stored', kind, row: row as Row }),
   statements: (_, { deletes }) => (deletes ? ['replace', 'delete'] : ['replace']),
@@ -42,7 +42,7 @@ const copySink: Sink<TableKind> = {
 
 export const ALL_SINKS = createSinks(copySink);
 
-/** The last description of each copy's table. Confirming it costs a fraction of reading it, and needs no round trip of its own. */
+/** The last description of each copy's table. Confirming it costs a fraction of reading it, and needs no extra round trip. */
 const described = new WeakMap<TableKind, Table>();
 
 function planCopies(attempts: readonly Attempt[], options: PlanOptions): Plan {
@@ -157,7 +157,7 @@ async function writeParts(client: pg.ClientBase, parts: readonly Part[]): Promis
   });
   const changes = withChanges(parts);
   const text = `${changes.text}, ${steps.join(', ')} select ${parts.map(resultOf).join(', ')}`;
-  // A name keeps the plan for as long as the connection lasts, and there are too many combinations of tables for that.
+  // Only single-table statements are prepared. Their plans last as long as the connection, and there are too many combinations of tables.
   const name = parts.length === 1 ? { name: hash('md5', text) } : {};
   const [results = []] = await rowsOf<Result[]>(client, { ...name, text, values: changes.values, rowMode: 'array' });
   for (const [n, part] of parts.entries()) {
@@ -177,7 +177,7 @@ async function writeParts(client: pg.ClientBase, parts: readonly Part[]): Promis
 
 const outsideKey = ({ columns, key }: Part): Column[] => columns.filter((column) => !key.includes(column));
 const identitiesOf = (part: Part): Column[] => outsideKey(part).filter(({ sequence }) => sequence !== null);
-/** A key may be equal, but spelled differently. */
+/** The columns that an update sets. They include key columns whose values may be equal but spelled differently. */
 const updatedOf = (part: Part): string[] =>
   [...part.key.filter(({ hasSpellings }) => hasSpellings), ...outsideKey(part)].flatMap((column) =>
     column.isGenerated || column.sequence !== null ? [] : quoted(column),
@@ -190,12 +190,12 @@ function differs(part: Part): string {
   return names.length === 0 ? 'false' : `record_image_ne(${rowOf('t')}, ${rowOf('s')})`;
 }
 
-/** Unlike an upsert, these need no unique index. Unlike MERGE, they can share a statement with other tables. */
+/** Returns the CTEs that write a part. Unlike an upsert, they need no unique index. Unlike MERGE, they can share a statement with other tables. */
 function stepsOf(part: Part, n: number, isSame = isSameRow(part)): Record<'put' | 'gone', string[]> {
   const table = tableOf(part.kind);
   const inserted = part.columns.flatMap((column) => (column.isGenerated ? [] : quoted(column))).join(', ');
   const set = updatedOf(part).map((name) => `${name} = s.${name}`);
-  // The rows of new messages rarely exist, and those of others nearly always do. The second step only looks for rows if the first has left some.
+  // The rows of new messages rarely exist, and other rows nearly always do. So the likelier step runs first, and the other only if rows remain.
   const areNew = part.put.length > 0 && part.put.every(({ message }) => message.state === 'new' && !message.replaces);
   const ifLeftBy = (step: string) => `and (select count(*) from ${step}${n}) < (select count(*) from put${n})`;
   const update = `update ${table} t set ${set.join(', ')} from put${n} s
@@ -226,8 +226,8 @@ function stepsOf(part: Part, n: number, isSame = isSameRow(part)): Record<'put' 
 }
 
 /**
- * A `Result`. Each step runs when its rows are first counted, so a deletion frees its unique values for the updates, and an update frees them
- * for the inserts. Its other subqueries see the table as it was before the statement.
+ * SQL for a part's `Result`. Each step runs when its rows are first counted, so a deletion frees its unique values for the updates, and an update
+ * frees them for the inserts. Its other subqueries see the table as it was before the statement.
  */
 function resultOf(part: Part, n: number): string {
   const count = (relation: string) => `(select count(*) from ${relation})`;
@@ -256,7 +256,7 @@ async function renumber(client: pg.ClientBase, part: Part, column: Column): Prom
     await setIdentity(client, { ...part, put: part.put.slice(n - 1, n), gone: [] }, column);
 }
 
-/** A column that is `generated always` can only be set to the next value of its sequence, so the sequence is moved there and back. */
+/** A column that is `generated always` can only be set to the next value of its sequence, so we set the sequence temporarily. */
 async function setIdentity(client: pg.ClientBase, part: Part, column: Column): Promise<void> {
   const { sequence } = column;
   const mayMove = `select pg_advisory_xact_lock(hashtextextended($1, 0))
@@ -300,7 +300,7 @@ async function park(client: pg.ClientBase, part: Part, parked: Readonly<Group['p
   }
 }
 
-/** SQL for a value that no row has or wants. Undefined if we know none for the type. */
+/** SQL for a value that no stored or incoming row has. Undefined if we cannot generate one for the type. */
 function temporaryValue({ kind }: Part, column: Column): string | undefined {
   const { baseType } = column;
   const name = quoted(column);

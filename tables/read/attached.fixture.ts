@@ -24,7 +24,7 @@ import { createPublishing, createSourceMetrics } from '../../apis/source/publish
 const logger = pino({ level: 'silent' });
 const system = 'shop';
 
-export interface Body {
+interface Body {
   type: string;
   message_id: string;
   origin: { table?: string };

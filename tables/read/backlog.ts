@@ -13,9 +13,9 @@ import { attachedOf, concernsTable, lasting } from './problems.ts';
 
 /** Milliseconds between two readings of the backlog, which is also the precision of the lag. */
 const INTERVAL = 5_000;
-/** Counting a large backlog takes a while, so a reading is used for so many times as long as it has taken. */
+/** Counting a large backlog is slow, so a reading is cached for this multiple of its duration. */
 const RESTS = 20;
-/** Milliseconds for which a scrape waits for a new reading before it uses the previous one. */
+/** How long a scrape waits for a new reading before it uses the previous one, in milliseconds. */
 const SCRAPE_TIMEOUT = 1_000;
 
 /** Adds the metrics of each table and the outbox, and returns the task that keeps them current. */
@@ -112,8 +112,8 @@ function unlessOfTable(error: unknown): undefined {
 const MAX_SIGHTINGS = 1_000;
 
 /**
- * Estimates how long entries have been waiting. They have no time, for which writers would have to pay, but their numbers ascend. So an entry
- * is at least as old as the first sighting of a number that is not lower than its own.
+ * Estimates how long entries have been waiting, from their ascending numbers alone, because a timestamp would slow down writers. An entry is at least
+ * as old as our first sighting of its number or a higher one.
  */
 export function createAges() {
   let sightings: { newest: number; at: number }[] = [];

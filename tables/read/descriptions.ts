@@ -5,7 +5,7 @@ import type { Publication, PublisherSession } from '../../rabbitmq/publisher.ts'
 import type { SourceBatch } from './inlet.ts';
 import type { Target } from './targets.ts';
 
-/** Milliseconds after which rows bring their description again. The destination may have been restored or replaced since. */
+/** After this many milliseconds, the description is sent again with the next rows, because the destination may have been restored or replaced. */
 const REPEATED_AFTER = 10_000;
 
 export const descriptionsOf = (targets: readonly Target[]): TableDescription[] =>
@@ -35,7 +35,7 @@ export function createAnnouncements() {
 }
 export type Announcements = ReturnType<typeof createAnnouncements>;
 
-/** A new session starts with none, because the broker may have lost its data. */
+/** The descriptions that each session has sent. A new session starts with none, because the broker may have lost its data. */
 const sentIn = new WeakMap<PublisherSession, Map<string, { id: string; at: number }>>();
 
 /** The descriptions that have to precede a batch. They count as sent, because a session ends if one of its publications fails. */

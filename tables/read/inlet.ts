@@ -8,7 +8,7 @@ import type { DroppedTable } from './matching.ts';
 import type { Addition, TableState } from './table-state.ts';
 import type { StoppedTable } from './problems.ts';
 
-/** The inlet of a source. `publishInlet` publishes any of them, and confirms each batch after the broker has. */
+/** The inlet of a source. `publishInlet` publishes its batches, and confirms each one once the broker has confirmed its messages. */
 export interface SourceInlet extends Inlet<Outgoing> {
   /**
    * Yields the messages that are waiting now, and ends even if more keep arriving. A batch that was not confirmed is yielded again by the
@@ -27,13 +27,13 @@ export interface SourceInlet extends Inlet<Outgoing> {
 export type Batches = AsyncGenerator<SourceBatch, void, undefined>;
 
 export interface SourceBatch extends Batch<Outgoing> {
-  /** The version of the rows that they bring. A higher one was read later. */
+  /** The version of the rows in the batch. Rows with a higher version were read later. */
   version?: number;
   /** The primary key of the last row. */
   lastKey?: readonly string[] | undefined;
   /** The rows were read for a snapshot, and have not necessarily changed. */
   isSnapshot?: boolean;
-  /** The messages are sent in lists however few they are, for example because more are waiting. */
+  /** Forces the messages to be sent in lists even if there are few, for example because more are waiting. */
   inLists?: boolean;
   /** The messages are in the order in which they were sent, and may have any kind. */
   isSequence?: boolean;
@@ -46,14 +46,14 @@ export interface Reading {
   isRequested: boolean;
   /** Repeats a step while its server is unavailable. Rejects after too long without progress, or once publishing is stopped. */
   retry: <T>(step: () => Promise<T>) => Promise<T>;
-  /** Reports why the inlet is waiting, or with undefined that it continues. Throws after too long without progress. */
+  /** Reports why the inlet is waiting. Pass undefined when it continues. Throws after too long without progress. */
   waitFor: (reason: string | undefined) => void;
   signal: AbortSignal;
   logger: Logger;
 }
 
 /** The inlet's side of the balance. */
-export interface SourceCounts {
+interface SourceCounts {
   rows: number;
   unpublished: number;
   tables?: TableState[];
@@ -74,7 +74,7 @@ export interface SourceContext {
   system: string;
   pool: Pool;
   lanes: Lanes;
-  /** The most rows that are read together. */
+  /** The maximum number of rows in a page. */
   pageSize: number;
   /** Whether the source may change its own tables. */
   migrates: boolean;

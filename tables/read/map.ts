@@ -2,8 +2,8 @@
 import { fieldsOf } from '../../messages/body.ts';
 import type { TextRow } from '../../messages/message-kind.ts';
 
-/** The JSON text of a mapped row, or why there is none, as the end of a sentence about the row. */
-export type Mapped = { json: string; fault?: undefined } | { json?: undefined; fault: string };
+/** The JSON of a mapped row, or a `fault` that completes a sentence beginning with the row's name. */
+type Mapped = { json: string; fault?: undefined } | { json?: undefined; fault: string };
 
 /** `json` has the published columns of a row, and `key` the values of the columns named `keyNames`. Never throws. */
 export function mapRow(
@@ -44,7 +44,7 @@ export function mapRow(
 
 const refused = (what: string): Mapped => ({ fault: `was not published, because map ${what}` });
 
-/** The class of an error, and the first place in a file that its stack names. */
+/** Returns the class of an error, with the first file and line in its stack. */
 function describeThrown(error: unknown): string {
   if (!(error instanceof Error)) return 'something that is not an Error';
   const [, frames = ''] = error.stack?.split(`${error.message}\n`, 2) ?? [];

@@ -1,5 +1,5 @@
-// Finds the tables that the patterns of a source match, and keeps up with those that are created, dropped and renamed. The messages of a
-// matched table belong to its name, as its copy does: a renamed table is a new one, and a table that takes an old name continues its messages.
+// Finds the tables that the patterns of a source match, and keeps up with those that are created, dropped and renamed. The messages of a matched
+// table belong to its name, as its copy does: a renamed table is a new one, and a table that takes an old name takes over its message IDs.
 import { isDeepStrictEqual } from 'node:util';
 import { asArgument, type Attachment, type Database, readAttachments } from '../capture/attachments.ts';
 import { attachBriefly, detachBriefly, hasPublishedNothing } from '../capture/by-source.ts';
@@ -18,7 +18,7 @@ import { concernsTable, explain, type StoppedTable, TableProblem } from './probl
 
 export interface Matching extends ConfiguredTables {
   system: string;
-  /** Learns the kinds of matched tables. A table whose kind collides with another one is stopped. */
+  /** The kinds of matched tables are added here. A table whose kind collides with another one is stopped. */
   kinds?: Kinds | undefined;
   /** Whether the caller is the source itself, which reserves what it opens. Otherwise, nothing is changed. */
   claims?: boolean;
@@ -26,7 +26,7 @@ export interface Matching extends ConfiguredTables {
   attaching?: { pool: Pool; logger: Logger } | undefined;
 }
 
-/** A matched table that no longer exists. Its copies stay as they are, so the books count whatever the destination has of their kinds. */
+/** A matched table that no longer exists. Its copies stay as they are, so the balance counts whatever the destination has of their kinds. */
 export interface DroppedTable {
   table: string;
   kinds: string[];
@@ -39,7 +39,7 @@ interface Matched {
   guard: Guard;
 }
 
-interface Survey extends Matching {
+interface State extends Matching {
   client: Database;
   listed: readonly ListedTable[];
   attachments: readonly Attachment[];
@@ -51,14 +51,14 @@ export async function matchTables(client: Database, matching: Matching): Promise
   // Detaching removes what an earlier release has recorded about a table, so the guard comes first.
   let guard = await guardHidden(client, matching);
   if (!listed) return { targets: matching.tables, stopped: [], dropped: [], guard };
-  const read = async (): Promise<Survey> => ({
+  const read = async (): Promise<State> => ({
     ...{ ...matching, client, listed: await listTables(client) },
     attachments: await readAttachments(client),
   });
-  let survey: Survey;
+  let state: State;
   try {
-    survey = { ...matching, client, listed, attachments: await readAttachments(client) };
-    if (await detachOutdated(survey)) survey = await read();
+    state = { ...matching, client, listed, attachments: await readAttachments(client) };
+    if (await detachOutdated(state)) state = await read();
   } catch (error) {
     if (!concernsTable(error)) throw error;
     // Without our own tables, it is not known whether a matched table may be published.
@@ -69,22 +69,22 @@ export async function matchTables(client: Database, matching: Matching): Promise
 
   const targets = tablesOf(
     matching,
-    survey.listed.map(({ name }) => name),
+    state.listed.map(({ name }) => name),
   );
   const stopped: StoppedTable[] = [];
-  for (const table of survey.listed)
+  for (const table of state.listed)
     try {
       if (isMatched(matching, table.name)) guard.admit(table.name);
-      if (patternOf(matching, table.name)) await prepareMatched(survey, table, targets);
-      else if (isOverride(survey, table)) await prepare(survey, table);
+      if (patternOf(matching, table.name)) await prepareMatched(state, table, targets);
+      else if (isOverride(state, table)) await prepare(state, table);
     } catch (error) {
       stopped.push(withAdvice(await explain(client, table.name, error)));
     }
   // Attaching a table may have changed its key, and has created the table for the inventory if that was missing.
-  if (matching.attaching && !isDeepStrictEqual(survey.attachments, await readAttachments(client)))
+  if (matching.attaching && !isDeepStrictEqual(state.attachments, await readAttachments(client)))
     guard = await guardHidden(client, matching);
   const refused = new Set(stopped.map(({ table }) => identityOf(table)));
-  const gone = await findGone(survey);
+  const gone = await findGone(state);
   return {
     targets: targets.filter(({ table }) => !refused.has(identityOf(table))),
     stopped: [...stopped, ...gone.flatMap((one) => ('problem' in one ? one : []))],
@@ -93,7 +93,7 @@ export async function matchTables(client: Database, matching: Matching): Promise
   };
 }
 
-/** Adds the other way out for a table that the user has not asked for by name. */
+/** Adds the advice to exclude the table. Use it for tables that only a pattern has matched. */
 export const withAdvice = (stopped: StoppedTable): StoppedTable =>
   ['unusable', 'permission', 'policy', 'not_attached'].includes(stopped.problem) && !stopped.reason.includes("': []")
     ? {
@@ -108,32 +108,29 @@ const isMatched = (configured: ConfiguredTables, name: string): boolean =>
 export const isNamed = ({ tables }: ConfiguredTables, name: string): boolean =>
   tables.some(({ table }) => identityOf(table) === identityOf(name));
 
-const holderOf = ({ listed }: Survey, attachment: Attachment | undefined): ListedTable | undefined =>
+const holderOf = ({ listed }: State, attachment: Attachment | undefined): ListedTable | undefined =>
   listed.find(({ stem }) => stem !== undefined && stem === attachment?.stem);
 
-/** A table that has an entry of its own is attached automatically if a pattern would match it, unless its predecessor has been renamed. */
-function isOverride(survey: Survey, { name, stem }: ListedTable): boolean {
-  if (stem !== undefined || !isNamed(survey, name) || !isMatched({ ...survey, tables: [] }, name)) return false;
+/** Whether to attach a table automatically although the config names it. We do if a pattern also matches it, unless its predecessor was renamed. */
+function isOverride(state: State, { name, stem }: ListedTable): boolean {
+  if (stem !== undefined || !isNamed(state, name) || !isMatched({ ...state, tables: [] }, name)) return false;
   return !holderOf(
-    survey,
-    survey.attachments.find((one) => one.name === name),
+    state,
+    state.attachments.find((one) => one.name === name),
   );
 }
 
-/**
- * Detaches the matched tables that have been dropped or renamed.
- * Resolves with true if there were any. One that fails stays as it is until the next time.
- */
-async function detachOutdated(survey: Survey): Promise<boolean> {
-  const { system, attaching, client } = survey;
+/** Detaches the matched tables that were dropped or renamed, and resolves with true if there were any. Failures are retried on the next call. */
+async function detachOutdated(state: State): Promise<boolean> {
+  const { system, attaching, client } = state;
   if (!attaching) return false;
   let isChanged = false;
-  for (const attachment of survey.attachments) {
+  for (const attachment of state.attachments) {
     const { name, stem, key, source } = attachment;
-    if (stem === undefined || !key || (source ?? system) !== system || !isMatched(survey, name)) continue;
-    const holder = holderOf(survey, attachment);
-    if (holder && (holder.name === name || takesMessagesAlong(survey, holder.name))) continue;
-    const isUnused = source === undefined || (await leavesNothing(survey, attachment));
+    if (stem === undefined || !key || (source ?? system) !== system || !isMatched(state, name)) continue;
+    const holder = holderOf(state, attachment);
+    if (holder && (holder.name === name || keepsAttachment(state, holder.name))) continue;
+    const isUnused = source === undefined || (await leavesNothing(state, attachment));
     try {
       if (!(await detachBriefly(attaching.pool, attachment, holder?.name))) continue;
     } catch (error) {
@@ -148,49 +145,52 @@ async function detachOutdated(survey: Survey): Promise<boolean> {
   return isChanged;
 }
 
-/** Whether the books can forget a table that is gone. The copy of an empty one may still have rows, for example those of a dropped partition. */
-async function leavesNothing(survey: Survey, attachment: Attachment): Promise<boolean> {
-  return !staysAsCopy(survey, attachment.name) && hasPublishedNothing(survey.client, attachment);
+/** Whether the balance can forget a table that is gone. The copy of an empty one may still have rows, for example those of a dropped partition. */
+async function leavesNothing(state: State, attachment: Attachment): Promise<boolean> {
+  return !staysAsCopy(state, attachment.name) && hasPublishedNothing(state.client, attachment);
 }
 
-const matchedKindsOf = (survey: Survey, table: string) =>
-  tablesOf(survey, [table]).flatMap(({ kind, pattern }) => (pattern === undefined ? [] : kind));
+const matchedKindsOf = (state: State, table: string) =>
+  tablesOf(state, [table]).flatMap(({ kind, pattern }) => (pattern === undefined ? [] : kind));
 
-/** The suffix shows that another table has taken its name, and with it its kind. */
-const staysAsCopy = (survey: Survey, table: string): boolean =>
-  matchedKindsOf(survey, table).every(({ copying }) => copying) && !/~[\da-f]{8}$/.test(table);
+/** Whether the copies of a dropped table remain. A `~` suffix means that another table has taken its name, and with it its kind. */
+const staysAsCopy = (state: State, table: string): boolean =>
+  matchedKindsOf(state, table).every(({ copying }) => copying) && !/~[\da-f]{8}$/.test(table);
 
-/** A table that gets a name from the config keeps its attachment, unless it takes the place of a copied table, whose messages it continues. */
-function takesMessagesAlong(survey: Survey, name: string): boolean {
-  const entries = survey.tables.filter(({ table }) => identityOf(table) === identityOf(name));
-  const isTaken = survey.attachments.some((one) => one.name === name && one.stem !== undefined);
+/**
+ * Whether a table that was renamed to a name in the config keeps its attachment. If it replaces a copied table, it takes over that table's messages
+ * instead.
+ */
+function keepsAttachment(state: State, name: string): boolean {
+  const entries = state.tables.filter(({ table }) => identityOf(table) === identityOf(name));
+  const isTaken = state.attachments.some((one) => one.name === name && one.stem !== undefined);
   return entries.some(({ kind }) => !isTaken || !kind.copying?.create);
 }
 
-async function prepareMatched(survey: Survey, table: ListedTable, targets: readonly AttachedTable[]): Promise<void> {
-  const { system: source, kinds } = survey;
+async function prepareMatched(state: State, table: ListedTable, targets: readonly AttachedTable[]): Promise<void> {
+  const { system: source, kinds } = state;
   const own = targets.filter((one) => one.table === table.name);
   if (own.length === 0) return;
   for (const { kind } of own) {
     const learned = kinds && learnKind(kinds, { source, table: table.name, kind: kind.name });
     if (typeof learned === 'string') throw new TableProblem('unusable', learned);
   }
-  await prepare(survey, table);
+  await prepare(state, table);
 }
 
 /** Attaches a table if necessary. Rejects with the reason why it cannot be published. */
-async function prepare(survey: Survey, table: ListedTable): Promise<void> {
-  const { system, attachments, attaching } = survey;
+async function prepare(state: State, table: ListedTable): Promise<void> {
+  const { system, attachments, attaching } = state;
   const { name, stem, obstacle } = table;
   const own = attachments.find((one) => stem !== undefined && one.stem === stem);
   const previous = attachments.find((one) => one.name === name);
   const attach = `order-ingestion attach DATABASE_URL ${asArgument(name)}`;
   const owner = (own ?? previous)?.source ?? system;
   if (own && owner !== system) return;
-  // An attached table may do with fewer permissions, which opening it shows.
+  // An attached table may need fewer permissions, so these are checked when it is opened.
   if (obstacle && (!own || obstacle.problem === 'unusable')) throw new TableProblem(obstacle.problem, obstacle.reason);
   if (own && own.name !== name) {
-    if (isNamed(survey, own.name))
+    if (isNamed(state, own.name))
       throw new TableProblem(
         'unusable',
         `${own.name} has been renamed to ${name}. Rename its entry in the config, too`,
@@ -198,7 +198,7 @@ async function prepare(survey: Survey, table: ListedTable): Promise<void> {
     throw new TableProblem('not_attached', `${name} was attached as ${own.name}. Run: ${attach}`);
   }
   if (own) return;
-  const holder = holderOf(survey, previous);
+  const holder = holderOf(state, previous);
   if (!attaching || holder || owner !== system)
     throw new TableProblem(
       'not_attached',
@@ -218,21 +218,21 @@ async function prepare(survey: Survey, table: ListedTable): Promise<void> {
 }
 
 /** Finds the matched tables that the source has published, and that no longer exist. */
-async function findGone(survey: Survey): Promise<(DroppedTable | StoppedTable)[]> {
-  const { system, listed, attachments } = survey;
+async function findGone(state: State): Promise<(DroppedTable | StoppedTable)[]> {
+  const { system, listed, attachments } = state;
   const names = new Set(listed.map(({ name }) => name));
   const gone: (DroppedTable | StoppedTable)[] = [];
   for (const attachment of attachments) {
     const { name: table, source } = attachment;
-    if (source !== system || names.has(table) || !isMatched(survey, table)) continue;
-    // A table that the config names exactly takes its messages along.
-    const holder = holderOf(survey, attachment);
-    if ((holder && isNamed(survey, holder.name)) || (await leavesNothing(survey, attachment))) continue;
-    if (staysAsCopy(survey, table)) gone.push({ table, kinds: matchedKindsOf(survey, table).map(({ name }) => name) });
+    if (source !== system || names.has(table) || !isMatched(state, table)) continue;
+    // A table that was renamed to a name in the config is not gone, and keeps its messages.
+    const holder = holderOf(state, attachment);
+    if ((holder && isNamed(state, holder.name)) || (await leavesNothing(state, attachment))) continue;
+    if (staysAsCopy(state, table)) gone.push({ table, kinds: matchedKindsOf(state, table).map(({ name }) => name) });
     else
       gone.push({
         ...{ table, problem: 'unusable' },
-        reason: `${table} no longer exists, but the books still count its messages. Run: order-ingestion retire ${system} ${asArgument(table)}`,
+        reason: `${table} no longer exists, but the balance still counts its messages. Run: order-ingestion retire ${system} ${asArgument(table)}`,
       });
   }
   return gone;

@@ -1,7 +1,7 @@
 // Turns the rows of attached tables and the entries of the outbox into messages.
 import { type BadBytes, isMarked } from '../capture/bad-bytes.ts';
 import { OUTBOX, type Sent } from '../capture/outbox.ts';
-import type { PublishableRow } from '../capture/pages.ts';
+import type { PublishableRow } from '../capture/row-texts.ts';
 import {
   DEEPEST_NESTING,
   fieldsOf,
@@ -81,20 +81,20 @@ function refusalOfRow(read: PublishableRow, text: string | undefined, stamp: Row
 const faultOfBytes = ({ encoding }: BadBytes): string =>
   encoding === 'SQL_ASCII' ? 'has bytes that are not UTF-8' : `has bytes that are not characters of ${encoding}`;
 
-/** The fields of a row that have bad bytes. In other encodings, bad bytes cannot be recognized here. */
+/** Returns the columns of a row that have invalid bytes. We can only tell for the encoding SQL_ASCII. */
 function columnsWith({ encoding, lossy }: BadBytes): string[] {
   const fields = encoding === 'SQL_ASCII' ? fieldsOf(parsedOf(Buffer.from(lossy))) : {};
   return Object.keys(fields).filter((name) => JSON.stringify(fields[name]).includes('\uFFFD'));
 }
 
-/** A list and a message enclose the data. */
+/** The list and the envelope add two levels of nesting around the data. */
 const DEEPEST_DATA = DEEPEST_NESTING - 2;
 const LARGEST_DATA = MAX_BODY_BYTES - 2_000;
 
 /** Finds data for which a consumer would refuse the whole body, together with the other messages of its list. */
 function faultOfJson(json: string, limit = LARGEST_DATA): string | undefined {
   if (json.length <= 2 * DEEPEST_DATA) return undefined;
-  // The database has counted the bytes in its own encoding.
+  // The database has checked the size in its own encoding, but UTF-8 may need more bytes.
   if (json.length * 3 > limit && Buffer.byteLength(json) > limit)
     return `has ${Buffer.byteLength(json)} bytes in UTF-8, which do not fit into a message`;
   const mayBeDeep = json.split(/[[{]/, DEEPEST_DATA + 2).length > DEEPEST_DATA + 1;
@@ -102,9 +102,9 @@ function faultOfJson(json: string, limit = LARGEST_DATA): string | undefined {
   return undefined;
 }
 
-/** AMQP limits the type of a message. */
+/** AMQP limits the `type` property to this many bytes. */
 const LONGEST_KIND = 255;
-/** Characters that fit into a message however they are escaped. */
+/** How many characters of oversized data a dead letter keeps. They fit into a message even if all of them are escaped. */
 const KEPT_OF_LARGE = 40_000;
 
 /** The message of an entry in the outbox. One that cannot be sent as it is becomes a dead letter, which shows what was sent. */
@@ -124,6 +124,6 @@ export function messageOfSent({ messageId: id, kind, data, sendAt, cancels }: Se
   return { ...whole, notice: { refused_by_source: refused, beginning } };
 }
 
-/** The same row always gets the same ID. Those of numbered rows ascend, because random ones would cost the destination more. */
+/** The same row always gets the same ID. IDs ascend with numeric keys, because random IDs are slower to insert. */
 export const rowMessageId = (namespace: string, key: readonly string[]): string =>
   timeOrderedId(numberOfRow(key), JSON.stringify([namespace, ...key]));

@@ -24,7 +24,7 @@ export const PROBLEMS = [
 ] as const;
 type Problem = (typeof PROBLEMS)[number];
 
-/** A table that has a list of changes, and the kinds of its messages. Their slots may be unknown while it is stopped. */
+/** A table that has a change list, and the kinds of its messages. Their slots may be unknown while it is stopped. */
 export interface Attached {
   shape: TableShape;
   targets: readonly { type: string; slot?: string }[];
@@ -38,9 +38,9 @@ export interface StoppedTable {
   reason: string;
   /** Undefined unless the table exists and is attached. */
   attached?: Attached;
-  /** It has not been locked for long enough to be reported. */
+  /** True if the table has not been locked long enough to be reported. */
   isBrief?: boolean;
-  /** Only publishing it shows whether it works again, so it is listed among the open tables as well. */
+  /** True if a retry is due. Only publishing shows whether the table works again, so it is also listed among the open tables. */
   isRetried?: boolean;
 }
 
@@ -108,13 +108,13 @@ export function requireTriggers(table: string, definition: Definition, command: 
 /** The tables that are reported as stopped. */
 export const lasting = (stopped: readonly StoppedTable[]): StoppedTable[] => stopped.filter(({ isBrief }) => !isBrief);
 
-/** One text for all stopped tables, or undefined if there is none. */
+/** Returns one message for all stopped tables, or undefined if there is none. */
 export const describeStopped = (stopped: readonly StoppedTable[]): string | undefined =>
   lasting(stopped)
     .map(({ table, reason }) => `${table} is stopped: ${reason}`)
     .join('. ') || undefined;
 
-/** All tables that have a list of changes, whether they are stopped or not. */
+/** All tables that have a change list, whether they are stopped or not. */
 export const attachedOf = (opened: { tables: readonly Attached[]; stopped: readonly StoppedTable[] }): Attached[] => [
   ...opened.tables,
   ...opened.stopped.flatMap(({ attached, isRetried }) => (attached && !isRetried ? attached : [])),

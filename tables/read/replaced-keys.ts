@@ -1,4 +1,4 @@
-// Notices that the key of a table was replaced. Copies with `create` start over by themselves, and other kinds wait for an operator.
+// Notices that the key of a table was replaced. Copies with `create` start over automatically, and other kinds wait for an operator.
 import { isDeepStrictEqual } from 'node:util';
 import {
   asArgument,
@@ -10,7 +10,7 @@ import {
   readAttachments,
 } from '../capture/attachments.ts';
 import { attachAgainBriefly, hasPublishedNothing } from '../capture/by-source.ts';
-import { keepKeyShape, readKeyColumns } from '../capture/key-shape.ts';
+import { saveKeyShape, readKeyColumns } from '../capture/key-shape.ts';
 import { isRecordedKey, type KeyShape } from '../capture/keys.ts';
 import { isLocked } from '../capture/pages.ts';
 import { askSource } from '../capture/server.ts';
@@ -39,7 +39,7 @@ export async function compareKey(client: Database, shape: TableShape, entries: r
   const columns = await readKeyColumns(client, shape);
   const isAutomatic = entries.every(({ kind }) => kind.copying?.create);
   const hasListedKey = isRecordedKey(shape.columns, shape.key, own ?? { key, keyNumbers: undefined });
-  // An attached table that takes the name of another one brings its own message IDs to that one's copy.
+  // If an attached table takes another table's name, its message IDs do not match the rows in that table's copy.
   const displaced = all.find((one) => one !== attachment && one.name === shape.name && one.stem !== undefined);
   const isReplaced =
     (!!displaced && isAutomatic) ||
@@ -74,7 +74,7 @@ function isSameKey(
 const countFields = (type: DataType): number =>
   partsOf(type).flatMap((one) => ('fields' in one ? one.fields : [])).length;
 
-/** Returns the shape of a key that has stayed the same, with the changes that it has been through. */
+/** Updates the shape of a key that was not replaced, and records whether its columns were ever renamed or changed their types. */
 function continued({ columns: before = [], wasRenamed, wasRetyped }: KeyShape, columns: KeyColumns): KeyShape {
   const baseOf = ({ type }: KeyColumns[number]) => partsOf(type).filter(({ is }) => is === 'base');
   const differs = (of: (column: KeyColumns[number]) => unknown) =>
@@ -118,9 +118,9 @@ export async function followKey(
     );
   const now = isReplaced ? { columns } : continued(keyShape ?? {}, columns);
   if (!claims || keyShape === undefined || (!isReplaced && isDeepStrictEqual(keyShape, now))) return false;
-  // The rebuild retires the messages of the other table, so that has to start over, too.
-  if (isReplaced && displaced) await keepKeyShape(client, displaced, {}, false);
-  await keepKeyShape(client, attachment, now, isReplaced);
+  // The rebuild retires the messages of the displaced table, so that table has to start over, too.
+  if (isReplaced && displaced) await saveKeyShape(client, displaced, {}, false);
+  await saveKeyShape(client, attachment, now, isReplaced);
   if (isReplaced)
     matching.attaching?.logger.warn(
       { table: name },

@@ -31,7 +31,7 @@ export function createTableReader(
 
   /**
    * Yields what has changed until now, or up to the entry `upTo` if the caller has just read it. Confirming a page removes its entries from the
-   * list of changes.
+   * change list.
    */
   async function* changes(table: PublishedTable, upTo?: string): Batches {
     const last = upTo ?? (await retry(() => lastChange(pool, table)));
@@ -87,7 +87,8 @@ export function createTableReader(
       if (!now) return;
       const targets = now.targets.filter(({ slot }) => !begun.skips.includes(slot));
       if (targets.length === 0) {
-        // The kinds for which it began have left the config. An empty page fails if that is only true for this process.
+        // The snapshot's kinds are no longer in the config. Before ending it, we read an empty page, which fails if another process has a different
+        // config.
         await retry(() => readRows(pool, now, { after, limit: 0 }));
         break;
       }
@@ -147,7 +148,7 @@ const batchOf = (
   version,
   lastKey: rows.at(-1)?.key,
   isSnapshot,
-  // Other kinds keep a trace and a delivery for each message as long as there are few.
+  // Rows of copies are batched into lists. Other kinds get one delivery and one trace per message, unless the page is full.
   inLists: isFull || (rows.length > 1 && targets.every(({ given }) => given?.kind.copying)),
   descriptions: descriptionsOf(targets),
 });

@@ -1,7 +1,7 @@
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../runtime/nullable.ts';
 
-/** How far a source has come with one of its tables. */
+/** The publishing progress of one table of a source. */
 export const TableState = Type.Object({
   table: Type.String(),
   kind: Type.String({ description: 'The kind of its messages.' }),
@@ -31,7 +31,7 @@ export const TableState = Type.Object({
 });
 export type TableState = Static<typeof TableState>;
 
-/** Milliseconds for which a table or a column counts as new. */
+/** How long a table or a column counts as new, in milliseconds. */
 export const REPORTED_FOR = 7 * 24 * 3_600_000;
 
 /** A table or a column that a migration has added. */

@@ -27,10 +27,10 @@ const LOCKED_INTERVAL = 250;
 export function tablesInlet(context: Context, watch: TableWatch, outbox?: SourceInlet): Required<SourceInlet> {
   const { pool } = context;
   const announcements = createAnnouncements();
-  /** What `hasWork` has just found, so that the run that follows need not ask again. */
+  /** The latest result of `hasWork`, which saves the next `read` a query. */
   let found: Work | undefined;
 
-  /** Each kind of a table has books of its own. */
+  /** Each kind of a table has a separate balance. */
   const countsOf = (table: Attached) =>
     Promise.all(
       table.targets.map(async ({ type: kind, slot }) => {
@@ -40,7 +40,7 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
       }),
     );
 
-  async function readBooks() {
+  async function readCounts() {
     const opened = await watch.open();
     const stopped = lasting(opened.stopped);
     // Only a table that is reported as stopped may be left out.
@@ -90,11 +90,11 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
       return hasWork;
     },
     books: () =>
-      readBooks().catch((error: unknown) => {
+      readCounts().catch((error: unknown) => {
         if (!concernsTable(error) || isLocked(error)) throw error;
         // A table may have been dropped or detached since it was opened.
         watch.refresh();
-        return readBooks();
+        return readCounts();
       }),
     async resync() {
       announcements.repeat();
@@ -103,7 +103,7 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
   };
 }
 
-/** Resolves with undefined if one list is locked or broken. Each table then has to be asked, which shows the one that is to blame. */
+/** Resolves with undefined if one list is locked or broken. The caller then reads each table separately, which isolates the faulty one. */
 const workOf = (pool: Pool, { tables, isOutboxOpen }: OpenedTables): Promise<Work | undefined> =>
   findWork(
     pool,
@@ -153,7 +153,7 @@ async function* readTables(
     }
     for (const table of tables) {
       const last = work?.changes.get(table.shape.name);
-      if (work ? work.former.has(table.shape.name) : table.shape.listsTexts)
+      if (work ? work.former.has(table.shape.name) : table.shape.isSchemaCurrent)
         yield* isolated('changes', reader.changesAndFormerKeys(table), table);
       else if (work && last === undefined) watch.succeeded(table.shape.name, 'changes');
       else yield* isolated('changes', reader.changes(table, last), table);

@@ -21,23 +21,23 @@ import { explain, requireTriggers, type StoppedTable, TableProblem } from './pro
 
 /** A table whose rows a source publishes. */
 export interface PublishedTable extends Publishable {
-  /** Its name as the config spells it. */
+  /** The table's name as the config spells it. */
   spelling: string;
-  /** Its kinds, in the order of the config. They share its list of changes. */
+  /** The table's kinds, in the order of the config. They share its change list. */
   targets: readonly [Target, ...Target[]];
   /** The names of the columns that any of its messages contain, including the key. */
   published: readonly string[];
-  /** It was read before the shape, so a migration in between counts as a change the next time. */
+  /** The definition is read before the shape, so that the next check detects a migration between the two reads. */
   definition: Definition;
-  /** The terms under which it was opened. Undefined for the table of a plugin. */
+  /** The permit and the database ID with which the table was opened. Undefined for the table of a plugin. */
   terms?: { permit: Permit; database: string } & Pick<Guard, 'noteCopy' | 'checkPage'>;
 }
 
-/** The tables of a source. Trouble with one of them does not affect the others. */
+/** The tables of a source. A problem with one of them does not affect the others. */
 export interface OpenedTables {
-  /** Those that can be published, in publishing order. */
+  /** The tables that can be published, in publishing order. */
   tables: PublishedTable[];
-  /** The others, which may include the outbox. */
+  /** The tables that cannot be published, which may include the outbox. */
   stopped: StoppedTable[];
   /** Whether the source has an outbox that can be published. */
   isOutboxOpen: boolean;
@@ -77,7 +77,7 @@ export async function openTables(
     return (claims ? claimTable : checkAttachment)(client, shape, system);
   };
   const command = (name: string) => `attach DATABASE_URL ${asArgument(name)}`;
-  // One after the other, so that many tables do not occupy all connections.
+  // Tables are opened one at a time, so that they do not use up all connections.
   const opened: (PublishedTable | StoppedTable)[] = [];
   for (const table of new Set(tables.map((one) => one.table))) {
     const entries = tables.filter((one) => one.table === table);

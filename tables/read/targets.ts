@@ -3,12 +3,12 @@ import { asArgument, type Database } from '../capture/attachments.ts';
 import { unlessCopied } from '../capture/copied-values.ts';
 import type { Definition } from '../capture/definitions.ts';
 import { checkFilter, columnsIn } from '../capture/filter.ts';
-import type { PublishableRow, Selection } from '../capture/pages.ts';
+import type { PublishableRow, Selection } from '../capture/row-texts.ts';
 import { askSource, onSource } from '../capture/server.ts';
 import type { TableShape } from '../capture/table.ts';
 import {
   hasTargets,
-  keepTargets,
+  saveTargets,
   namespaceOf,
   planTargets,
   readTargets,
@@ -30,18 +30,18 @@ export interface Target extends Selection {
   type: string;
   /** Identifies it in the source database. See `KeptTarget`. */
   slot: string;
-  /** The message of a row that was read with its selection. It applies `map`. */
+  /** Builds the message of a row that was read with this selection, and applies `map`. */
   messageOf: (row: PublishableRow) => Outgoing;
   /** The names of the columns on which its messages depend, including those of the key and the filter. */
   published: readonly string[];
   /** The names of the columns that the destination stores as its messages have them. */
   verbatim: readonly string[];
   deletes: RowStamp['deletes'];
-  /** Its messages can have other values than the table, whose own values must not leave the source. */
+  /** True if `map` may change values. The original values must then not leave the source. */
   isMapped?: boolean;
-  /** Its entry in the config. Undefined for the table of a plugin. */
+  /** The target's entry in the config. Undefined for the table of a plugin. */
   given?: AttachedTable;
-  /** Only a copy has one, and only in the source itself. */
+  /** Only set for a copy, and only in the source process. */
   description?: TableDescription | undefined;
 }
 
@@ -86,12 +86,12 @@ export async function openTargets(
       return targetOf(entry, opening, slot, descriptions.get(entry));
     });
     if (!claims || kept.targets === undefined) return { targets, isCurrent: permit.isCurrent };
-    if (await keepTargets(client, namespace, kept, plan))
+    if (await saveTargets(client, namespace, kept, plan))
       return { targets, isCurrent: `${permit.isCurrent} and ${hasTargets(namespace, plan.targets)}` };
   }
 }
 
-/** A source opens its tables every few seconds, but a description only changes together with the definition of its table. */
+/** Caches descriptions. A source opens its tables every few seconds, but a description only changes together with the definition of its table. */
 const described = new WeakMap<Database, Map<string, { from: string; result: TableDescription }>>();
 
 async function describeTarget(
@@ -139,8 +139,8 @@ function targetOf(
   const values = Object.fromEntries(
     columnsOf(given, shape, permit).map((column) => [column.plainName, guarded(column)]),
   );
-  const hearsOfDeletions = 'onDelete' in kind || 'storeDeletion' in kind;
-  const keyValues = hearsOfDeletions
+  const handlesDeletions = 'onDelete' in kind || 'storeDeletion' in kind;
+  const keyValues = handlesDeletions
     ? Object.fromEntries(shape.key.map((column) => [column.plainName, write(column)]))
     : undefined;
   const ofIds = namespaceOf(namespace, slot);
@@ -242,8 +242,8 @@ function columnsOf(given: AttachedTable, shape: TableShape, permit: Permit): Col
 }
 
 /**
- * The value as handlers expect it. JavaScript would round large and decimal numbers, so these are texts, unless the schema needs a number.
- * `parseBody` turns the remaining numbers into texts only if it would round them.
+ * SQL for the value as handlers expect it. JavaScript would round large and decimal numbers, so these become strings, unless the schema needs a
+ * number. `parseBody` turns the remaining numbers into strings only if it would round them.
  */
 export function jsonOf({ name, plainName, type, baseType = type }: Column, checker?: Checker): string {
   const isList = baseType.endsWith('[]');

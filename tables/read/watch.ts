@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import {
   type Definition,
-  keepDefinition,
+  saveDefinition,
   readDefinitions,
   readKeptDefinitions,
   unlistedChange,
@@ -21,25 +21,25 @@ export type Step = 'changes' | 'snapshot';
 
 /** In milliseconds. */
 const TIMES = {
-  /** The shortest time between two looks at the catalog. */
-  look: 200,
+  /** The minimum interval between two polls of the catalog. */
+  poll: 200,
   /** Tables are checked after this time even if the catalog seems to be the same, and sooner while one of them is stopped. */
   check: 5_000,
   checkStopped: 1_000,
   /** A table that has been locked for this long is reported as stopped. */
   longLock: 5_000,
-  /** A table whose step has failed is left alone for this long. */
+  /** How long to wait before retrying a table whose step has failed. */
   retry: 3_000,
-  /** The limit for `RESTS`. */
+  /** The maximum pause that `REST_FACTOR` can cause. */
   longestRest: 15_000,
 };
-/** Many tables or a slow server must not make watching expensive: it pauses for so many times as long as it has taken. */
-const RESTS = 10;
+/** Watching pauses for this multiple of its duration, so that it stays cheap with many tables or a slow server. */
+const REST_FACTOR = 10;
 
 /** When to repeat work that began at `began` and has just ended. */
 function restedAt(began: number, shortestRest: number): number {
   const now = performance.now();
-  return now + Math.min(TIMES.longestRest, Math.max(shortestRest, (now - began) * RESTS));
+  return now + Math.min(TIMES.longestRest, Math.max(shortestRest, (now - began) * REST_FACTOR));
 }
 
 interface Options {
@@ -49,12 +49,12 @@ interface Options {
   logger: Logger;
 }
 
-/** The tables as they were last opened, and what the database had said about them just before. */
+/** The tables as they were last opened, with the fingerprints that were read just before. */
 interface Known {
   opened: OpenedTables;
   stamp: string | undefined;
   conditions: Map<string, string>;
-  lookAt: number;
+  pollAt: number;
   checkAt: number;
 }
 
@@ -66,9 +66,9 @@ export function watchTables(options: Options) {
   const { pool, logger } = options;
   const compare = createComparison(options);
   let known: Known | undefined;
-  /** Counts the requests for a check, and those that had been made when the last one began. */
+  /** `made` counts the requests for a check. `met` is its value when the last finished check began. */
   const requests = { made: 0, met: 0 };
-  let looking: Promise<OpenedTables> | undefined;
+  let polling: Promise<OpenedTables> | undefined;
   /** Opening many tables takes a while, so routine checks run in the background. Never rejects. */
   let checking: Promise<unknown> | undefined;
   let lockedSince = new Map<string, number>();
@@ -77,7 +77,7 @@ export function watchTables(options: Options) {
   let logged = new Map<string, string>();
 
   /** Compares the open tables with the catalog. If that fails, opening all of them shows why. */
-  async function survey() {
+  async function findUnchanged() {
     const stamp = await readCatalogStamp(pool);
     try {
       const conditions = await readConditions(pool);
@@ -98,7 +98,7 @@ export function watchTables(options: Options) {
     }
   }
 
-  async function look(): Promise<OpenedTables> {
+  async function poll(): Promise<OpenedTables> {
     const began = performance.now();
     const before = known;
     if (!before || requests.made > requests.met) {
@@ -106,11 +106,11 @@ export function watchTables(options: Options) {
       return reopen();
     }
     const isSame = checking !== undefined || (await readCatalogStamp(pool)) === before.stamp;
-    before.lookAt = restedAt(began, TIMES.look);
+    before.pollAt = restedAt(began, TIMES.poll);
     // Publishing can go on meanwhile, because each page checks that its table is still as it was opened.
     if (!isSame || began >= before.checkAt)
       checking ??= reopen()
-        // The next caller gets the error, if it lasts.
+        // This forces another check, so that the next caller gets the error if it persists.
         .catch(() => (requests.made += 1))
         .finally(() => (checking = undefined));
     return before.opened;
@@ -119,7 +119,7 @@ export function watchTables(options: Options) {
   async function reopen(): Promise<OpenedTables> {
     const began = performance.now();
     const { made } = requests;
-    const { stamp, conditions, unchanged } = await survey();
+    const { stamp, conditions, unchanged } = await findUnchanged();
     const opened = await options.open(unchanged);
     await compare({ ...opened, tables: opened.tables.filter((table) => !unchanged.includes(table)) });
     const locked = opened.stopped.filter(({ problem }) => problem === 'locked');
@@ -128,7 +128,7 @@ export function watchTables(options: Options) {
     const names = new Set([...opened.tables.map(({ shape }) => shape.name), ...(opened.isOutboxOpen ? [OUTBOX] : [])]);
     for (const table of failures.keys()) if (!names.has(table)) failures.delete(table);
     const checkAt = restedAt(began, opened.stopped.length > 0 ? TIMES.checkStopped : TIMES.check);
-    known = { opened, stamp, conditions, lookAt: performance.now() + TIMES.look, checkAt };
+    known = { opened, stamp, conditions, pollAt: performance.now() + TIMES.poll, checkAt };
     requests.met = made;
     return opened;
   }
@@ -159,9 +159,9 @@ export function watchTables(options: Options) {
   /** Rejects only if the database is unavailable, or is a standby. */
   async function open(): Promise<OpenedTables> {
     const { made } = requests;
-    let latest = known && performance.now() < known.lookAt ? known.opened : undefined;
-    // A look that is in progress may have begun before the request.
-    while (!latest || requests.met < made) latest = await (looking ??= look().finally(() => (looking = undefined)));
+    let latest = known && performance.now() < known.pollAt ? known.opened : undefined;
+    // A poll that is in progress may have begun before the request, so we may need another one.
+    while (!latest || requests.met < made) latest = await (polling ??= poll().finally(() => (polling = undefined)));
     const opened = withFailures(latest);
     log(opened);
     return opened;
@@ -176,8 +176,8 @@ export function watchTables(options: Options) {
     },
     /** Stops a table because of an error for which `concernsTable` is true. `used` is the table as it was being read, unless it is the outbox. */
     async failed(table: string, step: Step, error: unknown, used?: PublishedTable): Promise<void> {
-      // A look that is in progress may have seen the table before it changed.
-      await looking;
+      // A poll that is in progress may have seen the table before it changed.
+      await polling;
       await checking;
       known?.conditions.delete(table);
       requests.made += 1;
@@ -199,8 +199,8 @@ export function watchTables(options: Options) {
 export type TableWatch = ReturnType<typeof watchTables>;
 
 /**
- * Returns a function that compares tables with their previous definitions, and requests the snapshots that are needed. The database keeps these
- * definitions, so that it also notices what happened while no source was running. Without the column for them, only this process does.
+ * Returns a function that compares tables with their previous definitions, and requests the snapshots that are needed. The definitions are stored in
+ * the database, so that changes during a downtime are noticed, too. If the database lacks that column, they are kept in memory.
  */
 function createComparison({ pool, logger }: Options) {
   const remembered = new Map<string, Definition>();
@@ -212,7 +212,7 @@ function createComparison({ pool, logger }: Options) {
       before &&
       (unlistedChange(before, definition, published) ?? (await partitionChange(pool, shape, before, definition)));
     if (kept && !isDeepStrictEqual(kept.get(shape.name), definition))
-      await keepDefinition(pool, shape.name, definition, change !== undefined);
+      await saveDefinition(pool, shape.name, definition, change !== undefined);
     else if (change !== undefined) await requestSnapshot(pool, table);
     remembered.set(shape.name, definition);
     if (change !== undefined) logger.warn(`all rows of ${shape.name} will be published again, because ${change}`);
@@ -221,7 +221,7 @@ function createComparison({ pool, logger }: Options) {
   const unrecorded = new Set<string>();
 
   return async ({ tables, stopped }: OpenedTables): Promise<void> => {
-    // There may be no earlier definition to compare with once the triggers are back.
+    // We request the snapshot now, because there may be no earlier definition to compare with once the triggers are back.
     for (const { table, problem, attached } of stopped)
       if (problem === 'triggers' && attached && !unrecorded.has(table)) {
         await requestSnapshot(pool, attached);

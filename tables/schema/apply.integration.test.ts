@@ -4,7 +4,7 @@ import { checkDescription } from '../../messages/description.ts';
 import { openEndput } from '../../test/harness/databases.ts';
 import { readColumns, readDescription } from '../capture/describe.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
-import { applyDescription, inTurn } from './apply.ts';
+import { applyDescription, withAlterLock } from './apply.ts';
 
 const [{ pool: source }, { pool: destination }] = [await openEndput(), await openEndput()];
 
@@ -28,7 +28,7 @@ async function open(create: string, key = ['id']) {
     migrate: (text: string) => run(source, text),
     inDestination: (text: string) => run(destination, text),
     apply: async (columns = key) =>
-      inTurn(destination, table, async (client) => applyDescription(client, table, await describe(columns))),
+      withAlterLock(destination, table, async (client) => applyDescription(client, table, await describe(columns))),
     /** The type and the first value of a column in the destination. */
     column: async (name: string) => {
       const text = `select replace(format_type(atttypid, atttypmod), '${schema}.', '') as type, (select ${name}::text from ${table} limit 1) as value
@@ -167,9 +167,9 @@ test.for([
   await apply();
   await migrate('alter table t drop v');
   const [table, description] = [`${schema}.${name}`, await describe()];
-  expect(await inTurn(destination, table, (client) => applyDescription(client, table, description))).toMatchObject({
-    state: 'applied',
-  });
+  expect(
+    await withAlterLock(destination, table, (client) => applyDescription(client, table, description)),
+  ).toMatchObject({ state: 'applied' });
   await inDestination(`insert into ${name} values (1); select v from t`);
 });
 

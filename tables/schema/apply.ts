@@ -13,7 +13,10 @@ import { literal } from './sql.ts';
 /** `busy` means that another transaction uses the table. `refused` needs an operator, and its reason says what to do. */
 export type Applied = { state: 'applied'; statements: string[] } | { state: 'busy' | 'refused'; reason: string };
 
-/** Readers of a table wait behind a statement that waits for it. PostgreSQL only interrupts autovacuum after a second. */
+/**
+ * The lock timeout is short, because readers queue behind our lock request. It exceeds the second after which PostgreSQL cancels a blocking
+ * autovacuum.
+ */
 const SETTINGS = setLocally({ ...TEXT_SETTINGS, lock_timeout: '1500ms', statement_timeout: '0', row_security: 'off' });
 
 /** Milliseconds that rewriting a table may take. */
@@ -24,17 +27,17 @@ const busy = (table: string): Applied => ({
   reason: `table ${table} has to be changed, which waits until other transactions no longer use it`,
 });
 
-/** Runs `work` while no other process makes the same table fit a description. After an error, closing the connection ends the turn. */
-export const inTurn = (
+/** Runs `work` under an advisory lock, so that only one process changes a table at a time. An error closes the connection, which releases the lock. */
+export const withAlterLock = (
   pool: Pool,
   table: string,
   work: (client: pg.ClientBase) => Promise<Applied>,
 ): Promise<Applied> =>
   withClient(pool, async (client) => {
-    const turn = `hashtextextended(${literal(`ingestion: alter ${table}`)}, 0)`;
-    await client.query(`set local lock_timeout to ${responseTimeout(3_000)}; select pg_advisory_lock(${turn})`);
+    const lock = `hashtextextended(${literal(`ingestion: alter ${table}`)}, 0)`;
+    await client.query(`set local lock_timeout to ${responseTimeout(3_000)}; select pg_advisory_lock(${lock})`);
     const applied = await work(client);
-    await client.query(`select pg_advisory_unlock(${turn})`);
+    await client.query(`select pg_advisory_unlock(${lock})`);
     return applied;
   }).catch((error: unknown) => {
     if (isDatabaseError(error, 'lock_not_available', 'deadlock_detected')) return busy(table);
@@ -42,8 +45,8 @@ export const inTurn = (
   });
 
 /**
- * Creates, widens or rebuilds a table of the destination, so that it takes the rows of a description. `table` is its name with its schema, as in
- * SQL. Call it `inTurn`. Unless it `migrates`, it changes nothing, and refuses a table that does not fit. It only rejects with temporary errors.
+ * Creates, widens or rebuilds a destination table to fit a description. `table` is a schema-qualified SQL name. Call it inside `withAlterLock`. If
+ * `migrates` is false, it changes nothing and refuses a table that does not fit. It only rejects with temporary errors.
  */
 export async function applyDescription(
   client: pg.ClientBase,
@@ -65,7 +68,7 @@ export async function applyDescription(
         return { state: 'refused', reason };
       }
       await transactionOn(client, async () => {
-        // Tables share types, so all processes take turns at creating. That is quick, whereas a rewrite must not hold up other tables.
+        // Tables share types, so creating takes a global lock. Altering does not, because a long rewrite must not hold up other tables.
         if (step === 'create')
           await client.query(`select pg_advisory_xact_lock(hashtextextended('ingestion: create copies', 0))`);
         await client.query(`select ${SETTINGS}`);

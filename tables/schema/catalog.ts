@@ -5,7 +5,7 @@ import { hasRow, rowsOf } from '../../db/pool.ts';
 import { nameSql } from './sql.ts';
 import { namesNeededBy, partsOf, withSuffix } from './types.ts';
 
-/** The objects that a description needs, as far as the destination has them. */
+/** The state of the destination objects that a description needs. */
 export interface Existing {
   /** The name of the table, whether it exists or not. */
   table: Named;
@@ -15,7 +15,7 @@ export interface Existing {
   keys: readonly { name: string; columns: readonly string[]; isPrimary: boolean; isConstraint: boolean }[];
   /** Whether it was created for a copy. */
   isCreated: boolean;
-  /** It has no row-level security, and is to get that together with its source. */
+  /** True if the table has no row-level security yet, and should get it when its source does. */
   awaitsRowSecurity: boolean;
   /** Whether its rows with earlier keys have been moved to another table. */
   isRebuilt: boolean;
@@ -67,7 +67,7 @@ const OVERVIEW = `
             from pg_collation join pg_namespace n on n.oid = collnamespace
            where collname = any ($4::name[]) and collencoding in (-1, pg_char_to_encoding(getdatabaseencoding()))) as collations`;
 
-/** `table` is a name with its schema, as in SQL. */
+/** `table` is a schema-qualified SQL name. */
 export async function readExisting(client: pg.ClientBase, table: string, description: Description): Promise<Existing> {
   const { columns } = description;
   const types = columns.flatMap(({ type }) => partsOf(type)).filter((type) => type.is !== 'array');

@@ -7,7 +7,7 @@ import { learnKind } from '../../messages/table-patterns.ts';
 import { CodedError } from '../../runtime/logger.ts';
 import { startOverSql } from '../capture/key-shape.ts';
 import { hasRow, type Pool, rowsOf } from '../../db/pool.ts';
-import { type Applied, applyDescription, inTurn } from './apply.ts';
+import { type Applied, applyDescription, withAlterLock } from './apply.ts';
 import { IS_TABLE } from './catalog.ts';
 import type { History } from './plan.ts';
 import { refusalOfOwnSource } from './own-source.ts';
@@ -21,7 +21,7 @@ export interface KeptDescription {
   source: string;
   table: string;
   kind: string;
-  /** The destination table that was made to fit it. */
+  /** The destination table to which the description was applied. */
   appliedTo: string | null;
   /** Whether its source has sent no other one for this table and kind since. */
   isNewest: boolean;
@@ -47,8 +47,8 @@ export const readDescriptions = (client: Client): Promise<(KeptDescription & { d
   rowsOf(client, `select * from (${ALL}) d where "isNewest" order by first_received_at`);
 
 /**
- * A source whose clock was ahead must not keep later descriptions from becoming the newest. A description that returns, because a migration was
- * rolled back, has to be applied again.
+ * Stores a description. Its time is capped at the present, so that a source with a fast clock cannot outrank later descriptions. If an old
+ * description returns because a migration was rolled back, it is marked to be applied again.
  */
 export async function keepDescription(
   pool: Pool,
@@ -99,7 +99,7 @@ type Whole = KeptDescription & { description: Description };
 
 const REFILL = 'run order-ingestion migrate to create it and order-ingestion verify --repair to fill it';
 
-/** Reads what the table of a kind has been through before a description. Without `recreates`, it refuses a table that has disappeared. */
+/** Reads which descriptions were applied to a kind's table earlier. Unless `recreates` is true, it refuses a table that has disappeared. */
 export async function readHistory(
   client: Client,
   { source, table: name, keySince }: KeptDescription,
@@ -137,8 +137,8 @@ export async function readHistory(
 }
 
 /**
- * Makes the table of a kind fit a description. Unless it `recreates`, it creates no table for a kind that has had one, because an empty table would
- * look like a complete copy. Rejects only if the destination is unavailable.
+ * Makes the table of a kind fit a description. Unless `recreates` is true, it does not recreate a missing table, because an empty table would look
+ * like a complete copy. Rejects only if the destination is unavailable.
  */
 export async function applyKept(
   pool: Pool,
@@ -149,7 +149,7 @@ export async function applyKept(
   const table = tableOf(kind);
   const refusal = await refusalOfOwnSource(pool, kind);
   if (refusal !== undefined) return { state: 'refused', reason: refusal };
-  return inTurn(pool, table, async (client) => {
+  return withAlterLock(pool, table, async (client) => {
     const [found] = await rowsOf<Whole>(client, `${ALL} where id = $1`, [id]);
     if (!found) return { state: 'busy', reason: `the description of ${table} has been deleted` };
     const history = await readHistory(client, found, kind, recreates);
@@ -160,7 +160,8 @@ export async function applyKept(
     const applied = await applyDescription(client, table, found.description, { migrates, history });
     if (applied.state !== 'applied' || isDryRun) return applied;
     if (history.startsOver) await retireOutdated(client, replacement);
-    // An older description may have undone what the newest one needs, such as the name of the key. Those of earlier keys no longer fit.
+    // Marks this description as applied, and resets two sorts of others: the newest one, whose changes an older one may just have undone (such as a
+    // renamed key), and descriptions of earlier keys.
     await client.query(
       `update ingestion.descriptions
           set applied_to = case when id = $1 then $2 end, applied_at = case when id = $1 and $6 then now() else applied_at end
@@ -204,7 +205,7 @@ export async function migrateCopies(
     const applied = await applyKept(pool, one, kind, { migrates: true, recreates: true });
     if (applied.state !== 'applied' && one.isNewest) faults.push(`${name} failed: ${applied.reason}`);
   }
-  // The loop has seen only the copies with `create` whose descriptions have arrived.
+  // The loop above has checked only the copies with `create` whose descriptions have arrived.
   for (const kind of faults.length > 0 ? [] : kinds.values()) {
     const refusal = kind.copying && hasTable(kind) ? await refusalOfOwnSource(pool, kind) : undefined;
     if (refusal !== undefined) faults.push(refusal);

@@ -14,14 +14,14 @@ export interface Drift {
   source: string;
   /** The name of the table in the source. */
   table: string;
-  /** Whether the copy takes no rows because of it. */
+  /** Whether the drift keeps the copy from accepting rows. */
   isStopped: boolean;
   /** Describes the difference and its remedy. */
   reason: string;
 }
 type Found = Pick<Drift, 'isStopped' | 'reason'>;
 
-/** Consumers keep copies with `create` up to date, so their tables are only compared `withCreated`. */
+/** Consumers keep copies with `create` up to date, so their tables are only compared if `withCreated` is true. */
 export async function readDrift(client: pg.ClientBase, kinds: Kinds, { withCreated = false } = {}): Promise<Drift[]> {
   if (![...kinds.values()].some(({ copying, standsFor }) => copying ?? standsFor)) return [];
   const kept = await readDescriptions(client);
@@ -42,7 +42,7 @@ export async function readDrift(client: pg.ClientBase, kinds: Kinds, { withCreat
   return drift;
 }
 
-/** The description may be older than the config. */
+/** Reports source columns that are in neither `columns` nor `except`. We filter them again, because the description may be older than the config. */
 function compareList({ columns, copying }: TableKind, { unlisted = [] }: Description): Found | undefined {
   const names = unlisted.filter((name) => !columns.includes(name) && !copying?.except?.includes(name));
   if (copying?.hasAllColumns || names.length === 0) return undefined;

@@ -54,7 +54,7 @@ export async function open(create: string, attached = ['t']) {
       const text = `select ${fields.map(({ name }) => name).join()} from ${table} order by 1`;
       await eventually(async () => expect(await rowsOf(destination, text), errors.join('\n')).toEqual(rows));
     },
-    /** Waits until the books count this many stored messages and no others, and `verify` finds no difference. */
+    /** Waits until the balance counts this many stored messages and no others, and `verify` finds no difference. */
     async isBalanced(tables: Tables, messages: number) {
       const text = `select state, count(*)::int as messages from ingestion.messages where state <> 'deleted' or content is not null group by 1`;
       await eventually(async () => {
@@ -69,7 +69,7 @@ export async function open(create: string, attached = ['t']) {
       const error = errors.splice(0).findLast((one) => one.includes(start));
       return error?.split(start)[1]?.replace(/\)?\. (Until then|To do without).*/, '') ?? '';
     },
-    /** Does what the commands in a text do. */
+    /** Runs the `order-ingestion` commands that a message recommends. */
     async runCommands(text: string, tables: Tables) {
       const config = configOf(tables);
       for (const [, command, first = '', table = ''] of text.matchAll(

@@ -1,4 +1,5 @@
-// A consumer does not know the URL of a source. But a source notes in its database where it runs, and a consumer of the same database finds that note.
+// Detects a table that would be copied onto itself. A consumer does not know the source's URL. But a source records the ID of its database in
+// `attached_tables`, which a consumer finds if that database is also its destination.
 import { namesOf, type TableKind } from '../../messages/message-kind.ts';
 import { OWN_TRIGGERS } from '../capture/table.ts';
 import { isTableError } from '../../db/errors.ts';
@@ -10,7 +11,7 @@ const IS_ATTACHED = `select from ${OWN_TRIGGERS} where tgrelid = to_regclass($1)
 
 /**
  * Another project may publish the table under the same kind, so the descriptions have to be of this very table. The result is recorded, because a
- * restart of the server outdates the note while rows may still wait.
+ * restart of the server changes the ID that the source has noted while rows may still wait.
  */
 const IS_OWN_SOURCE = `
   with noted as (
@@ -29,7 +30,10 @@ const IS_OWN_SOURCE = `
   select from described where (is_same and is_noted) or (was_found and (is_same or is_noted))
    union all select from noted where not exists (table described)`;
 
-/** Resolves with a reason if the rows of a copy come from the table to which they would be written. A late one would undo what the application has written. */
+/**
+ * Resolves with a reason if the rows of a copy come from the table to which they would be written. A delayed row would overwrite the application's
+ * newer changes.
+ */
 export async function refusalOfOwnSource(pool: Pool, kind: TableKind): Promise<string | undefined> {
   const table = tableOf(kind);
   try {

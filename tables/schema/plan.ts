@@ -12,13 +12,13 @@ export interface Plan {
   alter: string[];
 }
 
-/** What a table has been through. */
+/** The history of a destination table. */
 export interface History {
-  /** The descriptions that it was made to fit. */
+  /** The descriptions that were applied to the table. */
   earlier: readonly Description[];
   /** Whether it may be rebuilt, because the source has started over with a new key since. */
   hasNewKey?: boolean;
-  /** How an operator gets a table with another key, if renaming this one is not enough. */
+  /** Advice on how to get a table with another key, if renaming this one is not enough. */
   remedy?: string;
 }
 
@@ -36,7 +36,7 @@ export function planTable(
     create.push(
       `insert into ingestion.created_objects values ${[...names].join(', ')} on conflict (schema, name) do update set follows_row_security = true`,
     );
-  // This happens only once, so that an operator can disable it again.
+  // We enable row-level security only once, so that an operator can disable it again.
   const isDue = !existing.columns || (existing.awaitsRowSecurity && !history.earlier.some((one) => one.hasRowSecurity));
   if (description.hasRowSecurity && isDue) (existing.columns ? alter : create).push(secureSql(nameSql(existing.table)));
   return { create, alter };
@@ -65,7 +65,7 @@ function planChange(
   existing: Existing,
   { earlier, hasNewKey, remedy }: History,
 ): Creating | { refusal: string } {
-  // Retiring a table deletes its descriptions.
+  // Retiring a table deletes its descriptions, so a key that does not match also indicates old rows.
   const hasOldRows = earlier.length > 0 || (existing.isCreated && faultOfKey(description, existing) !== undefined);
   if (hasNewKey && hasOldRows && !existing.isRebuilt) return planRebuild(description, existing, earlier);
   const { renames, nameOf } = renamesOf(description, existing, earlier);
@@ -82,8 +82,8 @@ function planChange(
 }
 
 /**
- * Moves the rows to another table, and gives the empty one its new key. Renaming the table would be quicker, but its grants, policies, indexes
- * and views would stay with the old rows. Default grants must not open these to other roles.
+ * Moves the rows to another table, and gives the empty one its new key. Renaming the table would be quicker, but its grants, policies, indexes and
+ * views would stay with the old rows. The other table gets row-level security, so that default grants do not expose the old rows.
  */
 function planRebuild(description: Description, existing: Existing, earlier: readonly Description[]): Creating {
   const { keys } = existing;
@@ -112,7 +112,7 @@ function planRebuild(description: Description, existing: Existing, earlier: read
   return { ...plan, alter };
 }
 
-/** Gives the columns of the primary key their new names. Unlike other columns, they cannot stay behind, because rows need them. */
+/** Plans the renames of primary key columns. Other renamed columns are simply added next to the old ones, but every row has to fill the key. */
 function renamesOf(
   { key, keyId, columns: wanted }: Description,
   { keys, columns = [] }: Existing,
@@ -186,7 +186,7 @@ const listOf = (names: readonly string[]): string => names.map(quote).join(', ')
 
 const isLenient = ({ collation }: DescribedColumn): boolean => collation?.definition?.isDeterministic === false;
 
-/** Rows that are identified in different ways must not end up in one table. */
+/** Returns a refusal if the table's key does not match the source's, because rows with different sorts of keys must not share a table. */
 function faultOfKey(
   { key, columns }: Description,
   { table, keys, occupants, columns: own = [] }: Existing,
@@ -234,7 +234,7 @@ function createNeeds(existing: Existing) {
       statements.add(additionSql('field' in one ? { ...one, of: type(one.of) } : one));
   }
 
-  /** Returns the type that the destination uses for one of the source. If it cannot have that type, it stores the texts of the values. */
+  /** Returns the destination type for a source type, and plans its creation. Falls back to `text` if the type cannot be created. */
   function type(wanted: DataType): DataType {
     if (wanted.is === 'array') return { is: 'array', of: type(wanted.of) };
     if (wanted.is === 'base') return wanted.extension === undefined ? wanted : ofExtension(wanted, wanted.extension);
@@ -268,7 +268,7 @@ function createNeeds(existing: Existing) {
     return wanted;
   }
 
-  /** Returns the clause for a collation. One that comes with the source's server only affects the order, so it may be missing. */
+  /** Returns the COLLATE clause. If the destination lacks a built-in collation of the source, we omit it, because it only affects sorting. */
   function collate(collation: Collation | undefined): string {
     if (!collation) return '';
     if (!existing.collations.some(isNamed(collation))) {

@@ -6,7 +6,7 @@ type Base = Extract<DataType, { is: 'base' }>;
 
 export const withoutDomains = (type: DataType): DataType => (type.is === 'domain' ? withoutDomains(type.of) : type);
 
-/** The name of a type of PostgreSQL, such as `int4`. It is empty for all others. */
+/** The name of a built-in type, such as `int4`, or an empty string for other types. */
 export function builtInName(given: DataType): string {
   const type = withoutDomains(given);
   return type.is === 'base' && type.extension === undefined ? type.name : '';
@@ -52,7 +52,7 @@ function holdsNumber(wide: Base, narrow: Base, [before, after]: Digits): boolean
   return (FLOATS[name] ?? 0) >= before + after;
 }
 
-/** The digits after the seconds. */
+/** The number of fractional digits of the seconds. */
 const precisionOf = (type: Base): number => (type.name === 'date' ? 0 : limitOf(type, 6));
 
 function holdsBase(wide: Base, narrow: Base): boolean {
@@ -81,7 +81,7 @@ export function holds(wideType: DataType, narrowType: DataType): boolean {
   if (wide.is === 'base') return narrow.is === 'base' && holdsBase(wide, narrow);
   if (wide.is === 'enum') return narrow.is === 'enum';
   if (wide.is !== 'composite') return 'of' in narrow && narrow.is === wide.is && holds(wide.of, narrow.of);
-  // The text of a composite value has no names.
+  // Fields are matched by position, because the text form of a composite value has no names.
   const others = narrow.is === 'composite' ? narrow.fields : [];
   return wide.fields.every(({ type }, n) => others[n] !== undefined && holds(type, others[n].type));
 }

@@ -13,7 +13,7 @@ export interface BarrierOptions {
   stop: AbortSignal;
 }
 
-/** Milliseconds between two looks, and until the consumers are first asked again. They look for checkpoints once a second. */
+/** The polling interval, and the initial timeout of a checkpoint, in milliseconds. Consumers poll for checkpoints once a second. */
 const INTERVAL = 100;
 const FIRST_WAIT = 2_500;
 

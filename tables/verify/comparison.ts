@@ -40,7 +40,7 @@ export interface Comparison {
   system: string;
   source: SourceSide;
   table: SourceTable;
-  /** The part that all questions about its rows have in common. */
+  /** The fields that all requests about this table have in common. */
   about: { table: string; kind: string; forms: Form[] };
   pool: Pool;
   kind: AnyKind;

@@ -15,14 +15,14 @@ export interface FlowOptions extends BarrierOptions {
   kinds: Kinds;
 }
 
-/** The least milliseconds between two looks at the progress. */
+/** The minimum interval between two progress checks, in milliseconds. */
 const INTERVAL = 250;
 /** Milliseconds without progress after which changes no longer count as moving. */
 const STALL = 5_000;
-/** How much longer retries are waited for than anything else. */
+/** The factor by which the timeout is extended while we wait for retries. */
 const RETRIES = 3;
 
-/** Most of its functions resolve with the reason why rows do not arrive, or with undefined if they do. */
+/** Most of the returned functions resolve with the reason why rows do not arrive, or with undefined if they do. */
 export function createFlow(options: FlowOptions) {
   const { pool, kinds, stop, timeout } = options;
   const lanes = lanesOf(kinds);
@@ -46,7 +46,7 @@ export function createFlow(options: FlowOptions) {
       if (left === 0) return true;
       if (left < lowest) [lowest, giveUpAt] = [left, Date.now() + limit];
       else if (Date.now() > giveUpAt) return false;
-      // Counting a long list must leave the database time to work on it.
+      // Counting a long list is expensive, so we pause longer to let the database work through it.
       await pause(Math.max(INTERVAL, 3 * (performance.now() - began)), stop);
       stop.throwIfAborted();
     }
@@ -125,13 +125,16 @@ export function createFlow(options: FlowOptions) {
       return (await countDown(count, timeout)) ? undefined : notPublishing(target);
     },
 
-    /** Waits until the changes that these tables have now are stored, or have become dead letters. Each table has a reason of its own. */
+    /**
+     * Waits until the changes that these tables have now are stored, or have become dead letters. Resolves with the reason for each table that did
+     * not finish.
+     */
     awaitProcessed: async (targets: readonly Target[]): Promise<Map<Target, string | undefined>> => {
       const reasons = new Map<Target, string | undefined>();
       const awaitEach = async (wait: (target: Target) => Promise<string | undefined>) => {
         for (const one of targets) reasons.set(one, reasons.get(one) ?? (await wait(one).catch(reasonOf)));
       };
-      // Once one table has used up the patience, the others have had that time, too.
+      // Once one table has timed out, the others have had that time too, so they get a short timeout.
       const unlessLate = (limit: number) => ([...reasons.values()].some(Boolean) ? Math.min(limit, STALL) : limit);
       const awaitOnce = rememberingAll((lane: string) => awaitLane(lane, options));
       const awaitRetries = async (target: Target) =>

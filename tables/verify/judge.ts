@@ -2,9 +2,11 @@ import type { DestinationRow } from './verifications.ts';
 import type { SourceRow, SourceTable } from './protocol.ts';
 
 /**
- * Says what is compared besides the version of a row: the row that a copy has stored under the same key, the row that a plugin's kind has
- * stored under the message ID, or nothing, because only a handler knows what it has made of the row. A table that several copies
- * share has rows that this source does not know.
+ * The data that is compared besides the version of a row:
+ * - `copy`: the row that a copy has stored under the same key.
+ * - `shared copy`: the same, but in a table that also holds the rows of other copies.
+ * - `message`: the row that a plugin's kind has stored under the message ID.
+ * - `version`: nothing, because only the handler knows what it has stored.
  */
 export type Evidence = 'copy' | 'shared copy' | 'message' | 'version';
 
@@ -12,14 +14,14 @@ export interface Fault {
   type: 'missing' | 'different' | 'surplus';
   /** The columns that differ. It is empty if they are not known. */
   columns: string[];
-  /** The current version is a dead letter, so the books already account for it. */
+  /** The current version is a dead letter, so the balance already accounts for it. */
   isDead: boolean;
   /** The destination has processed the current version, so no message in flight can explain the fault. */
   isCertain: boolean;
 }
 
-/** `kept`: its deletion was not followed. `overruled`: an operator has edited or discarded its message. */
-export type Verdict = Fault | 'equal' | 'in_flight' | 'kept' | 'overruled';
+/** `kept`: the row was deleted in the source, but deletions are not followed. `overruled`: an operator has edited or discarded its message. */
+type Verdict = Fault | 'equal' | 'in_flight' | 'kept' | 'overruled';
 
 /** Compares a row of a source with what the destination has of it. `source` is null if the source cannot read a row with this key. */
 export function judgeRow(

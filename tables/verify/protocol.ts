@@ -1,4 +1,4 @@
-// The questions that a comparison asks a source. A source API answers each question at `POST /v0/verify/<name>`.
+// The requests (*questions*) that a comparison sends to a source. A source API answers each one at `POST /v0/verify/<name>`.
 import Type, { type Static } from 'typebox';
 import { FORMS } from '../capture/compare.ts';
 

@@ -27,7 +27,7 @@ export const TableResult = Type.Object({
   missing: count('Rows that only the source has.'),
   different: count('Rows with other values, or whose last processed version is not the current one.'),
   surplus: count('Rows that only the destination has, except for those that it keeps after their deletion.'),
-  dead: count('How many of these differences are dead letters, which the books account for.'),
+  dead: count('How many of these differences are dead letters, which the balance accounts for.'),
   kept: count("Deleted rows that the destination has kept because of deletes: 'keep'."),
   overruled: count('Rows that differ because an operator has edited or discarded their message.'),
   in_flight: count('Rows that were not judged, because a change of them is on its way, or may be.'),
@@ -56,7 +56,7 @@ export const emptyResult = (): TableResult => ({
 
 export const differencesIn = ({ missing, different, surplus }: TableResult): number => missing + different + surplus;
 
-/** The differences that the books do not account for. */
+/** The differences that the balance does not account for. */
 export const unaccountedIn = (result: TableResult): number => differencesIn(result) - result.dead;
 
 /** Whether every row was compared. */

@@ -7,7 +7,7 @@ import { inParts } from '../../runtime/parts.ts';
 import type { Comparison } from './comparison.ts';
 import { KEYS_AT_ONCE, LARGEST_RANGE } from './protocol.ts';
 
-/** One step of the search: the keys that it has found, and how many more rows of the source it has passed. */
+/** One step of the search: the keys that it has found, and how many more rows of the source it has scanned. */
 export interface Suspects {
   keys: Key[];
   passed: number;
@@ -50,7 +50,7 @@ async function* byHashes(
   let ours = await hashNext(after);
   for (;;) {
     const range = { after, upTo: ours.last ?? upTo };
-    // One more row shows that the destination has too many. Both databases work at the same time.
+    // The destination hashes one extra row, which reveals if it has too many. Meanwhile, the source hashes the next range.
     const [theirs, next] = await Promise.all([
       hashRange(stored, range, ours.rows + 1),
       ours.last && hashNext(ours.last),
@@ -97,7 +97,7 @@ async function* pagesOf<Row extends { key: Key }>(
   }
 }
 
-/** Yields the keys of messages that the books count although the source has no such row. */
+/** Yields the keys of messages that the balance counts although the source has no such row. */
 export async function* findOrphans(comparison: Comparison): AsyncGenerator<Suspects> {
   const { pool, system, kind, format, source, about } = comparison;
   let after: string | undefined;

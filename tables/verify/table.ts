@@ -10,16 +10,16 @@ import { KEYS_AT_ONCE, type SourceRow } from './protocol.ts';
 import type { Difference, TableResult } from './result.ts';
 import type { Suspects } from './suspects.ts';
 
-/** A row that differed when it was last looked at. */
+/** A row that differed at its last check. */
 export interface FaultyRow {
   key: Key;
   /** Undefined if the source cannot read the row. */
   messageId: string | undefined;
   fault: Fault;
-  /** The source's stamp of the row and its latest version at the first look. */
+  /** The row's stamp and the source's latest version, both as of the first check. */
   stamp: string | null;
   version: number;
-  /** Its share of the milliseconds that the first look took. */
+  /** The row's share of the duration of the first check, in milliseconds. */
   took: number;
 }
 
@@ -37,12 +37,12 @@ export interface Examination {
 const CONFIRMED_AT_ONCE = 20_000;
 /** Milliseconds within which most changes arrive. */
 const USUAL_LAG = 300;
-/** Milliseconds that one question should take. It keeps large rows from adding up. */
+/** The target duration of one request, in milliseconds. It limits how many large rows are checked together. */
 const QUESTION_TIME = 3_000;
 
 /**
- * Yields the rows that really differ. Such a row has the same fault at a second look, although the source has not written it in between, and
- * the destination has seen all that the source had published before.
+ * Yields the rows that really differ. Such a row has the same fault at a second check, although the source has not written it in between, and the
+ * destination has seen all that the source had published before.
  */
 export async function* confirmSuspects(
   comparison: Comparison,
@@ -51,7 +51,7 @@ export async function* confirmSuspects(
 ): AsyncGenerator<FaultyRow[]> {
   const { result, awaitLane, onStep, stop } = examination;
 
-  async function look(rows: readonly (Pick<FaultyRow, 'key'> & Partial<FaultyRow>)[]): Promise<FaultyRow[]> {
+  async function check(rows: readonly (Pick<FaultyRow, 'key'> & Partial<FaultyRow>)[]): Promise<FaultyRow[]> {
     const faulty: FaultyRow[] = [];
     const parts = inPartsByWeight(rows, QUESTION_TIME, ({ took = 0 }) => took);
     for (const some of parts.flatMap((part) => inParts(part, KEYS_AT_ONCE))) {
@@ -60,7 +60,7 @@ export async function* confirmSuspects(
       const { version, rows: ours } = await source.inspect({
         ...about,
         keys: some.map(({ key }) => key),
-        // They are expensive, so only rows that differed at the first look get them.
+        // Earlier digests are expensive, so we only request them for rows that differed at the first check.
         with_earlier: some[0]?.fault !== undefined,
       });
       const wanted = some.map(({ key }, n) => {
@@ -68,15 +68,15 @@ export async function* confirmSuspects(
         return { messageId, key: evidence === 'message' ? [messageId ?? ''] : key };
       });
       const all = await readDestinationRows(pool, stored, wanted);
-      const succeeded = await findSucceeded(comparison, ours);
+      const respelled = await findRespelled(comparison, ours);
       const took = (performance.now() - began) / some.length;
       for (const [n, theirs] of all.entries()) {
         const [row = null, before] = [ours[n], some[n]];
-        const verdict = judgeRow(row, succeeded.has(row) ? { ...theirs, digest: null } : theirs, comparison);
+        const verdict = judgeRow(row, respelled.has(row) ? { ...theirs, digest: null } : theirs, comparison);
         if (verdict === 'equal' || !before) continue;
         const first = { stamp: row?.stamp ?? null, version, took, ...before };
         if (typeof verdict === 'string') result[verdict] += 1;
-        // A row that was deleted at both looks may have existed in between.
+        // A row that was missing at both checks may have existed in between, which a newer message version reveals.
         else if (
           first.stamp !== (row?.stamp ?? null) ||
           (!verdict.isCertain && (theirs.message?.version ?? 0) > first.version)
@@ -92,11 +92,11 @@ export async function* confirmSuspects(
   async function confirm(found: readonly FaultyRow[]): Promise<FaultyRow[]> {
     if (found.length === 0) return [];
     await pause(USUAL_LAG, stop);
-    const faulty = await look(found);
+    const faulty = await check(found);
     const [certain, open] = [faulty.filter(isCertain), faulty.filter((row) => !isCertain(row))];
     if (open.length === 0) return certain;
     result.waited_for ??= (await awaitLane()) ?? null;
-    if (result.waited_for === null) return [...certain, ...(await look(open))];
+    if (result.waited_for === null) return [...certain, ...(await check(open))];
     result.in_flight += open.length;
     return certain;
   }
@@ -105,7 +105,7 @@ export async function* confirmSuspects(
   for await (const { keys, passed } of suspects) {
     result.rows += passed;
     if (keys.length === 0) await onStep();
-    found.push(...(await look(keys.map((key) => ({ key })))));
+    found.push(...(await check(keys.map((key) => ({ key })))));
     if (found.length < CONFIRMED_AT_ONCE) continue;
     yield await confirm(found);
     found = [];
@@ -113,8 +113,8 @@ export async function* confirmSuspects(
   yield await confirm(found);
 }
 
-/** Finds the keys whose row in the copy belongs to another spelling, which the source has. Such a row is not surplus. */
-async function findSucceeded({ stored }: Comparison, rows: readonly (SourceRow | null)[]): Promise<Set<unknown>> {
+/** Finds the keys that match a row of the copy only because the source now spells them differently. Such a row is not an extra row. */
+async function findRespelled({ stored }: Comparison, rows: readonly (SourceRow | null)[]): Promise<Set<unknown>> {
   const respelled = rows.flatMap((row) => (row?.successor ? row : []));
   const keys = respelled.flatMap(({ key, successor = [] }) => [key, successor]);
   const found = stored ? await findKeys(stored, keys) : [];

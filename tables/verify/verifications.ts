@@ -44,7 +44,7 @@ export async function readDestinationRows(
       side,
       some.map(({ key }) => key),
     );
-    // One statement, so that the message and its row are from the same moment.
+    // A single statement reads the message and its row, so that they are consistent.
     const text = `
       select (${MESSAGE} where m.message_id = i.id) as message, d.digest, d.columns
         from ${given} join unnest($${values.length + 1}::uuid[]) with ordinality as i (id, n) using (n), ${digestsOf(side, isSame, true)}
@@ -58,15 +58,15 @@ export async function readDestinationRows(
   return found.map((row) => row ?? messages.shift() ?? { message: null, digest: null, columns: null });
 }
 
-/** A message that the books count as a row of its source. Messages in a plugin's format have no `rowKey`. */
+/** A message that the balance counts as a row of its source. Messages in a plugin's format have no `rowKey`. */
 export interface CountedMessage {
   messageId: string;
   rowKey: string | null;
   body: string | null;
 }
 
-/** One statement looks at this many messages of any kind. */
-const LOOKED_AT = 5_000;
+/** How many messages one statement scans, including those of other kinds. */
+const SCAN_SIZE = 5_000;
 
 /**
  * Resolves with the counted messages of some kinds among those after `after`. `last` is undefined at the end. With `withBodies`, messages that
@@ -85,13 +85,13 @@ export async function listCountedMessages(
     pool,
     `with page as materialized (
        select message_id, source, kind, state, version, content, row_key from ingestion.messages
-        where message_id > $3 order by message_id limit ${LOOKED_AT}
+        where message_id > $3 order by message_id limit ${SCAN_SIZE}
      )
      select (select coalesce(json_agg(json_build_object('messageId', message_id, 'rowKey', row_key, 'body', (
                       select encode(body, 'base64') from ingestion.message_bodies b
                        where b.message_id = page.message_id and row_key is null and $4 and state <> 'stored'))), '[]')
                from page where source = $1 and kind = any ($2) and (version is null or content is not null)) as messages,
-            (select message_id from page order by message_id offset ${LOOKED_AT - 1}) as last`,
+            (select message_id from page order by message_id offset ${SCAN_SIZE - 1}) as last`,
     [source, kinds, after ?? '00000000-0000-0000-0000-000000000000', withBodies],
   );
   return { messages: page?.messages ?? [], last: page?.last ?? undefined };
@@ -113,7 +113,7 @@ export async function forgetContents(pool: Pool, messageIds: readonly string[]):
 }
 
 /**
- * Counts the waiting messages of some kinds, except scheduled ones. With `dueFor`, only those count that have been due for so many
+ * Counts the waiting messages of some kinds, except scheduled ones. With `dueFor`, it only counts messages that are overdue by that many
  * milliseconds.
  */
 export async function countWaiting(

@@ -9,7 +9,7 @@ import { type Difference, emptyResult, isConclusive, type TableResult, unaccount
 import { findOrphans, findSuspects } from './suspects.ts';
 import { confirmSuspects, differenceOf, type Examination, type FaultyRow } from './table.ts';
 
-export interface VerifierOptions extends FlowOptions {
+interface VerifierOptions extends FlowOptions {
   /** Awaited after each step, with the counts so far. */
   onStep: (target: Target, result: TableResult) => Promise<void> | void;
 }
@@ -32,7 +32,7 @@ export function createVerifier(options: VerifierOptions) {
     stop,
   });
 
-  /** Has the source publish rows again, and makes sure that the consumers do not take them for duplicates. */
+  /** Makes the source publish rows again, and makes sure that the consumers do not take them for duplicates. */
   async function requestRepair(target: Target, rows: readonly FaultyRow[]): Promise<void> {
     for (const some of inParts(
       rows.filter(({ messageId }) => messageId !== undefined),
@@ -46,7 +46,7 @@ export function createVerifier(options: VerifierOptions) {
     }
   }
 
-  /** Rows that came or went without the triggers are missing in the source's count, or still have a message although neither table has them. */
+  /** Repairs the counts after inserts or deletes that bypassed the triggers. These make the source's count wrong, or leave messages without a row. */
   async function repairBalance(target: Target, comparison: Comparison): Promise<void> {
     await target.source.recount({ table: target.table.table });
     if (comparison.evidence !== 'copy') return;
@@ -58,7 +58,7 @@ export function createVerifier(options: VerifierOptions) {
   const hasMoreMessages = async ({ table }: Target, { rows }: TableResult): Promise<boolean> =>
     ((await countSettled(pool)).get(table.kind)?.stored ?? 0) > rows;
 
-  /** A difference stays known until a comparison has shown that it is gone. */
+  /** Saves a result. An inconclusive comparison does not erase the differences that an earlier one has found. */
   async function record(
     { system, table: { table, kind } }: Target,
     result: TableResult,

@@ -7,7 +7,7 @@ import type { Target } from '../../../tables/read/targets.ts';
 import type { TableWatch } from '../../../tables/read/watch.ts';
 import { hasPublished, latestVersion } from '../../../tables/capture/changes.ts';
 import { catchUp, checkAttachment } from '../../../tables/capture/claims.ts';
-import type { PublishableRow } from '../../../tables/capture/pages.ts';
+import type { PublishableRow } from '../../../tables/capture/row-texts.ts';
 import { refuseStandby } from '../../../tables/capture/server.ts';
 import { requestSnapshot } from '../../../tables/capture/snapshots.ts';
 import type { TableShape } from '../../../tables/capture/table.ts';

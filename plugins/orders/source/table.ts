@@ -1,6 +1,6 @@
 import type pg from 'pg';
 import { rememberingLast } from '../../../runtime/remembering.ts';
-import type { PublishableRow } from '../../../tables/capture/pages.ts';
+import type { PublishableRow } from '../../../tables/capture/row-texts.ts';
 import { changesOf, describeTable, type TableShape } from '../../../tables/capture/table.ts';
 import type { Pool, PoolClient } from '../../../db/pool.ts';
 import { askSource } from '../../../tables/capture/server.ts';

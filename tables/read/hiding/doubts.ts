@@ -8,9 +8,9 @@ import { TableProblem } from '../problems.ts';
 import { hasOwnName } from './lineage.ts';
 import { restricts, type Rules, type View, viewsOf } from './rules.ts';
 
-/** What one kind may get of a table that is published. */
+/** The restrictions on the columns that one kind gets of a published table. */
 export interface Clearance {
-  /** The columns that wait for a decision, and why. */
+  /** The columns that are withheld until an operator allows or hides them, and why. */
   waiting: { name: string; reason: string }[];
   /** The columns that must not have the values of hidden ones. */
   watched: { column: KnownColumn; hidden: KnownColumn[] }[];
@@ -31,7 +31,7 @@ const OF_TABLES: Record<TableOrigin['how'], (from: string, to: string) => string
 export const waitsAsSecret = ({ name, isSecret = false }: KnownTable, rules: Rules): boolean =>
   isSecret && rules.holdsSecrets && !rules.of(name).isExact && !rules.allows(name);
 
-/** Returns why a table as a whole waits for a decision, if it does. */
+/** Returns why a whole table is withheld until an operator decides, or undefined if it is not. */
 export function doubtOfTable(table: KnownTable, rules: Rules): string | undefined {
   const { name, origins = [] } = table;
   const { isExact } = rules.of(name);
@@ -64,7 +64,7 @@ const OF_COLUMNS: Record<Exclude<ColumnOrigin['how'], 'key' | 'filter'>, string>
   copied: 'has been copied to',
 };
 
-/** Returns the clearance of each kind by its name, or the trouble with a column that stops the table. */
+/** Returns the clearance of each kind by its name, or the problem with a column that stops the table. */
 export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<string, Clearance> | TableProblem {
   const clearances = new Map<string, Clearance>();
   const doubts = new Set<string>();
@@ -90,7 +90,8 @@ export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<st
             );
         }
       }
-      // Every message has the key. And without an inventory, the next start would take the column for one that has been published.
+      // The whole table stops if the column is in the key, which every message contains. It also stops without a stored inventory, because the next
+      // start would assume that the column has been published.
       if (reason !== undefined && (column.isKey || !canKeep)) doubts.add(reason);
       else if (reason !== undefined) clearance.waiting.push({ name: column.name, reason });
       else if (column.isWatched) {
@@ -130,7 +131,7 @@ function doubtOfColumn({ table, column, view, rules }: Place, { name: from, how 
         )
       : undefined;
   if (how === 'key')
-    // Opening the table refuses `except` for a column of the key.
+    // A key column in `except` is already refused when the table is opened.
     return column.isKey && view.hides(name) && !view.target.except?.includes(name)
       ? unlessAllowed(
           'as key',
@@ -139,7 +140,7 @@ function doubtOfColumn({ table, column, view, rules }: Place, { name: from, how 
       : undefined;
 
   if (view.omits(name) && !column.isKey) return undefined;
-  // An option that names the column is a decision, unless it was written for an earlier column of that name.
+  // An option that names the column counts as the operator's decision, unless it was written for an earlier column of that name.
   if (
     (listed || view.masks(name)) &&
     (hasOwnName(column) || (baseNameOf(from) === baseNameOf(name) && !view.conceals(from)))
@@ -170,7 +171,7 @@ function whyWaiting({
   const what = `${table.name}.${name}`;
   if (hiddenIn === undefined && !(isSecret && rules.holdsSecrets)) return undefined;
   if (view.target.columns || view.hides(name) || rules.allows(what)) return undefined;
-  // An operator who has allowed its values has decided about its name, too.
+  // If an operator has allowed the origin of the column's values, its suspicious name needs no second decision.
   if (
     table.columns.some(
       (one) => one.name === name && one.origins?.some((from) => rules.allows(`${what} from ${from.name}`)),
@@ -184,7 +185,7 @@ function whyWaiting({
   return `Column ${name} of ${table.name} is new, and ${why}. ${remedy}. Or, to publish it, ${toAllow(what)}`;
 }
 
-/** The entries that hide something, although no table has ever had their names. They may be misspelled. */
+/** Returns the config entries that hide something, but have never matched a table. They may be misspelled. */
 export function findUnknownEntries(
   { tables, leftOut = [] }: ConfiguredTables,
   { named = [] }: Inventory,
@@ -198,7 +199,7 @@ export function findUnknownEntries(
 /** Whether an unknown entry may have been written for this table. */
 export function mayBeMeant(entry: string, table: KnownTable, rules: Rules): boolean {
   const [one, other] = [baseNameOf(plainNameOf(entry)), baseNameOf(plainNameOf(table.name))];
-  // A table that the user has attached by hand, or that came later, is only the one to leave out if the names are alike.
+  // An entry that excludes a table can only mean a manually attached or newer table if their names are similar.
   return (
     !rules.of(entry).isLeftOut || (!table.isLater && !table.stem) || distance(one, other) <= 2 || other.includes(one)
   );

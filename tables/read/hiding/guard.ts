@@ -1,11 +1,11 @@
-// The config hides data by name, and migrations change names. This keeps hidden data from being published under another one.
+// The config hides data by name, and migrations change names. The guard keeps hidden data from being published under a new name.
 import { isDeepStrictEqual } from 'node:util';
 import type { Database } from '../../capture/attachments.ts';
 import { SAMPLE, SHORTEST } from '../../capture/copied-values.ts';
 import {
   type Inventory,
   isAsCataloged,
-  keepInventory,
+  saveInventory,
   type KnownTable,
   readCatalog,
   readInventories,
@@ -26,7 +26,7 @@ import { compareSamples, type FirstValues, markEmptyColumns } from './samples.ts
 export interface Permit {
   /** An SQL condition. Once it is false, the permit is void. */
   isCurrent: string;
-  /** By the name of the kind. */
+  /** The clearances by kind name. */
   clearances: ReadonlyMap<string, Clearance>;
 }
 
@@ -35,7 +35,7 @@ export interface Guard {
   admit: (table: string) => void;
   /** Throws if a table must not be published. */
   permitOf: (table: string) => Permit;
-  /** Notes that a row has shown a hidden value in another column, which stops the table when it is opened again. */
+  /** Records that a hidden value was found in another column. The table stops when it is opened again. */
   noteCopy: (table: string, columns: { to: number; from: number }) => void;
   /** Throws if a page has the first values of a new column. They are sampled when the table is opened again. */
   checkPage: (shape: TableShape, page: Page) => void;
@@ -47,9 +47,9 @@ interface Guarding extends ConfiguredTables {
   claims?: boolean;
 }
 
-/** What a running source knows beyond its database. */
+/** The state that a running source has not stored in its database. */
 interface Memory {
-  /** Only while the database cannot keep it. */
+  /** Only set while the database has no table for the inventory. */
   inventory?: Inventory | undefined;
   copies: { id: number; to: number; from: string }[];
   firstValues: FirstValues[];
@@ -61,7 +61,7 @@ export const hasChanged = (table: string): TableProblem =>
 
 /** If the inventory cannot be read, no table is known to be safe, and each of them gets the error. */
 export const guardHidden = (client: Database, config: Guarding): Promise<Guard> =>
-  survey(client, config).catch((error: unknown) => {
+  createGuard(client, config).catch((error: unknown) => {
     if (!concernsTable(error)) throw error;
     const refuse = () => {
       throw error;
@@ -70,7 +70,7 @@ export const guardHidden = (client: Database, config: Guarding): Promise<Guard> 
   });
 
 /** Brings the inventory up to date, and judges each table by it. Only a source that `claims` its tables stores the inventory. */
-async function survey(client: Database, config: Guarding): Promise<Guard> {
+async function createGuard(client: Database, config: Guarding): Promise<Guard> {
   const { system, claims } = config;
   const memory = memories.get(client) ?? { copies: [], firstValues: [] };
   if (claims) memories.set(client, memory);
@@ -89,11 +89,11 @@ async function survey(client: Database, config: Guarding): Promise<Guard> {
   }
   const firstValues = [...memory.firstValues];
   const failures = await compareSamples(client, traced, rules, firstValues);
-  // This drops what is undefined, as storing does.
+  // The round trip drops undefined fields, so that the result can be compared with the stored inventory.
   const inventory = JSON.parse(JSON.stringify(traced)) as Inventory;
   if (claims) {
-    if (canKeep && !isDeepStrictEqual(own, inventory) && !(await keepInventory(client, system, own, inventory)))
-      return survey(client, config);
+    if (canKeep && !isDeepStrictEqual(own, inventory) && !(await saveInventory(client, system, own, inventory)))
+      return createGuard(client, config);
     memory.inventory = canKeep ? undefined : inventory;
     memory.copies = memory.copies.filter((one) => !copies.includes(one));
     memory.firstValues = memory.firstValues.filter((one) => !firstValues.includes(one));

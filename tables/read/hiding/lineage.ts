@@ -12,12 +12,12 @@ import { baseNameOf, looksSecret } from '../../../messages/secret-names.ts';
 import { plainNameOf } from '../../../messages/table-names.ts';
 import { hidesData, isCovered, type Rules, viewsOf } from './rules.ts';
 
-export interface Tracing {
+interface Tracing {
   rules: Rules;
   before: Inventory;
-  /** It may know the earlier columns of a table that was attached while no source was running. */
+  /** The inventory from `attach`. It may have the earlier columns of a table that was attached while no source was running. */
   attached: Inventory | undefined;
-  /** The time of what is new. Undefined at the first start, which reports nothing. */
+  /** The timestamp for new tables and columns. Undefined at the first start, when nothing is reported as new. */
   now: string | undefined;
 }
 
@@ -104,7 +104,7 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
     }
   };
 
-  // A hidden table may have been dropped since, or be new itself.
+  // The tables with hidden data that a new table may be a copy of. They include dropped tables and other new ones.
   const models = [
     ...before.tables,
     ...all.flatMap(({ isSame, old, table }) => (isSame && old?.columns.length ? [] : table)),
@@ -114,7 +114,7 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
     const parents = old?.ancestors?.flatMap((id) => byId.get(id) ?? []) ?? [];
     for (const parent of parents)
       if (!found.ancestors.includes(successorOf(parent)?.id ?? 0)) inherit(table, parent, 'detached');
-    if (!isSame && !found.isPartition && isStranger(table, old, isRestored))
+    if (!isSame && !found.isPartition && isNewTable(table, old, isRestored))
       for (const model of models)
         if (model.name !== table.name && resembles(table, model, rules)) inherit(table, model, 'similar');
     const kept = parents.map((parent) => successorOf(parent)?.id);
@@ -130,8 +130,8 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
   return { epoch: catalog.epoch, tables, named: [...new Set(named)].sort() };
 }
 
-/** Whether a table with an unknown OID is more than the previous one of its name, restored or created again. */
-function isStranger({ stem, columns }: KnownTable, old: KnownTable | undefined, isRestored: boolean): boolean {
+/** Whether a table with an unknown OID is really new, rather than a restored or recreated table of the same name. */
+function isNewTable({ stem, columns }: KnownTable, old: KnownTable | undefined, isRestored: boolean): boolean {
   if (!old) return true;
   if (old.stem && (isRestored || stem)) return old.stem !== stem;
   return old.columns.length > 0 && columns.some(({ name }) => !old.columns.some((one) => one.name === name));
@@ -141,14 +141,14 @@ function isStranger({ stem, columns }: KnownTable, old: KnownTable | undefined, 
 const distinct = <Origin extends { name: string }>(all: readonly Origin[]): Origin[] =>
   all.filter(({ name }, n) => all.findIndex((one) => one.name === name) === n);
 
-/** Texts, bytes, JSON, arrays and composite types can hold any value. */
+/** Strings, bytes, JSON, arrays and composite types can hold any value. */
 export const holdsAnything = ({ category = 'S' }: KnownColumn): boolean => 'SUAC'.includes(category);
 
 const canHold = (column: KnownColumn, other: KnownColumn): boolean =>
   holdsAnything(column) || column.category === other.category;
 
 const isSecret = (column: KnownColumn, rules: Rules): boolean =>
-  // A number named `tokens` is a count.
+  // A numeric column with a plural name, such as `tokens`, is a count rather than a secret.
   rules.holdsSecrets &&
   looksSecret(column.name) &&
   (holdsAnything(column) || (column.category === 'N' && !column.name.endsWith('s')));
@@ -215,7 +215,7 @@ function traceColumns(
       'computed',
       pairs.flatMap((one) => (inputs.includes(one.column.name) ? [one.column, ...(one.was ? [one.was] : [])] : [])),
     );
-    // A dump keeps the order of the columns, and new ones come last. So one that is ahead of its place may have been renamed.
+    // A dump keeps the order of the columns, and new ones come last. So a column that comes earlier than expected may have been renamed.
     const isAhead = pairs.slice(place + 1).some((one) => one.was && one.was.number < (was?.number ?? Infinity));
     if (
       !hasSameNumbers &&
@@ -232,7 +232,7 @@ function traceColumns(
     if (was?.name !== name && !hasOwnName(column)) column.origins.push({ name, how: 'filter' });
     if (hadKey && column.isKey && !before.some((one) => one.isKey && (one === was || one.name === name)))
       column.origins.push({ name, how: 'key' });
-    // A table has no key between the two statements that replace it.
+    // A table has no key between the two statements that replace it, so we remember the old one.
     if (was?.isKey && !found.columns.some(({ isKey }) => isKey)) column.isKey = true;
     return column;
   });
@@ -242,7 +242,7 @@ function traceColumns(
   };
 }
 
-/** Fewer columns than this, apart from keys and times, are often part of another table by chance. */
+/** The minimum number of shared columns, not counting keys and timestamps, that suggests a copy. Fewer often match by chance. */
 const DISTINCTIVE = 3;
 
 /** Whether a new table looks like a copy of one that hides something, or of some of its columns. */
@@ -293,7 +293,7 @@ function pruned(table: KnownTable, rules: Rules): KnownTable {
   const origins = table.origins?.filter((origin) => !isCovered(rules, table, origin)) ?? [];
   const views = viewsOf(rules, table);
   const hides = hidesData(rules, table);
-  // It is not known yet which options will apply to such a table.
+  // If we do not know yet which options will apply to the table, all origins are kept.
   const isOpen = origins.length > 0 || views.length === 0;
   const matters = ({ name, how }: ColumnOrigin) =>
     isOpen ||

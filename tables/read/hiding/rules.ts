@@ -6,7 +6,7 @@ import type { AttachedTable, ConfiguredTables } from '../../../messages/source-t
 import { identityOf, plainNameOf } from '../../../messages/table-names.ts';
 import { patternOf, targetOf } from '../../../messages/table-patterns.ts';
 
-export interface Rule {
+interface Rule {
   /** Empty if the table is left out, or if the config does not cover it. */
   targets: readonly AttachedTable[];
   isLeftOut: boolean;
@@ -15,7 +15,7 @@ export interface Rule {
 }
 
 export function createRules(config: ConfiguredTables, { tables }: Catalog) {
-  /** The search path may find a name without a schema outside of `public`. */
+  /** An unqualified name may resolve to a schema other than `public`, depending on the search path. */
   const resolve = (name: string): string => {
     const plain = name.replaceAll(/"[^"]*"/g, '').includes('.') ? undefined : plainNameOf(name);
     const found =
@@ -53,11 +53,8 @@ export type Rules = ReturnType<typeof createRules>;
 export const restricts = ({ where, map, columns, except = [] }: AttachedTable): boolean =>
   (where ?? map ?? columns ?? except[0]) !== undefined;
 
-/** What one kind gets of the present and former columns of a table. */
-export function viewOf(
-  target: AttachedTable,
-  { columns, formerNames = [] }: Pick<KnownTable, 'columns' | 'formerNames'>,
-) {
+/** Describes which of a table's current and former columns one kind receives. */
+function viewOf(target: AttachedTable, { columns, formerNames = [] }: Pick<KnownTable, 'columns' | 'formerNames'>) {
   const { except = [], where = '', map } = target;
   const names = [
     ...columns.flatMap(({ name, origins = [] }) => [name, ...origins.map((one) => one.name)]),
@@ -74,7 +71,7 @@ export function viewOf(
     target,
     omits,
     masks: (name: string) => masked.includes(name),
-    /** Unlike a list of `columns`, `except` and `map` single a column out. */
+    /** Whether `except` or `map` hides the column explicitly. Merely missing from `columns` does not count. */
     conceals: (name: string) => except.includes(name) || masked.includes(name),
     hides: (name: string) => omits(name) || masked.includes(name),
     mayMap: (name: string) =>
@@ -92,7 +89,7 @@ const escaped = (text: string): string => text.replaceAll(/\W/g, '\\$&');
 /** Values that most masks accept and change. */
 const PROBES = ['1234567890123456', 'Ana.Example@example.org'];
 
-/** The columns that a function assigns in its text, or changes in a made-up row. It may change others in real rows. */
+/** Guesses which columns `map` masks: it finds assignments in the function's source, and runs it on made-up rows. Real rows may reveal others. */
 function maskedBy(map: (row: Record<string, string>) => unknown, names: readonly string[]): string[] {
   const changed = PROBES.flatMap((value) => {
     try {
@@ -104,20 +101,20 @@ function maskedBy(map: (row: Record<string, string>) => unknown, names: readonly
       return [];
     }
   });
-  // `name: row.name,` passes a value on.
+  // The pattern skips `name: row.name`, which leaves the value unchanged.
   const assignment = (name: string) =>
     new RegExp(`[{,]\\s*['"]?${name}['"]?\\s*:(?!\\s*\\w+\\.${name}\\s*[,}])|\\.${name}\\s*(&&)?=[^=]`);
   return names.filter((name) => changed.includes(name) || assignment(escaped(name)).test(String(map)));
 }
 
-/** Whether the config hides anything of a table. On a pattern, `except` may name none of its columns. */
+/** Whether the config hides any data of a table. The `except` of a pattern only counts if it names a column of this table. */
 export function hidesData(rules: Rules, { name, columns, formerNames = [] }: KnownTable): boolean {
   const { isLeftOut, targets } = rules.of(name);
   const has = (one: string) => formerNames.includes(one) || columns.some((column) => column.name === one);
   return isLeftOut || targets.some((target) => restricts({ ...target, except: target.except?.filter(has) }));
 }
 
-/** Whether the config has decided what to publish of the rows that a table has from another one. */
+/** Whether the config already covers the rows that a table got from `origin`, so that no operator has to decide. */
 export function isCovered(rules: Rules, table: KnownTable, origin: TableOrigin): boolean {
   if (origin.name === table.name) return true;
   const [own, other] = [rules.of(table.name), rules.of(origin.name)];
@@ -128,7 +125,7 @@ export function isCovered(rules: Rules, table: KnownTable, origin: TableOrigin):
       : own.pattern === other.pattern && origin.how !== 'copied'
   )
     return true;
-  // Removing the entry of a table that seems to be gone is not a decision.
+  // An origin without restrictions does not count, because an operator may have removed its entry when the table seemed to be gone.
   const strict = other.targets.filter(restricts);
   return (
     origin.how !== 'copied' &&

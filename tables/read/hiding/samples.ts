@@ -39,7 +39,7 @@ function divide(table: KnownTable, rules: Rules) {
       ? looksSecret(column.name)
       : views.some((view) => view.conceals(column.name) || waits({ table, column, view, rules })),
   );
-  // A table without a key has to be left out even if it has nothing to hide.
+  // A table without a key must be excluded anyway, so its exclusion does not mean that its values are sensitive.
   const others = all.filter(
     (one) => hasKey(table) && !secrets.includes(one) && !one.isKey && !baseNameOf(one.name).endsWith('_id'),
   );
@@ -79,7 +79,7 @@ export async function compareSamples(
   const search = (part: Part, hashes: string[]): Promise<string[]> =>
     ask(findAmong(part, hashes)).catch((error: unknown) => {
       if (isCanceled(error) && !part.isSlow) return search({ ...part, isSlow: true }, hashes);
-      // A filter that fails may hide any row.
+      // If the filter fails, any row may be hidden, so we search all of them.
       if ((isDatabaseError(error) || isCanceled(error)) && part.where)
         return search({ ...part, where: undefined }, hashes);
       if (isDatabaseError(error, 'insufficient_privilege')) return [];
@@ -122,7 +122,7 @@ export async function compareSamples(
   return failures;
 }
 
-/** Marks the new columns that only have nulls in the tables that have lost a withheld column, whose values they therefore cannot have. */
+/** In tables that have lost a hidden column, marks the new columns that contain only nulls. They cannot have received the hidden values. */
 export async function markEmptyColumns(client: Database, catalog: Catalog, before: Inventory, rules: Rules) {
   const known = new Map(before.tables.map((one) => [one.id, one]));
   for (const { id, name, columns } of catalog.tables) {
