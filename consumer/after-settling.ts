@@ -20,7 +20,7 @@ export interface PublishContext extends RecordContext {
   tally?: (attempts: readonly Attempt[]) => void;
 }
 
-/** Records attempts that this process has settled. Resolves with what follows from them, which the caller has to publish. */
+/** Records attempts that this process has settled. Resolves with their tickets, dead letters and wake-ups, which the caller has to publish. */
 export function recordAttempts(settled: readonly Attempt[], context: PublishContext): Promise<Publication[]> {
   const [attempts, unrecorded]: [Attempt[], Attempt[]] = [[], []];
   for (const one of settled) {
@@ -28,7 +28,7 @@ export function recordAttempts(settled: readonly Attempt[], context: PublishCont
     const last = { kind, attempt: attempt + 1, error: one.outcome.error, followsFailure };
     (isRecorded(last, context.kinds) ? attempts : unrecorded).push(one);
   }
-  // Nothing else follows from them.
+  // Unrecorded attempts have succeeded, so they need no ticket or dead letter.
   if (unrecorded.length > 0) context.tally?.(unrecorded);
   const after = attempts.map(messageAfter);
   const records = attempts.map((attempt, index) => recordOfAttempt(attempt, after[index] as KeptMessage, context));
@@ -43,7 +43,7 @@ export function recordAttempts(settled: readonly Attempt[], context: PublishCont
 const withWakeUps = (publications: Promise<Publication[]>, wakeUps: readonly Publication[]) =>
   publications.then((others) => [...others, ...wakeUps]);
 
-/** Publishes again what follows from the last attempts of messages. The process that ran them may have crashed before. */
+/** Repeats the record and the ticket or dead letter of each message's last attempt, in case its consumer crashed right after the commit. */
 export const finishMessages = (messages: readonly KeptMessage[], context: PublishContext): Promise<void> =>
   publicationsAfter(() => recordLastAttempts(messages, context), messages, context, Date.now()).then(context.publish);
 
@@ -75,7 +75,7 @@ function publicationsAfter(
 
 type TicketContext = Pick<PublishContext, 'lanes' | 'transport' | 'trust'>;
 
-/** Tickets that bring waiting messages back when they are due. The line does that by itself for its messages. */
+/** Tickets that bring waiting messages back when they are due. Messages in the scheduler need none. */
 export const ticketsOf = (messages: readonly KeptMessage[], context: TicketContext): Publication[] =>
   ticketsAt(Date.now(), waitingOf(messages, context.lanes), context);
 

@@ -27,14 +27,13 @@ export interface AttemptsContext extends PublishContext, HandlerOptions, AcceptC
   ttl: number;
 }
 
-/** Runs a commit in its turn. It passes a promise for the earlier commits that are still in progress, if there are any. */
+/** Runs a commit and tracks it. `commit` gets a promise for the earlier commits that are still in progress, if there are any. */
 export type InTurn = (commit: (earlier?: Promise<unknown>) => Promise<Attempt[]>) => Promise<Attempt[]>;
 
-/** The IDs of the messages of some attempts. */
 interface Concluded {
-  /** This process has settled these, and their deliveries can be acknowledged. */
+  /** The IDs of the messages that this process has settled. Their deliveries can be acknowledged. */
   settled: string[];
-  /** These have to be judged again, for example because another process has moved them on. */
+  /** The IDs of the messages that have to be judged again, for example because another process has advanced them. */
   others: string[];
 }
 
@@ -100,7 +99,7 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
       return verdicts;
     },
 
-    /** Takes the verdict `accept`. Resolves with the IDs of the messages that have to be judged again. */
+    /** Hands messages with the verdict `accept` to the scheduler. Resolves with the IDs of those that have to be judged again. */
     accept: createAccept(context),
 
     /**

@@ -16,7 +16,7 @@ export interface Broker {
   url: string;
   publishing: BrokerConnection;
   transport: RetryTransport;
-  /** Resolves when the broker has confirmed all of them. Gives up when `cutOff` is aborted. */
+  /** The returned function resolves when the broker has confirmed all publications, and gives up when `cutOff` is aborted. */
   publisherFor(cutOff: AbortSignal): Publish;
 }
 
@@ -42,8 +42,7 @@ export async function openBroker(
   },
   closers: Closers,
 ): Promise<Broker> {
-  const { outageHold, retryTransport } = configuration;
-  const { rabbitmq } = configuration;
+  const { outageHold, retryTransport, rabbitmq } = configuration;
   const publishing = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'consumer: publishing', onBlocked });
   closers.push('publishing connection', () => publishing.close());
   const delayedExchange = await offersDelayedExchange({ ...rabbitmq, url: publishing.url });

@@ -7,8 +7,8 @@ import { isSameVersion } from './judge.ts';
 import { supersede } from './supersede.ts';
 
 /**
- * Stores the chunk of a delivery, if it has one. The last chunk of a row makes its message wait in the destination, and its delivery becomes
- * the ticket. So a large row is only in memory during this call and during its attempts.
+ * Stores the chunk of a delivery, if it has one. After the last chunk, the row is stored as a waiting message, and this delivery serves as its ticket.
+ * That way, a large row is in memory only during this call and during its attempts.
  */
 export async function receiveChunk(delivery: Delivery, context: AttemptsContext): Promise<void> {
   const { pool, hold, kinds, trust } = context;
@@ -16,7 +16,7 @@ export async function receiveChunk(delivery: Delivery, context: AttemptsContext)
   if (!chunk) return;
   const member = { messageId: chunk.messageId, cycle: 0, attempt: 0, mayHaveRun: redelivered };
   if (!(await hold(() => keepChunk(pool, chunk)))) {
-    // It may have been the ticket of a consumer that has crashed.
+    // This delivery may have served as the ticket for a consumer that then crashed.
     if (redelivered) delivery.members.push(member);
     return;
   }
@@ -27,7 +27,7 @@ export async function receiveChunk(delivery: Delivery, context: AttemptsContext)
   await hold(() => forgetChunks(pool));
 }
 
-/** Gives the destination this version, unless it has a newer one. Resolves with the cycle that this has begun, and otherwise with 0. */
+/** Stores this version unless the destination has a newer one. Resolves with the number of the new cycle, or 0 if none was started. */
 async function keepVersion(arrived: Message, context: AttemptsContext): Promise<number> {
   const { pool, hold } = context;
   const { messageId, version } = arrived;

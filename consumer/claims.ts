@@ -9,7 +9,7 @@ import { inTime, shareReading } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { Task } from '../runtime/tasks.ts';
 
-/** How often claims are renewed, and how long a reading of them is used, in milliseconds. */
+/** How often claims are renewed, and how long they are cached after a read, in milliseconds. */
 export const CLAIM_INTERVAL = 500;
 /** Milliseconds for which redeliveries wait, so that a consumer that has only lost its connection can claim their attempts. */
 export const TIME_TO_CLAIM = 2 * CLAIM_INTERVAL;
@@ -28,7 +28,7 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
   const lists = new Set<() => readonly Message[]>();
   /** The lanes that may still receive the deliveries that a lost connection has returned. */
   const disconnected = new Set<string>();
-  /** Infinity until the consumer has reconnected. */
+  /** The time by which the broker will have requeued the deliveries of the lost connection. Infinity until the consumer has reconnected. */
   let returnedAt = -Infinity;
   let runningBefore = new WeakSet<Message>();
   let hasRow = false;
@@ -86,7 +86,10 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
     onFirstDelivery(lane: string): void {
       if (performance.now() > returnedAt) disconnected.delete(lane);
     },
-    /** Whether a consumer that is still alive accounts for the redeliveries of a lane. */
+    /**
+     * Whether a live consumer's lost connection explains the redeliveries of a lane. This cannot hide a message that does crash consumers, because it
+     * will crash that one, too.
+     */
     explainsRedeliveries: async (lane: string): Promise<boolean> =>
       disconnected.has(lane) || (await read()).lanes.includes(lane),
     task: {

@@ -3,9 +3,9 @@ import type { Attempt } from '../messages/message.ts';
 import type { Activities } from './activities.ts';
 import type { InTurn } from './attempt.ts';
 
-/** Batches of attempts in progress. A batch waits for the disk three times: in the destination database, the attempt log and the broker. */
+/** The limit on concurrent batches. A batch waits for the disk three times: in the destination database, the attempt log and the broker. */
 const BATCHES_AT_ONCE = 5;
-/** Transactions in progress. Lanes share a pool, and a single lane whose table is locked has to leave two connections to the others. */
+/** The limit on concurrent transactions. Lanes share a pool, and a single lane whose table is locked has to leave two connections to the others. */
 const COMMITS_AT_ONCE = CONNECTIONS - 2;
 
 /** Collects the finished attempts of a lane into batches, and decides when each batch is committed. */

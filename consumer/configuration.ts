@@ -29,8 +29,8 @@ declare module '../messages/plugin.ts' {
 }
 
 /**
- * Milliseconds. A message that waits longer for its handler to start returns to the queue, because the broker takes back deliveries that are
- * unacknowledged for too long, and counts that as a crash of the consumer.
+ * How long a message may wait for its handler to start, in milliseconds. It then returns to the queue, because the broker takes back deliveries that
+ * are unacknowledged for too long, and counts that as a crash of the consumer.
  */
 export const LONGEST_WAIT = 10 * 60_000;
 
@@ -71,11 +71,11 @@ export function readConsumerConfiguration(env: NodeJS.ProcessEnv) {
     rabbitmq: brokerOf(settings),
     prefixes: { prefix: settings.RABBITMQ_PREFIX, previous: settings.RABBITMQ_PREVIOUS_PREFIX },
     retryTransport: settings.RETRY_TRANSPORT,
-    /** For kinds of messages without a policy of their own. */
+    /** The default retry policy, which a kind can override. */
     policy: retryPolicyOf(settings.MAX_ATTEMPTS, settings.RETRY_DELAYS),
-    /** Names of lanes. Empty for all. */
+    /** The lanes to consume. An empty list means all of them. */
     lanes: settings.LANES.split(',').flatMap((name) => name.trim() || []),
-    /** Users besides the consumer's own. */
+    /** Trusted RabbitMQ users, in addition to the consumer's own. */
     sourceUsers: settings.SOURCE_USERS.split(',').flatMap((name) => name.trim() || []),
     batchSize: settings.BATCH_SIZE,
     batchWait: parseDuration(settings.BATCH_WAIT),
@@ -91,10 +91,10 @@ export type ConsumerConfiguration = ReturnType<typeof readConsumerConfiguration>
 
 /** Prefetch limit, in batches. */
 const BATCHES_AHEAD = 5;
-/** Seconds for which a lane with a rate keeps messages in flight. */
+/** A rate-limited lane prefetches enough messages for this many seconds. */
 const SECONDS_AHEAD = 10;
 
-/** The number of messages that a consumer fetches ahead. Those that a lane can only process later stay for other consumers. */
+/** Returns how many messages to prefetch. A slow lane prefetches fewer, which leaves the rest to other consumers. */
 export function prefetchOf({ concurrency, rate }: Lane, batchSize: number): number {
   const atRate = rate ? Math.ceil((rate.starts * SECONDS_AHEAD * 1_000) / rate.milliseconds) : Infinity;
   return Math.max(1, Math.min(batchSize * BATCHES_AHEAD, 2 * concurrency, atRate));
@@ -111,7 +111,7 @@ export const longestInFlight = ({
 }: Pick<ConsumerConfiguration, 'handlerTimeout' | 'outageHold'>): number =>
   2 * LONGEST_WAIT + handlerTimeout + outageHold;
 
-/** Reads the settings for a consumer of these kinds, and combines them with what the kinds say. Throws a `ConfigurationError`. */
+/** Reads the settings for a consumer of these kinds, and combines them with the kinds' options. Throws a `ConfigurationError`. */
 export function setUpConsumer(env: NodeJS.ProcessEnv, given: Kinds, listeners: readonly Listener[] = []) {
   const configuration = readConsumerConfiguration(env);
   checkRetention(given, env, 'consumer');

@@ -66,7 +66,7 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
     const subscribing = served.map(
       async (lane) => [lane.name, await subscribe(lane, broker.url, context, closers, watch)] as const,
     );
-    // Each one has to register its connection before they are closed.
+    // Wait for all subscriptions even if one fails, so that every connection is registered before the cleanup runs.
     await Promise.allSettled(subscribing);
     const subscriptions = new Map(await Promise.all(subscribing));
     const intakes = await openIntakes(served, { ...context, broker, cutOff }, closers);
@@ -140,7 +140,7 @@ export function messagesOf({ content, properties }: ConsumeMessage): number {
   return Math.min(MAX_NAMED, readCount(properties.headers, HEADERS.members) || (isList ? MAX_IN_LIST : 1));
 }
 
-/** A source fills its lists, so a shorter one ends the changes that it has found. */
+/** A source sends full lists while it has more changes, so a shorter list is the last one for now. */
 function endsChanges({ properties: { headers } }: ConsumeMessage): boolean {
   const members = readCount(headers, HEADERS.members);
   return members > 1 && members < MAX_IN_LIST && readCount(headers, HEADERS.version) > 0;

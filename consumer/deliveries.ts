@@ -20,7 +20,7 @@ import { descriptionIn, type SentDescription } from '../rabbitmq/descriptions.ts
 import { HEADERS, readCount, readTraceparent } from '../rabbitmq/headers.ts';
 import { readTicket, TICKET_TYPE } from '../rabbitmq/tickets.ts';
 
-/** Which RabbitMQ users publish what the consumer relies on. The broker guarantees the user ID of a message. */
+/** The RabbitMQ users whose tickets and versions the consumer trusts. The broker validates the user ID of each message. */
 export interface Trust {
   /** The consumer's own user. */
   user: string;
@@ -28,7 +28,7 @@ export interface Trust {
   sources: ReadonlySet<unknown>;
 }
 
-/** A message that a delivery names, and the position after which the delivery continues it. */
+/** One message of a delivery. Its position is the cycle and the last finished attempt that the delivery expects. */
 export interface Member extends Position {
   messageId: string;
   /** Only set if the delivery contains the message itself. */
@@ -37,9 +37,9 @@ export interface Member extends Position {
   issued?: number;
   /** True in a ticket from a user who is not trusted. The last attempt may not be recorded yet. */
   isForeign?: boolean;
-  /** True if an earlier consumer may have run an attempt for it, until that has been dealt with. See `late-attempts.ts`. */
+  /** True if an earlier consumer may have run an attempt for this message. `late-attempts.ts` clears it. */
   mayHaveRun?: boolean;
-  /** The number of the lease under which the message may run. A lease continues its message from any position. */
+  /** The number of the lease under which the message may run. With a lease, the position is ignored. */
   lease?: number | undefined;
 }
 
@@ -70,7 +70,7 @@ export function readDelivery(
   if (chunk) return { raw, redelivered, members: [], chunk };
   const members = readMembers(raw, kinds, sources, isForOthers);
   if (!Array.isArray(members)) return { raw, redelivered, members: [], description: members };
-  // Anyone can set the header of a ticket.
+  // Anyone can mark a ticket as redelivered, so that header only counts for trusted users.
   if (redelivered) for (const member of members) member.mayHaveRun = raw.fields.redelivered || !member.isForeign;
   return { raw, redelivered, members };
 }
@@ -99,7 +99,7 @@ const replacesRedelivery = ({ properties }: ConsumeMessage, sources: ReadonlySet
   (properties.type === TICKET_TYPE || sources.has(properties.userId)) &&
   readCount(properties.headers, HEADERS.redelivered) > 0;
 
-/** The consumer of an intake queue carries out all other commands before it reads the messages. */
+/** The intake executes valid commands itself, so any command that gets here was refused. */
 const REFUSED_COMMAND =
   'the command is invalid, was not published to an intake queue, or names an ID although its RabbitMQ user is not in SOURCE_USERS. ' +
   'Send it again, and discard this dead letter';

@@ -30,9 +30,9 @@ const TIMES = {
   wait: 3_000,
   /** A change of a table that takes this long is reported, although nothing has failed. */
   longChange: 30_000,
-  /** The pause between two searches for a description that another consumer has received. */
+  /** How often to poll for a description that another consumer may have received. */
   search: 50,
-  /** The pause between two looks at the descriptions while no row waits for one. */
+  /** How often to reload the descriptions while no row waits for one. */
   refresh: 3_000,
   /** A description that no row has asked for in this time is no longer needed. */
   needed: 3 * PROBES.longest,
@@ -55,9 +55,9 @@ export interface DescriptionsOptions {
 interface Pending {
   kind: TableKind;
   since: number;
-  /** When a row last asked for it. */
+  /** When a row last needed this description. */
   neededAt: number;
-  /** The highest version of these rows. */
+  /** The highest version among the rows that need it. */
   version: number;
   /** Why it could not be applied. */
   failure?: { state: 'busy' | 'refused'; reason: string };
@@ -79,13 +79,13 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   /** The descriptions of tables whose key has been replaced. */
   let rekeyed: KeptDescription[] = [];
   const pending = new Map<string, Pending>();
-  /** The bodies of large rows are not read before their attempts. */
-  const ofLarge = new WeakMap<Message, ReturnType<typeof contentOfOrigin>>();
+  /** Caches which description a large row needs, because its body is not read before its attempt. */
+  const largeContents = new WeakMap<Message, ReturnType<typeof contentOfOrigin>>();
   let refreshedAt = 0;
   /** The number of kinds when their lanes were last registered. */
   let registered = kinds.size;
 
-  /** Whether each copy is its own source, by the name under which its rows arrive. */
+  /** The latest check of whether a table would be copied onto itself, by the kind name in its messages. */
   const checks = new Map<string, { at: number; done: Promise<void> }>();
   const ownSources = new Map<string, [TableKind, string]>();
 
@@ -111,7 +111,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   };
   const isOverdue = ({ since, failure }: Pending) => failure?.state === 'refused' || Date.now() - since >= TIMES.wait;
 
-  /** A migration that could not be followed may have been undone since. Its rows are then stored in the table as it is. */
+  /** A source migration that the copy could not follow may have been reverted since. The rows that wait for it then go into the table as it is. */
   const isObsolete = (id: string, { kind, failure }: Pending): boolean =>
     migrates &&
     failure?.state === 'refused' &&
@@ -124,7 +124,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
         other.keySince === kept.get(id)?.keySince,
     );
 
-  /** Rows of an earlier key are never written, so no table has to fit them. */
+  /** Rows from before a change of the key are never written, so their description need not be applied. */
   const isOfEarlierKey = (id: string, { kind, version }: Pending): boolean =>
     !kept.get(id)?.isNewest && version < keySinceOf(rekeyed, kind);
   const isFenced = ({ kind, source, version }: Message): boolean =>
@@ -158,13 +158,13 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
       if (statements.length > 0) logger.info({ kind: kind.name, statements }, `${tableOf(kind)} now fits its source`);
       applied.add(id);
       pending.delete(id);
-      // Waiting for the turn of many tables is no trouble as long as they advance.
+      // Queued descriptions do not become overdue as long as the queue advances.
       for (const next of pending.values()) if (next.applying && !next.hasBegun) next.since = Date.now();
     } else one.failure = result;
     report();
   }
 
-  /** Reads the descriptions, and starts to apply those that are due. Only with `retries` does that include those that have failed. */
+  /** Reads the descriptions, and starts to apply those that are due. With `retries`, it also tries the failed ones again. */
   async function refresh(retries = false): Promise<void> {
     const before = new Set(applied);
     const all = await listDescriptions(pool);
@@ -172,7 +172,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     learnFrom(all, kinds);
     kept = new Map(all.map((one) => [one.id, one]));
     rekeyed = all.filter(({ keySince }) => keySince > 0);
-    // The destination may have been restored, so its answer counts, except for what has been applied since the question.
+    // The destination may have been restored, so trust the query. Keep only the descriptions that were applied while it ran.
     applied = new Set([...applied].filter((id) => !before.has(id)));
     for (const one of all) {
       const kind = creatorOf(one, kinds);
@@ -188,7 +188,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
 
   /** The description that a message has to wait for. */
   function awaitedBy(message: Message): string | undefined {
-    const content = message.largeBytes === undefined ? message.content : ofLarge.get(message);
+    const content = message.largeBytes === undefined ? message.content : largeContents.get(message);
     const id = content && 'kind' in content ? content.description : undefined;
     if (id === undefined || applied.has(id) || isFenced(message)) return undefined;
     const one = pending.get(id);
@@ -218,8 +218,8 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
       for (const message of messages) {
         if (!isUsed || !message.version) continue;
         if (message.largeBytes !== undefined)
-          ofLarge.set(message, contentOfOrigin(message.kind, await readOrigin(pool, message.messageId), kinds));
-        const content = ofLarge.get(message) ?? contentOf(message, kinds);
+          largeContents.set(message, contentOfOrigin(message.kind, await readOrigin(pool, message.messageId), kinds));
+        const content = largeContents.get(message) ?? contentOf(message, kinds);
         const id = awaitedBy(message);
         if (id === undefined || !('kind' in content) || !hasTable(content.kind)) continue;
         needed.add(id);
@@ -232,7 +232,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
         if (kind?.copying && hasTable(kind)) await checkSource(name, kind);
       }
       const awaited = () => [...needed].flatMap((id) => pending.get(id) ?? []).filter((one) => !isOverdue(one));
-      // A quarantine has no `watch`, so its rows have to repeat what has failed.
+      // The quarantine process never calls `watch`, so failed descriptions are retried here, too.
       if (needed.size > 0 && Date.now() - refreshedAt >= TIMES.refresh) await refresh(true);
       while (awaited().length > 0) {
         await refresh();
@@ -243,7 +243,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     },
     admits: (message: Message): boolean =>
       !ownSources.has(message.kind) && (!isUsed || awaitedBy(message) === undefined),
-    /** Repeats what has failed, and notices what other consumers have received. Never rejects. */
+    /** Retries failed descriptions, and picks up those that other consumers have received. Never rejects. */
     async watch(): Promise<void> {
       for (const [name, [kind]] of ownSources) await checkSource(name, kind).catch(() => undefined);
       if (isUsed && (pending.size > 0 || Date.now() - refreshedAt >= TIMES.refresh))

@@ -40,7 +40,7 @@ export interface HandlerOptions {
   openSession: (signal: AbortSignal) => UserSession;
   /** Whether the destination database responds. */
   isAnswering: () => Promise<boolean>;
-  /** Gets the handlers that may still call another service after their attempts have ended. */
+  /** Tracks the handlers that may still call another service after their attempts have ended. */
   strays?: { watch(message: Message, working: Promise<unknown>, timeout: number): void };
   /** By default, handlers can send messages of `kinds`. */
   sending?: Sending;
@@ -48,8 +48,8 @@ export interface HandlerOptions {
 }
 
 /**
- * Returns a function that runs the handler of a message. It returns the result at once if the handler does, which is a large part of the
- * speed. Its promise rejects with a `DestinationOutageError` if the destination database does not respond to the handler.
+ * Returns a function that runs the handler of a message. A synchronous handler costs no promise, which matters for throughput. Its promise rejects with
+ * a `DestinationOutageError` if the destination database does not respond to the handler.
  */
 export function createHandlers(options: HandlerOptions) {
   const { kinds, timeout, cutOff, decide, logger, sending = sendingOf(kinds) } = options;
@@ -156,7 +156,7 @@ export function createHandlers(options: HandlerOptions) {
         'deletion' in content
           ? kind.onDelete?.(content.deletion.keyData ?? content.deletion.key, about)
           : kind.handle(content.message, content.metadata ? Object.assign(about, content.metadata) : about);
-      // Query builders and promise libraries have promises of their own. A handler may also return without waiting for its queries.
+      // Query builders and promise libraries return thenables. A handler may also return without waiting for its queries.
       if (run.session || typeof (working as Partial<Promise<unknown>> | undefined)?.then === 'function')
         working = Promise.resolve(working);
       if (!(working instanceof Promise)) return succeeded(run, working);
@@ -233,7 +233,7 @@ function createDeadlines(timeout: number, interruptions: readonly AbortSignal[])
       signal.addEventListener('abort', abort, { once: true });
     });
     aborted.catch(() => undefined);
-    // One for the turn of the event loop, and one for each handler.
+    // A reference count: one for this turn of the event loop, and one for each handler.
     let users = 1;
     const leave = () => {
       users -= 1;

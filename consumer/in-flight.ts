@@ -2,7 +2,7 @@ import type { ConsumeMessage } from 'amqplib';
 import type { Message } from '../messages/message.ts';
 import type { Delivery, Member } from './deliveries.ts';
 
-/** Everything that deliveries say about one message. */
+/** One message, with its members from all deliveries that name it. */
 export interface Named {
   messageId: string;
   members: Member[];
@@ -30,8 +30,8 @@ interface Entry<Raw> extends Named {
 }
 
 /**
- * Knows which messages are in progress, and which deliveries name them. A delivery is acknowledged when all of its messages are done. If a
- * message is delivered again while it is in progress, the second delivery waits and is judged afterwards.
+ * Tracks which messages are in progress, and which deliveries name them. A delivery is acknowledged when all of its messages are done. If a message is
+ * delivered again while it is in progress, the second delivery waits and is judged afterwards.
  */
 export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: readonly Raw[]) => void) {
   const inProgress = new Map<string, Entry<Raw>>();
@@ -79,7 +79,10 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
       }
       return taken;
     },
-    /** Returns messages in progress, to judge them once more. The consumer that has moved them may have crashed. A lease allows no second start. */
+    /**
+     * Returns messages to judge again. They count as redelivered, because the consumer that advanced them may have crashed. Their leases are dropped,
+     * because a lease allows only one start.
+     */
     again: (messageIds: readonly string[]): Named[] =>
       messageIds.flatMap((messageId) => {
         noteRunning(messageId, undefined);

@@ -14,7 +14,7 @@ export interface Verdicts {
   run: Message[];
   /** Messages whose next attempt is already running, or that another process has just inserted. They have to be judged again later. */
   claimed: Named[];
-  /** Messages that have moved on. The consumer that moved them may have crashed before it published what follows. */
+  /** Messages that are past the redelivered attempt. Their consumer may have crashed before it published the record, ticket or dead letter. */
   finish: KeptMessage[];
   /** Messages that have been passed on to consumers that have their kinds. */
   passedOn?: Message[];
@@ -22,27 +22,27 @@ export interface Verdicts {
   early: KeptMessage[];
   /** Messages with a newer version, which has to supersede the known one first. */
   newer: NewerVersion[];
-  /** Messages that would run now, but belong in the line. */
+  /** Messages that would run now, but belong in the scheduler. */
   accept: Message[];
-  /** Messages in the line whose deliveries only ask for a turn. */
+  /** Messages that are already in the scheduler. Their deliveries only trigger a poll. */
   wakeUps: KeptMessage[];
   /** IDs of messages whose deliveries are duplicates and need no action. */
   stale: string[];
   /** IDs from tickets whose rows have been deleted from the destination database. */
   unknown: string[];
-  /** Messages in `run` and `early` that a foreign ticket or a lapsed lease continues. Their last attempt has to be recorded first. */
+  /** Messages in `run` and `early` that arrived through an untrusted ticket or an expired lease. Their last attempt has to be recorded first. */
   unrecorded: KeptMessage[];
 }
 
 /** Tolerated clock skew in milliseconds. */
-const EARLY = 50;
+const CLOCK_SKEW = 50;
 
 /**
  * Decides what to do with each message, once for all deliveries that name it. A newer version of a source row supersedes the known one first, and an
- * older one is ignored. A message runs if it is due and waits at exactly the position that a delivery continues. If it is not due yet, it gets
- * another ticket. Otherwise, a redelivery finishes it: its last record, ticket or dead letter is published again. A first delivery changes
- * nothing. The result does not depend on a counter of the broker. A message in the line runs only under a lease, and `isForScheduler` says which
- * of the others belong there.
+ * older one is ignored. A message runs if it is due and waits at exactly the position that a delivery expects. If it is not due yet, it gets another
+ * ticket. Otherwise, a redelivery finishes it: its last record, ticket or dead letter is published again. A first delivery changes nothing. The result
+ * does not depend on a counter of the broker. A message in the scheduler runs only under a lease, and `isForScheduler` says which of the others belong
+ * there.
  */
 export function judge(
   messages: readonly Named[],
@@ -88,14 +88,14 @@ export function judge(
         members = members.filter(({ message }) => !message);
       }
     }
-    const isDue = row.state === 'waiting' && row.dueAt.getTime() <= Date.now() + EARLY;
+    const isDue = row.state === 'waiting' && row.dueAt.getTime() <= Date.now() + CLOCK_SKEW;
     if (row.placement) {
       const isLeased = members.some(({ lease }) => lease !== undefined);
       if (isLeased && isDue) {
         verdicts.run.push(row);
         if (redelivered && row.attempt > 0) verdicts.unrecorded.push(row);
       } else if (redelivered && members.length > 0) verdicts.finish.push(row);
-      // A lease often finishes a message before its bell arrives, so only a copy of the message counts as a duplicate.
+      // A lease often finishes a message before its wake-up arrives, so only a copy of the message counts as a duplicate.
       else if (named.members.some(({ message }) => message)) verdicts.stale.push(messageId);
       else verdicts.wakeUps.push(row);
       continue;
@@ -113,8 +113,9 @@ export function judge(
 }
 
 /**
- * A changed row of a copy runs at once if its older version is done, and one transaction settles both. If that transaction misses, the message is
- * judged again as a redelivery, which supersedes the older version first.
+ * A changed row of a copy runs at once if its older version is done, and one transaction settles both. If that transaction finds that the row has
+ * changed, the message is judged again as a redelivery, which supersedes the older version first. This saves the transaction, the stored body and the
+ * second read that superseding takes. Redeliveries are always superseded, so that the quarantine counts consecutive crashes against the right version.
  */
 const replacesAtOnce = (row: KeptMessage, arrived: Message): boolean =>
   (row.state === 'stored' || row.state === 'deleted') && isOfCopy(arrived) && !isSameVersion(row, arrived);
@@ -151,7 +152,7 @@ const withBody = (row: KeptMessage, arrived: Message | undefined): KeptMessage =
     ? { ...row, body: arrived.body, content: arrived.content }
     : row;
 
-/** Tickets name messages that exist, and so do most changes of copies that arrive in large numbers. */
+/** Guesses whether the destination has the message. That is true for tickets, and for most changes of copied rows outside a snapshot. */
 export function probablyHasRow({ members }: Named): boolean {
   const message = members[0]?.message;
   return message === undefined || (message.version?.isWalk === false && isOfCopy(message));

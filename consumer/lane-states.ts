@@ -12,10 +12,10 @@ import { type LeaseKeeper, POLL_INTERVAL } from './scheduler/keeper.ts';
 import type { ConsumerMetrics } from './observers/metrics.ts';
 import type { Tables } from './tables.ts';
 
-/** Milliseconds between two confirmations of a hold. */
-const CONFIRM = 20_000;
+/** How often holds are reported again so that they do not expire, in milliseconds. */
+const HOLD_REPORT_INTERVAL = 20_000;
 /** Milliseconds for which a lane has to be full before the sweeper is notified. Shorter waits never make a message overdue. */
-const BACKLOG = 3_000;
+const BACKLOG_AFTER = 3_000;
 
 /** The latest checkpoint of a lane that this consumer has seen. `isReached` is undefined unless it still has to be reported. */
 interface Checkpoint {
@@ -35,8 +35,8 @@ interface LaneStatesContext {
 }
 
 /**
- * Connects the lanes of this consumer with the desk and with `verify`: pauses them, and reports which of them are held, have a backlog, or
- * have reached a checkpoint. The same statement tells whose lines have work, in case no bell has rung for it.
+ * Connects the lanes of this consumer with the desk and with `verify`: pauses them, and reports which of them are held, have a backlog, or have reached
+ * a checkpoint. The same statement shows which lanes have work in the scheduler, in case a wake-up was missed.
  */
 export async function openLaneStates(
   served: readonly string[],
@@ -56,7 +56,7 @@ export async function openLaneStates(
   const followCheckpoint = async ({ name, checkpoint: number }: LaneState): Promise<void> => {
     const seen = checkpoints.get(name);
     if (!seen) return;
-    // The first one may have been requested before this consumer received the deliveries of one that has died.
+    // Skip the first checkpoint: it may have been requested before this consumer received the deliveries of a dead one.
     if (seen.number !== undefined && seen.number !== number) seen.isReached = seen.subscription.checkpoint();
     seen.number = number;
     if (!seen.isReached?.()) return;
@@ -76,7 +76,7 @@ export async function openLaneStates(
 
   const exchange = async (): Promise<void> => {
     followTables();
-    const isOld = holds.size + tableHolds.size > 0 && performance.now() - reportedAt > CONFIRM;
+    const isOld = holds.size + tableHolds.size > 0 && performance.now() - reportedAt > HOLD_REPORT_INTERVAL;
     if (hasChanged || isOld) {
       hasChanged = false;
       reportedAt = performance.now();
@@ -107,12 +107,12 @@ export async function openLaneStates(
     }
     withWork = states.flatMap(({ name, hasWork }) => (hasWork ? name : []));
     for (const lane of withWork) wakeUps.wakeUp(lane);
-    const full = served.filter((lane) => (limiters.get(lane)?.fullFor() ?? 0) > BACKLOG);
+    const full = served.filter((lane) => (limiters.get(lane)?.fullFor() ?? 0) > BACKLOG_AFTER);
     if (full.length > 0) await reportBacklogs(pool, full);
     for (const state of states) await followCheckpoint(state);
   };
 
-  // Otherwise, a paused lane would run for a moment whenever a consumer starts or reconnects.
+  // Read the states first. Otherwise, a paused lane would run for a moment whenever a consumer starts or reconnects.
   await exchange();
 
   return {

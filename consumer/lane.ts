@@ -19,7 +19,7 @@ import { openQueries } from './queries.ts';
 import { openStores } from './stores.ts';
 import type { Tables } from './tables.ts';
 
-/** What the lanes of a process share. */
+/** The dependencies that all lanes of a process share. */
 export interface SharedContext extends Omit<ConsumerSetup, 'listeners'> {
   pool: Pool;
   broker: Broker;

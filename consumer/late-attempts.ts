@@ -69,7 +69,7 @@ export function repeatAfterLateAttempts(
 /** Call this after attempts have ended without being settled. It repeats the messages whose content has changed since they were read. */
 async function checkUnsettled(attempted: readonly Message[], context: RepeatContext): Promise<void> {
   const { pool, hold, kinds } = context;
-  // After that time, retention may have deleted the message of a deleted row, which must not return.
+  // If an attempt has outlasted the retention period, the record of the row's deletion may be gone, and an insert would bring the row back.
   const isRecent = (one: Message) =>
     Date.now() - (startedAt.get(one) ?? Infinity) < retentionOf(kinds, kinds.get(one.kind)).stored;
   const fresh = new Map(
@@ -153,7 +153,7 @@ const someOf = (messageIds: readonly string[]) => ({
 });
 
 /**
- * Collects the attempts that their lane no longer looks after: their handlers have gone on after the timeout, or the lane has failed. It
+ * Collects the attempts that their lane no longer tracks: their handlers kept running after the timeout, or the lane has failed. It
  * belongs to the process, because a handler can outlive the connections of its session.
  */
 export function createStrays() {
@@ -176,7 +176,7 @@ export function createStrays() {
   }
 
   return {
-    /** Reports an attempt to the destination for as long as it runs, unless it ends soon. */
+    /** Reports a long-running attempt to the destination until it ends. */
     track,
     add: (message: Message): void => void ended.push(message),
     /**

@@ -3,30 +3,32 @@ import { backoffDelay, MAX_TIMER } from '../runtime/abort.ts';
 
 /** Milliseconds between attempts to reach a service that is unavailable. */
 export const PROBES = { shortest: 1_000, longest: 30_000 };
-/** Milliseconds after which a hold ends if no message is left with which to probe the service. Other consumers have taken them. */
-const UNPROBED = 5_000;
-/** With this many handlers at a time, a lane without a limit has recovered from a hold. */
-const RECOVERED = 1_000;
-/** Milliseconds for which a lane starts handlers in one turn of the event loop. Handlers that use the CPU would otherwise stall all lanes. */
+/** A hold ends after this many milliseconds without a message to probe the service with, which happens when other consumers take them all. */
+const UNPROBED_TIMEOUT = 5_000;
+/** After a hold, concurrency ramps up one by one. At this number, it jumps to the lane's limit. */
+const RAMP_UP_LIMIT = 1_000;
+/**
+ * Milliseconds for which a lane starts handlers in one turn of the event loop. Handlers that use the CPU would otherwise stall all lanes. This covers
+ * only their work before the first `await`.
+ */
 const TIME_SLICE = 20;
-/** The bytes that started items may take, unless a single one is larger. */
+/** The memory limit for all started items. A larger item runs alone. */
 const MAX_BYTES = 32 * 1024 * 1024;
 
 /** Why a lane starts no handlers. */
 export interface Hold {
-  /** The service for which it waits. */
+  /** The unavailable service. */
   service: string;
   since: Date;
 }
 
-/** The state of a hold. */
 interface Held<Item> {
   failures: number;
   /** True if the next item may probe the service. */
   isDue: boolean;
   probe: Item | undefined;
   timer: NodeJS.Timeout | undefined;
-  /** True if items that need the service wait in the line, and not in the gate. */
+  /** True if items that need the service wait in the scheduler, and not in the limiter. */
   isForScheduler: boolean;
 }
 
@@ -38,7 +40,7 @@ interface Held<Item> {
 export function createLimiter<Item>(options: {
   lane: Pick<Lane, 'concurrency' | 'rate'>;
   start: (item: Item) => void;
-  /** Names the code that an item runs, such as a step of a kind. Only code that has found a service unavailable shows that it is back. */
+  /** Names the code that an item runs, such as a step of a kind. Only code that has failed to reach the service can prove that it is back. */
   handlerOf?: (item: Item) => string;
   /** The memory that an item takes once it has started. After `ended`, it counts until the caller passes it to `free`. */
   bytesOf?: (item: Item) => number;
@@ -83,7 +85,7 @@ export function createLimiter<Item>(options: {
     starts?.count();
     return true;
   };
-  /** If it returns false, the gate goes on as soon as the rate allows it. */
+  /** If the rate is used up, this also sets a timer for the next start. */
   const isWithinRate = (): boolean => {
     const milliseconds = starts?.nextIn() ?? 0;
     if (milliseconds > 0) {
@@ -126,7 +128,7 @@ export function createLimiter<Item>(options: {
     });
   };
   const endUnlessProbed = (hold: Held<Item>): void =>
-    schedule(hold, UNPROBED, () => {
+    schedule(hold, UNPROBED_TIMEOUT, () => {
       if (hold.isDue && waiting.length === 0) endHold();
       else endUnlessProbed(hold);
       startNext();
@@ -140,7 +142,7 @@ export function createLimiter<Item>(options: {
   };
 
   return {
-    /** Leased items take turns with the others that are waiting, so that neither the line nor the broker starves the other. */
+    /** Leased items take turns with the others that are waiting, so that neither the scheduler nor the broker starves the other. */
     add(items: readonly Item[]): void {
       const leased = items.filter(isLeased);
       if (leased.length === 0) waiting.push(...items);
@@ -151,7 +153,7 @@ export function createLimiter<Item>(options: {
       }
       startNext();
     },
-    /** How many items to lease, up to `most`: those that could start at once, or the share of the line while other items are waiting. */
+    /** How many items to lease, up to `most`: those that could start at once, or the scheduler's share while other items are waiting. */
     room(most: number): number {
       if (isPaused || isSuspended || isClosed) return 0;
       const leased = waiting.filter(isLeased).length;
@@ -165,21 +167,21 @@ export function createLimiter<Item>(options: {
     /** The leased items that will not start soon. During a hold, one can stay for the next probe. */
     surplus: (): Item[] =>
       isPaused || isClosed ? waiting.filter(isLeased) : held ? waiting.filter(isLeased).slice(1) : [],
-    /** The service that its handler needs has answered, or it needs none. */
+    /** Call this when a handler has ended without finding a service unavailable. */
     ended(item: Item): void {
       running -= 1;
       refusedItems.delete(item);
       if (held?.probe === item && !needsService(item) && (held.isForScheduler || waiting.some(needsService))) {
-        // It has not called the service, so the next message probes it.
+        // This probe did not call the service, so the next item becomes the probe.
         [held.probe, held.isDue] = [undefined, true];
       } else if (held?.probe === item) endHold();
-      else if (!held && allowed < concurrency) allowed = allowed + 1 < RECOVERED ? allowed + 1 : concurrency;
+      else if (!held && allowed < concurrency) allowed = allowed + 1 < RAMP_UP_LIMIT ? allowed + 1 : concurrency;
       startNext();
     },
     /**
-     * The item waits behind the others, in case the service only refuses this one. If it refuses all items in the gate, they would block the
-     * queue. So an item that is refused again is released, and the caller sends it to the end of the queue. One stays, to end the hold.
-     * A leased item is always released, so that each of its starts counts toward the shared limits.
+     * Requeues the item behind the others, in case the service only refuses this one. If it refuses all items in the limiter, they would block the
+     * queue. So an item that is refused again is released, and the caller sends it to the end of the queue. One stays, to end the hold. A leased item
+     * is always released, so that each of its starts counts toward the shared limits.
      */
     unavailable(item: Item, service: string): 'kept' | 'released' {
       running -= 1;
@@ -214,7 +216,7 @@ export function createLimiter<Item>(options: {
       isPaused = shouldPause;
       startNext();
     },
-    /** Like `pause`, but on behalf of the quarantine. Neither of them ends the other. */
+    /** Like `pause`, but on behalf of the quarantine. The two states are independent. */
     suspend: (shouldSuspend: boolean): void => {
       isSuspended = shouldSuspend;
       startNext();
@@ -245,7 +247,7 @@ export type Limiter<Item> = ReturnType<typeof createLimiter<Item>>;
 
 /** Remembers the latest starts, to keep them within a rate. */
 function createRate({ starts, milliseconds }: Rate) {
-  /** A ring, in which `next` is the place of the oldest start. */
+  /** A ring buffer of start times. `next` is the index of the oldest. */
   const latest: number[] = [];
   let next = 0;
   const allowedAt = (later: number) => (latest[(next + later) % starts] ?? -Infinity) + milliseconds;

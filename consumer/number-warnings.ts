@@ -10,7 +10,7 @@ import type { Logger } from '../runtime/logger.ts';
 const MAX_FIELDS = 100;
 /** Each check validates the message again. */
 const MAX_PER_MESSAGE = 20;
-/** Other keys are probably values, such as the IDs or addresses in a record. */
+/** Matches keys that look like field names. Other keys are probably data, such as IDs or addresses, and must not be logged. */
 const NAME = /^(?!.*\d{4})[\p{L}_$][\p{L}\d_$ -]{0,62}$/u;
 
 /** Returns a function that checks a parsed body which its kind has accepted. It warns once for each field. */
@@ -48,7 +48,7 @@ function nameOf(path: Path, shown: unknown): string {
   return name.slice(0, 200);
 }
 
-/** A field is undeclared if a list in its place would reach the handler, too. */
+/** Tests whether the schema leaves a field untyped, by checking whether it also accepts an array there. */
 function isUndeclared(kind: AnyKind, body: unknown, number: LongNumber): boolean {
   try {
     const message = kind.read({ ...fieldsOf(body), data: replaceNumbers(fieldsOf(body).data, [number], () => []) });

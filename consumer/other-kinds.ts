@@ -19,7 +19,7 @@ import type { Extension } from './extension.ts';
 import { createWarningLimit } from './scheduler/warnings.ts';
 import type { OutageHold } from './outage/hold.ts';
 
-/** Milliseconds until a message comes back to a lane that this consumer shares, depending on whether a running consumer has its kind. */
+/** The delay before a passed-on message returns to this lane, in milliseconds. It is short if a running consumer has its kind. */
 const DELAYS = { served: 500, unserved: 15_000 };
 
 interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'transport' | 'publish'> {
@@ -69,12 +69,12 @@ export function createOtherKinds(context: Context, ownLane?: string) {
     get,
     has: (name: string): boolean => get(name) !== undefined,
     refresh,
-    /** Refreshes only if the config lacks the kind of one of them. */
+    /** Reloads the registered kinds if one of these messages has a kind that this config lacks. */
     async refreshFor(arrived: readonly (ConsumeMessage | Message)[]): Promise<void> {
       if (arrived.some((one) => isUnknown('kind' in one ? one.kind : one.properties.type))) await refresh();
     },
     sendTickets,
-    /** Takes messages that would run now. Resolves with those that another process has inserted meanwhile, which have to be judged again. */
+    /** Stores due messages and sends their tickets. Resolves with those that another process has inserted meanwhile, which have to be judged again. */
     async passOn(messages: readonly Message[], isRedelivered: (message: Message) => boolean): Promise<Message[]> {
       const fresh = messages.flatMap((one) => (one.state === 'new' ? { ...one, placement: placeUnread(one) } : []));
       const inserted = new Set(fresh.length > 0 ? await hold(() => insertAllWaiting(pool, fresh)) : []);
@@ -116,7 +116,7 @@ export const passOnOtherKinds = ({ pool, hold, kinds }: Context, otherKinds: Oth
   },
 });
 
-/** Keeps only the send time of a message. A consumer that has its kind gives it a place in the line, or refuses it. */
+/** Keeps only the send time of a message. A consumer that has its kind later adds it to the scheduler, or rejects it. */
 export function placeUnread({ body }: Message): Placement {
   const outside = { lane: NO_LANE, group: NO_GROUP };
   try {

@@ -30,7 +30,7 @@ export interface PipelineContext extends AttemptsContext, PumpContext {
   link?: Pick<Link, 'isLost' | 'isReturned' | 'onLost'>;
   /** How long an incomplete batch of deliveries waits for more, in milliseconds. */
   batchWait: number;
-  /** Receives the gate of the lane, through which it can be paused. */
+  /** Receives the limiter of the lane, through which it can be paused. */
   onLimiter: (limiter: Limiter<Message>) => void;
   onHold: (hold: Hold | undefined) => void;
   /** Receives a function that counts the backlog of each delivery in progress. */
@@ -41,10 +41,10 @@ export interface PipelineContext extends AttemptsContext, PumpContext {
 }
 
 /**
- * Processes the deliveries of one lane, and the leases of its line, until its subscription is closed. Deliveries are read and judged together, and handlers start as soon
- * as the lane allows. Finished attempts are settled together, and a delivery is acknowledged when all of its messages are done. So a slow
- * handler delays only its own message. Rejects with a `DestinationOutageError`, a `BrokerUnavailableError`, or the error that ended the
- * subscription, after finishing as much as the destination database and the broker allow.
+ * Processes the deliveries and the leased messages of one lane until its subscription is closed. Deliveries are read and judged together, and handlers
+ * start as soon as the lane allows. Finished attempts are settled together, and a delivery is acknowledged when all of its messages are done. So a slow
+ * handler delays only its own message. Rejects with a `DestinationOutageError`, a `BrokerUnavailableError`, or the error that ended the subscription,
+ * after finishing as much as the destination database and the broker allow.
  */
 export async function runPipeline(given: PipelineContext): Promise<void> {
   const { lane, lanes, subscription, kinds, pool, hold, tables, batchSize, isBlocked, events, metrics } = given;
@@ -52,7 +52,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   const interruption = new AbortController();
   const cutOff = follow(given.cutOff, interruption.signal);
   const { link } = given;
-  /** Such a message must not start, because another consumer may have received it. */
+  /** A message that the broker has requeued must not start, because another consumer may have received it. */
   const isReturned = (messageId: string): boolean =>
     link !== undefined && inFlight.isOnlyFor(messageId, link.isReturned);
   const context: PipelineContext = { ...given, cutOff: cutOff.signal, isReturned };
@@ -163,7 +163,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     if (again.length > 0) activities.run(judgeAndStart(again));
   }
 
-  /** Sends messages to their lane once more, where they wait for their next attempt. For a leased one, the release does that. */
+  /** Sends messages to their lane once more, where they wait for their next attempt. A leased message returns when its lease is released. */
   async function sendAgain(messages: readonly Message[]): Promise<void> {
     const fresh = messages.filter(({ state }) => state === 'new');
     const inserted = new Set(fresh.length > 0 ? await hold(() => insertAllWaiting(pool, fresh)) : []);
@@ -200,7 +200,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   function onEnd(message: Message, end: End): void {
     if (end === undefined || ('unavailable' in end && end.holdsGroup)) {
-      // Other handlers are only interrupted when the lane ends.
+      // Handlers without a lease are only interrupted when the lane ends.
       if (!isLeased(message)) return;
       if (end) done([message.messageId]);
       else pump.giveBack([message]);
@@ -212,7 +212,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
       if (limiter.unavailable(message, end.unavailable) === 'released') activities.run(sendAgain([message]));
       return;
     }
-    // The gate may run the next handler at once, and its attempt has to come after this one.
+    // The limiter may run the next handler at once, and its attempt has to come after this one.
     commits.add(end);
     limiter.ended(message);
     commits.schedule();
@@ -279,5 +279,5 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
 const idOf = ({ messageId }: { messageId: string }) => messageId;
 const bytesOf = ({ largeBytes = 0 }: Message) => largeBytes;
-/** A message of the line only gets past the judge under a lease. */
+/** `judge` lets a message in the scheduler run only under a lease, so a placement implies one. */
 const isLeased = ({ placement }: Message) => placement !== undefined;

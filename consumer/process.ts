@@ -39,7 +39,7 @@ import { createTraces } from './observers/traces.ts';
 const TIME_TO_GIVE_BACK = 2_000;
 
 /** The options that only a config provides. */
-interface OfConfig {
+interface ConfigOptions {
   warnings: readonly string[];
   attached: readonly AttachedTable[];
   sources: readonly string[];
@@ -53,7 +53,7 @@ export async function runConsumer(
   env: NodeJS.ProcessEnv,
   kinds: Kinds,
   listeners: readonly Listener[] = [],
-  ofConfig: OfConfig = { warnings: [], attached: [], sources: [] },
+  options: ConfigOptions = { warnings: [], attached: [], sources: [] },
 ): Promise<void> {
   // Higher than in other processes, because full collections limit the consumer's throughput.
   keepHeapSmall(180);
@@ -61,7 +61,7 @@ export async function runConsumer(
   try {
     const lane = process.env[QUARANTINE_VARIABLE];
     if (lane) await runQuarantineProcess(lane, setUpConsumer(env, kinds, listeners), env);
-    else await runProcess(consumerService(env, kinds, listeners, ofConfig));
+    else await runProcess(consumerService(env, kinds, listeners, options));
   } catch (error) {
     if (!(error instanceof ConfigurationError)) throw error;
     process.stderr.write(`The consumer's settings are invalid:\n${error.message}\n`);
@@ -74,7 +74,7 @@ export function consumerService(
   env: NodeJS.ProcessEnv,
   kinds: Kinds,
   listeners: readonly Listener[],
-  { warnings, attached, sources }: OfConfig,
+  { warnings, attached, sources }: ConfigOptions,
 ): Service<ConsumerHandle> {
   requireFilesInBundle(kinds.values());
   const setup = setUpConsumer(env, kinds, listeners);
@@ -104,12 +104,12 @@ export function consumerService(
     await checkStores(destinationUrl, attemptLog, logger);
 
     const parts = await Promise.all(pluginsOf(kinds).flatMap(({ consumer }) => consumer?.() ?? []));
-    let ofLanes: Record<'outage' | 'blocked', string | undefined> = { outage: state, blocked: undefined };
-    const ofParts = new Map<number, string | undefined>();
+    let laneState: Record<'outage' | 'blocked', string | undefined> = { outage: state, blocked: undefined };
+    const partStates = new Map<number, string | undefined>();
     const report = () => {
-      const waiting = ofLanes.outage ?? (ofParts.size < parts.length ? 'starting' : undefined);
-      state = waiting ?? ofLanes.blocked ?? [...ofParts.values()].find(Boolean);
-      // Trouble with a table or a plugin stops only its own kind, so it must not keep an application from starting.
+      const waiting = laneState.outage ?? (partStates.size < parts.length ? 'starting' : undefined);
+      state = waiting ?? laneState.blocked ?? [...partStates.values()].find(Boolean);
+      // A problem with a table or a plugin stops only its own kind, so it must not keep an application from starting.
       host.onState(waiting);
     };
 
@@ -138,25 +138,25 @@ export function consumerService(
       stop: stop.signal,
       cutOff: cutOff.signal,
       onState: (outage, blocked) => {
-        ofLanes = { outage, blocked };
+        laneState = { outage, blocked };
         report();
       },
     });
-    const beside = parts.map((run, index) =>
+    const runningParts = parts.map((run, index) =>
       run({
         ...{ ...setup, pool, logger, registry, stop: stop.signal, cutOff: cutOff.signal },
-        isConsuming: () => ofLanes.outage === undefined,
+        isConsuming: () => laneState.outage === undefined,
         onState: (problem) => {
-          ofParts.set(index, problem);
+          partStates.set(index, problem);
           report();
         },
       }),
     );
-    for (const work of [consuming, ...beside]) work.catch(host.fail);
+    for (const work of [consuming, ...runningParts]) work.catch(host.fail);
     closers.push('consumer and recorder', async () => {
       stop.abort();
       const timer = setTimeout(() => cutOff.abort(), Math.max(0, stopTimeout - TIME_TO_GIVE_BACK));
-      await Promise.allSettled([consuming, recording, ...beside]);
+      await Promise.allSettled([consuming, recording, ...runningParts]);
       clearTimeout(timer);
     });
     return { ...address, notReady, metrics: () => registry.metrics() };

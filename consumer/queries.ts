@@ -11,8 +11,8 @@ import { type Logger, reasonOf } from '../runtime/logger.ts';
 import type { HandlerOptions } from './handlers.ts';
 import { DestinationOutageError, type OutageHold } from './outage/hold.ts';
 
-/** Milliseconds in which the destination answers unless it is unavailable. */
-const ANSWER = 2_000;
+/** The destination counts as unavailable if it does not respond within this many milliseconds. */
+const PING_TIMEOUT = 2_000;
 
 /**
  * Handlers query the destination on connections of their lane, so that slow statements do not hold up others. During an outage, their queries
@@ -51,4 +51,4 @@ const isTimeout = (error: unknown): boolean =>
   isDatabaseError(error, 'query_canceled', 'lock_not_available') || reasonOf(error).includes('Query read timeout');
 
 const isAnswering = async (pool: Pool): Promise<boolean> =>
-  (await inTime(pool.query('select 1'), ANSWER).catch(() => undefined)) !== undefined;
+  (await inTime(pool.query('select 1'), PING_TIMEOUT).catch(() => undefined)) !== undefined;

@@ -8,9 +8,9 @@ import { holdOf } from './handlers.ts';
 import type { OutageHold } from './outage/hold.ts';
 import type { Decide } from './outcome.ts';
 
-/** The connections on which a lane runs `store`. They are opened when they are needed. */
+/** The number of connections on which a lane runs `store`. They are opened when they are needed. */
 const STORE_CONNECTIONS = 3;
-/** A group uses one more connection for this many messages. */
+/** A batch uses one connection for every this many messages. */
 const JOBS_PER_CONNECTION = 20;
 
 /** Whether an attempt is only complete once the `store` or `storeDeletion` of its kind has run. */

@@ -13,7 +13,7 @@ import { isSameVersion, type NewerVersion } from './judge.ts';
 import type { OutageHold } from './outage/hold.ts';
 
 /** Milliseconds that the record of an attempt may take to reach the attempt log, even if its consumer crashed. */
-const ON_ITS_WAY = 10 * 60_000;
+const MAX_RECORD_DELAY = 10 * 60_000;
 
 type CycleContext = Pick<PublishContext, 'kinds' | 'maxAttemptsOf' | 'publish'> & { ttl: number };
 
@@ -27,7 +27,7 @@ export async function supersede(
   context: CycleContext & { pool: Pool; hold: OutageHold; lanes: Lanes },
 ): Promise<Named[]> {
   const { pool, hold, kinds, lanes } = context;
-  /** A message stays in the line, but its new content may belong to another group. The others join the line when they are judged again. */
+  /** A message stays in the scheduler, but its new content may belong to another group. Other messages enter it when they are judged again. */
   const withPlacement = ({ row, arrived }: NewerVersion) => ({
     row,
     arrived: row.placement
@@ -56,7 +56,7 @@ export const recordBeforeNewCycle = (messages: readonly KeptMessage[], context: 
   recordLastAttempts(
     messages,
     { ...context, record: recordInQueue(context.publish, context.ttl) },
-    Math.min(context.ttl, ON_ITS_WAY),
+    Math.min(context.ttl, MAX_RECORD_DELAY),
   );
 
 /** Settling a newer version overwrites the row of the previous one, whose last attempt may not be on record yet. */

@@ -14,7 +14,7 @@ import { type Hold, PROBES } from './limiter.ts';
 import type { OutageHold } from './outage/hold.ts';
 import { settleAttempts } from './settle.ts';
 
-/** A kind whose table takes no rows. */
+/** A kind whose table currently rejects all rows. */
 interface Blocked {
   kind: TableKind;
   /** The error in parentheses, and its remedy. */
@@ -29,11 +29,11 @@ interface Blocked {
 type Stopped = Pick<Blocked, 'kind' | 'explanation' | 'since'>;
 
 /** Milliseconds after which an error that only a row can show is forgotten. Other consumers must have stored the messages. */
-const FORGOTTEN = 3 * PROBES.longest;
+const BLOCK_TTL = 3 * PROBES.longest;
 
 /**
- * Keeps trouble with a table, such as a revoked permission, within its kind. Messages of that kind wait in the destination without using up
- * attempts, so other kinds continue even if they share the lane.
+ * Confines a problem with a table, such as a revoked permission, to its kind. Messages of that kind wait in the destination without using up attempts,
+ * so other kinds continue even if they share the lane.
  */
 export function createTables(options: DescriptionsOptions & { onChange?: () => void }) {
   const { pool, lanes, logger, onChange } = options;
@@ -90,7 +90,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
   const probe = (kind: TableKind, how: How) =>
     withClient(pool, (client) => probeTable(client, ALL_SINKS, kind, how)).catch(unlessLocked);
 
-  /** Finds the statement that fails among those of attempts of one kind. */
+  /** Probes the statements that these attempts use to find the failing one, and blocks the kind. */
   async function diagnose(attempts: readonly Attempt[], kind: TableKind, error: unknown): Promise<void> {
     for (const how of new Set(attempts.flatMap((attempt) => ALL_SINKS.statementOf(attempt) ?? []))) {
       const explanation = await probe(kind, how);
@@ -125,7 +125,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
       context.hold(() =>
         operation().catch(async (error: unknown) => {
           if (!isTableError(error) || !attempts.some(ALL_SINKS.statementOf)) throw error;
-          // Trouble with our own tables is an outage.
+          // A problem with our own tables is an outage.
           await probeDestination(pool);
           throw new TableError(error.message, { cause: error });
         }),
@@ -207,7 +207,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
         await descriptions.watch();
         for (const { kind, how, triesAt } of [...blocked.values()]) {
           if (!how) {
-            if (Date.now() > triesAt + FORGOTTEN) release(kind.name);
+            if (Date.now() > triesAt + BLOCK_TTL) release(kind.name);
             continue;
           }
           const explanation = await probe(kind, how).catch(() => null);
@@ -230,7 +230,7 @@ const describe = ({ kind, explanation }: Stopped): string => `cannot ${purposeOf
 const delaySince = (since: Date): number =>
   Math.round(Math.min(PROBES.longest, Math.max(PROBES.shortest, (Date.now() - since.getTime()) / 4)));
 
-/** Nothing is known about a table that is locked. */
+/** Turns a lock timeout into null, because it does not show whether the table works. */
 function unlessLocked(error: unknown): null {
   if (isDatabaseError(error, 'lock_not_available')) return null;
   throw error;

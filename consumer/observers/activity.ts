@@ -1,5 +1,5 @@
-// Reports to the destination what this consumer does with each kind, for the overview. The reports are written beside the work, and an
-// idle consumer writes none.
+// Reports to the destination what this consumer does with each kind, for the overview. The reports are written in the background, and an idle consumer
+// writes none. The totals cannot show this: a message from the broker has no row before its first attempt, and updates change no total.
 import type { ConsumeMessage } from 'amqplib';
 import { type Activity, pruneActivity, reportActivity } from '../../db/destination/activity.ts';
 import type { Pool } from '../../db/pool.ts';

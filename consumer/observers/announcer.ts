@@ -6,7 +6,7 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { RecordListener } from './events.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 
-/** Milliseconds without announcements of an outcome after no queue was bound for it, and after a listener's queue hung. */
+/** How long announcements of an outcome pause, in milliseconds: if no queue is bound for it, and if a listener's queue hangs. */
 const SILENCE = 500;
 const LONG_SILENCE = 10_000;
 /** Minimum milliseconds between warnings about listeners that miss attempts. */
@@ -67,7 +67,7 @@ export function createAnnouncer(options: { ttl: number; logger: Logger; metrics:
     const announceOutcome = async ([outcome, texts]: [AttemptOutcome, string[]]): Promise<void> => {
       const silence = silences.get(outcome);
       if (silence && Date.now() >= silence.until) {
-        // One record shows whether anyone listens by now. The broker would return all of them otherwise.
+        // Probe for a listener with a single record, because the broker returns everything that it cannot route.
         await Promise.all(announcements(outcome, texts.splice(0, 1)).map((one) => announce(outcome, one)));
         if (silences.get(outcome) === silence) silences.delete(outcome);
       }

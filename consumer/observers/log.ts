@@ -50,7 +50,7 @@ function withoutValues({ kind, message, stack }: Failure, failed: Message): Fail
   return { kind, message: mask(message), ...(stack !== undefined && { stack: framesOf(stack, mask) }) };
 }
 
-/** These fields of a body hold our own texts and the names of queues. The others are payload, because a kind may have its own format. */
+/** These fields of a body hold our own metadata and the names of queues. The others are payload, because a kind may have its own format. */
 const ENVELOPE = new Set([
   'message_id',
   'schema_version',
@@ -82,7 +82,7 @@ function maskOfPayload({ messageId, asciiBody, body, content, progress }: Messag
   return original !== undefined && !read && !jsonIn(original) ? (error) => mask(maskUnknown(error)) : mask;
 }
 
-/** Keeps the frames and the type of each error. The message of the failure has their texts. */
+/** Keeps the frames and the type of each error. The error messages are logged separately. */
 const framesOf = (stack: string, mask: Mask): string =>
   stack
     .split('\n')

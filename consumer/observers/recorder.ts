@@ -13,7 +13,7 @@ import type { Logger } from '../../runtime/logger.ts';
 import { isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 
-/** Queued messages that are written to the log together, and the most that may be unacknowledged. */
+/** How many queued deliveries are written to the log together, and how many may be unacknowledged. */
 const MESSAGES_AT_ONCE = 20;
 const PREFETCH = 60;
 /** Milliseconds that an incomplete batch waits for more deliveries. */

@@ -67,9 +67,9 @@ const stepOf = ({ content, progress }: Message): string | undefined =>
     : undefined;
 
 /**
- * The place of an attempt among the traces. As long as nothing has failed, attempts are children of the sender's span. After a failure
- * and after a redrive, each attempt starts a trace with a link to that span. If the sender records no spans, the first attempt is the
- * span that `traceparentOf` names, so the links and the header of a dead letter lead there.
+ * Chooses the parent or link of an attempt's span. As long as nothing has failed, attempts are children of the sender's span. After a failure and after
+ * a redrive, each attempt starts a trace with a link to that span. If the sender records no spans, the first attempt is the span that `traceparentOf`
+ * names, so the links and the header of a dead letter lead there.
  */
 function placeOf(message: Message): Pick<SpanOptions, 'parent' | 'link' | 'ids'> {
   const { messageId, traceparent, cycle, attempt, error } = message;

@@ -16,18 +16,18 @@ import { createTables } from '../tables.ts';
 /** Size of the first batch of a process. After an outage, batches start smaller. */
 const FIRST_BATCH = 300;
 
-/** The parts of a session's context that the outage gate adds. */
+/** The parts of a session's context that the circuit breaker adds. */
 type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 'wakeUps' | 'keeper' | 'claims';
 
 /**
- * The outage gate. It opens a session only while the destination database accepts writes and the broker responds. Nothing is
- * fetched between sessions. `stop` ends it once everything in flight is settled, `cutOff` ends it immediately. Rejects only
- * with a `RetryTransportUnavailableError`, if the broker does not support the configured transport, with a `WrongPrefixError`, or with a
- * programming error before it has first consumed. A later one only ends its session, because a single message may have caused it.
+ * The circuit breaker opens a session only while the destination database accepts writes and the broker responds. Nothing is fetched between sessions.
+ * `stop` ends it once everything in flight is settled, `cutOff` ends it immediately. Rejects only with a `RetryTransportUnavailableError`, if the
+ * broker does not support the configured transport, with a `WrongPrefixError`, or with a programming error before it has first consumed. A later one
+ * only ends its session, because a single message may have caused it.
  */
 export function consumeWhilePossible(
   context: Omit<SessionContext, Provided> & {
-    /** Called whenever one of the reasons changes: why no messages are being stored, and why those of some tables are not. */
+    /** Called when either reason changes. `outage` says why nothing is being stored, and `blocked` why some tables accept no rows. */
     onState: (outage: string | undefined, blocked: string | undefined) => void;
   },
 ): Promise<void> {

@@ -91,6 +91,6 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
   } finally {
     await closers.closeAll();
   }
-  // The consumer starts it again if messages are left.
+  // The consumer starts this process again if messages are left.
   process.exit(exitCode);
 }

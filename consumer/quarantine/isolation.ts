@@ -10,13 +10,13 @@ interface Neighbor {
   isQuiet(): boolean;
 }
 
-/** Milliseconds for which a suspect waits for the handlers of other messages, and between two checks. */
+/** How long a suspect waits for other handlers to end, and how often it checks, in milliseconds. */
 const LONGEST_WAIT = 30_000;
 const INTERVAL = 20;
 
 const neighbors = new Set<Neighbor>();
 let areSuspended = false;
-/** Resolves when all suspects that have asked for a turn are done. */
+/** Resolves when all queued suspects are done. */
 let lastTurn: Promise<unknown> = Promise.resolve();
 
 /** Registers a running lane, and returns a function that removes it again. */

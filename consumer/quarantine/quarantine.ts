@@ -25,13 +25,13 @@ import { aloneInQuarantine, originalOf } from './suspects.ts';
 
 /** A message that crashed its process this often while it ran alone is dead-lettered without another run. */
 const CRASHES_ALLOWED = 3;
-/** Milliseconds. If the handlers of a delivery take longer, its remaining messages are settled one by one. */
+/** If the handlers of a delivery take more than this many milliseconds, its remaining messages are settled one by one. */
 const TIME_FOR_DELIVERY = 2_000;
 
 export interface QuarantineHooks {
   /** Called before each handler starts. */
   onHandler?: () => void;
-  /** Wraps the work on each delivery. Both resolve with false if the delivery has to return to the queue, which ends the run. */
+  /** Wraps the work on each delivery. `work` and the guard resolve with false if the delivery has to return to the queue, which ends the run. */
   guard?: (work: () => Promise<boolean>, mayHaveCrashed: boolean) => Promise<boolean>;
 }
 
@@ -39,7 +39,7 @@ interface QuarantineContext extends AttemptsContext, QuarantineHooks {
   lane: Pick<Lane, 'name'>;
   keeper: LeaseKeeper;
   subscription: Pick<Subscription, 'next' | 'acknowledge'>;
-  /** Ends the pause between two deliveries. By default, `cutOff` does. */
+  /** Ends the pause between two deliveries. Defaults to `cutOff`. */
   stop?: AbortSignal;
 }
 
@@ -179,7 +179,7 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
   }
   const lane = context.lanes.of(message.kind);
   const { cycle, attempt } = message;
-  // A message of the line returns when its lease is released.
+  // A message in the scheduler returns when its lease is released.
   const due = message.placement ? [] : [{ id: messageId, cycle, attempt, lane, redelivered: true }];
   const returnToLane = () => context.publish(ticketsNow(due, context.trust.user));
   // A paused lane keeps its messages unacknowledged, so two crashes of their consumer bring them here.
@@ -202,7 +202,7 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
     isSettled = (await sequence.conclude([end])).settled.length > 0;
     return isSettled;
   } finally {
-    // This changes nothing if the message has moved on. During an outage, it continues until the process has to end.
+    // The process survived, so undo the crash count, unless the message has advanced. During an outage, retry until shutdown.
     const how = { stop: context.cutOff, onFailure: () => undefined };
     if (!isSettled) await retry(() => takeCrashBack(pool, message), how).catch(() => undefined);
   }

@@ -24,7 +24,7 @@ const SUSPICIOUS_DELIVERIES = 2;
 const isSuspect = ({ properties: { headers } }: ConsumeMessage): boolean =>
   readCount(headers, HEADERS.suspect) > 0 || readCount(headers, HEADERS.deliveries) >= SUSPICIOUS_DELIVERIES;
 
-/** Leaves a delivery one return away from suspicion, so that `spareFromSuspicion` replaces it, too. */
+/** Caps the delivery count just below the threshold for suspects, so that `spareFromSuspicion` replaces this delivery, too. */
 function lowerCount({ properties: { headers = {} } }: ConsumeMessage): void {
   headers[HEADERS.deliveries] = Math.min(readCount(headers, HEADERS.deliveries), SUSPICIOUS_DELIVERIES - 1);
 }
@@ -79,7 +79,7 @@ export function copyInLane({ properties, content }: ConsumeMessage, { lane, trus
   // Without an ID, the publisher would make one up, which differs from that in the body.
   const { type, messageId = claimedMessageId(parsedOf(content)), userId, headers } = properties as Original;
   const traceparent = readTraceparent(headers);
-  // The consumer's user on the copy must not vouch for a version or a ticket of a stranger.
+  // The copy is published under the consumer's user, which must not make an untrusted version or ticket trusted.
   const isTrusted = trust.sources.has(userId);
   const counts = [
     HEADERS.members,
@@ -148,7 +148,7 @@ export function ticketInQuarantine(
   return mayHaveCrashed ? { ...ticket, headers: { ...ticket.headers, [HEADERS.redelivered]: 1 } } : ticket;
 }
 
-/** A delivery in the quarantine for a single message, to find out which of several crashes consumers. */
+/** Quarantines one message separately, to find out which member of a delivery crashes consumers. */
 export function aloneInQuarantine(member: Member, quarantine: Quarantine): Publication {
   const { messageId, message } = member;
   if (!message) return ticketInQuarantine([member], quarantine);
@@ -163,7 +163,7 @@ export function originalOf(delivery: ConsumeMessage, { sources }: Trust): Consum
   const { headers, userId } = delivery.properties as { headers?: Record<string, unknown>; userId?: unknown };
   const text = headers?.[HEADERS.original];
   const original = typeof text === 'string' ? (JSON.parse(text) as Original) : {};
-  // Only a consumer knows the original user.
+  // Anyone could forge this header, so the user in it only counts if the publisher is trusted.
   if (!sources.has(userId)) delete original.userId;
   return {
     ...delivery,

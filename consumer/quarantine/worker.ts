@@ -9,7 +9,7 @@ import { unlessFrozen } from '../tasks/retention.ts';
 import { emptyQuarantine, type QuarantineHooks } from './quarantine.ts';
 
 /** Milliseconds without a message after which a worker ends. */
-const IDLE = 10_000;
+const IDLE_TIMEOUT = 10_000;
 
 /** Consumes the quarantine of a lane until it stays empty or `stop` is aborted. Rejects if a server is unavailable for too long. */
 export async function runWorker(
@@ -34,7 +34,7 @@ export async function runWorker(
       lane: { name: lane },
       subscription: {
         ...subscription,
-        next: async (limit, wait) => (await inTime(subscription.next(limit, wait), IDLE)) ?? [],
+        next: async (limit, wait) => (await inTime(subscription.next(limit, wait), IDLE_TIMEOUT)) ?? [],
       },
     });
   } finally {

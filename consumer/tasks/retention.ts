@@ -25,7 +25,7 @@ import type { OutageHold } from '../outage/hold.ts';
 
 /** The shortest pause before checking a pass that is not due, or that another consumer works on, in milliseconds. */
 const SHORTEST_PAUSE = 1_000;
-/** Milliseconds after which a round that does not end is logged, and logged again. */
+/** How long retention may be stuck before a warning, and how often the warning repeats, in milliseconds. */
 const WARNING_INTERVAL = 600_000;
 /** A pass begins ten times within the shortest retention, and at least once a day. */
 const PASSES = { perRetention: 10, longestInterval: 24 * 3_600_000 };
@@ -65,7 +65,7 @@ export function retentionTask(context: RetentionContext): Task | undefined {
   };
 }
 
-/** Returns a function that advances the horizons if that is due. When one has caught up, the pass does not wait for its usual time. */
+/** Returns a function that periodically advances the retention horizons. When a lagging horizon catches up, the pass resumes at once. */
 function createHorizonCheck(pass: Pass, context: RetentionContext): () => Promise<void> {
   const { pool, kinds, sources, logger } = context;
   const [interval, shortest] = [heartbeatIntervalOf(kinds), shortestRetentionOf(kinds)];
@@ -182,8 +182,8 @@ function rulesOf(kinds: Kinds, some: readonly AnyKind[], targets: readonly Attac
 }
 
 /**
- * If the table of a kind keeps a row after its deletion, so must `messages`. Otherwise, `verify` would report the row as surplus, and a
- * new row with the same key would collide with it.
+ * If the table of a kind keeps a row after its deletion, so must `messages`. Otherwise, `verify` would report the row as extra, and a new row with the
+ * same key would collide with it.
  */
 function keepsDeletedRows(kind: AnyKind, targets: readonly AttachedTable[]): boolean {
   const own = targets.filter((target) => target.kind.name === kind.name);

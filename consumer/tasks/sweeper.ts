@@ -79,7 +79,7 @@ async function sweep(context: SweeperContext, overdue: number, except: readonly 
  * undefined if the primary lane has suspects, because they can be of any kind.
  */
 async function findLateKinds({ pool, publishing, lanes, overdue }: SweeperContext) {
-  /** Their lane is paused or held, has a long queue or suspects, or belongs to consumers with another config. */
+  /** Kinds not to sweep: their lane is paused or held, has a long queue or suspects, or belongs to consumers with another config. */
   const skipped: string[] = [];
   const inBacklog: string[] = [];
   for (const lane of lanes.all.keys()) {

@@ -15,7 +15,7 @@ import type { PublishContext } from '../after-settling.ts';
 import { attemptOf } from '../handlers.ts';
 import { recordBeforeNewCycle } from '../supersede.ts';
 
-/** Knows when the copies last made progress in this consumer. Its start counts as progress. */
+/** Tracks when the copies last made progress in this consumer. Its start counts as progress. */
 export function createCopyProgress() {
   let movedAt = Date.now();
   let snapshotAt = movedAt;
@@ -40,27 +40,24 @@ export type CopyProgress = ReturnType<typeof createCopyProgress>;
 
 const MAX_ATTEMPTS = 100;
 
-export interface WaitingCopiesContext extends Pick<
-  PublishContext,
-  'kinds' | 'lanes' | 'trust' | 'maxAttemptsOf' | 'publish'
-> {
+interface WaitingCopiesContext extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'maxAttemptsOf' | 'publish'> {
   pool: Pool;
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
   stop: AbortSignal;
 }
 
-/** Milliseconds between two searches, with and without attempts of copies in between. */
+/** The time between searches in milliseconds: while copies are active, and while they are idle. */
 const INTERVAL = 1_000;
 const LONGEST_INTERVAL = 60_000;
 /** After a search that achieved nothing, the pause is at least this many times as long as the search. Dead letters may stay for weeks. */
 const REST = { waiting: 4, dead: 20 };
-/** The rows of one transaction, unless more of them need each other. */
+/** The number of rows per transaction. Rows that depend on each other are never split, so it can be exceeded. */
 const ROWS_AT_ONCE = 2_000;
 
 /**
  * Rows of copies that need each other can arrive in different groups or at different consumers, and would then fail in turns forever. So
- * after attempts of copies, one consumer looks at all rows that wait for others, and writes those that have become possible.
+ * after attempts of copies, one consumer checks all rows that wait for others, and writes those that have become possible.
  */
 export function waitingCopiesTask(context: WaitingCopiesContext, progress: CopyProgress): Task | undefined {
   const { pool, kinds } = context;
@@ -91,7 +88,7 @@ export function waitingCopiesTask(context: WaitingCopiesContext, progress: CopyP
 
 const namesOfCopies = (kinds: Kinds): string[] => copiesAmong(kinds).flatMap(namesOf);
 
-/** Gives the rows that a table has refused another attempt once it has followed a migration of its source. */
+/** Retries the rows that a table has rejected, after the table has been altered to match its source. */
 async function retryAfterChanges(context: WaitingCopiesContext): Promise<void> {
   const { pool, kinds, stop } = context;
   const names = copiesAmong(kinds).flatMap((kind) => (kind.copying?.create ? namesOf(kind) : []));
@@ -116,7 +113,7 @@ async function publishTickets(
   await publish(ticketsNow(due, trust.user));
 }
 
-/** One search. Resolves with the number of rows that it wrote, whether it saw all messages, and whether those were all dead. */
+/** Runs one search. Resolves with the number of rows that it wrote, whether it saw all messages, and whether those were all dead. */
 export async function writeWaitingCopies(
   context: WaitingCopiesContext,
   turn = 0,
