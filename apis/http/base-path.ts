@@ -18,7 +18,7 @@ export function withoutBase(raw: IncomingMessage, base: string): string {
   return `/${rest}`;
 }
 
-/** The paths of requests that have arrived under the host name of the public URL. */
+/** The path of the public URL, for requests that arrived under its host name. */
 const configured = new WeakMap<IncomingMessage, string>();
 
 /** Redirects from `/ops` to `/ops/`. `publicUrl` is where people reach the server. */
@@ -31,7 +31,7 @@ export function registerBasePath(app: FastifyInstance, publicUrl: string | undef
   });
 }
 
-/** It cannot name another host, because it has no empty segment and no backslash. */
+/** A matching path cannot point to another host, because it has no empty segment and no backslash. */
 const PLAIN_PATH = /^(?:\/[\w.~%@-]+)+$/;
 
 /**

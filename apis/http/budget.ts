@@ -34,7 +34,7 @@ export function createBudget(size: number) {
 
   return {
     hasWaiting: (): boolean => waiting.size > 0,
-    /** Resolves with a function that frees the bytes. `holding` is the memory that waiting takes. Rejects with an `ApiError` (503). */
+    /** Resolves with a function that frees the bytes. `holding` is the memory that the request holds while it waits. Rejects with an `ApiError` (503). */
     async reserve(bytes: number, holding: number): Promise<() => void> {
       if (waiting.size === 0 && fits(bytes)) return take(bytes);
       if (held + holding > MAX_HELD_BYTES) throw busyError();

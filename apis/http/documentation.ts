@@ -46,7 +46,7 @@ export async function registerDocumentation(app: FastifyInstance, api: ApiDescri
   });
 }
 
-/** Swagger UI names its files by absolute paths. It also has to ask for a relative server, because a proxy may not tell us its path. */
+/** Rewrites Swagger UI's absolute asset paths and makes it request a relative server URL, because a proxy may not reveal its path prefix. */
 function withRelativeUrls(text: string, request: FastifyRequest): string {
   const route = request.routeOptions.url ?? '';
   if (route.endsWith('/swagger-initializer.js')) return text.replace(`'./json'`, `'./json?relative'`);

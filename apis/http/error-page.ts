@@ -9,7 +9,7 @@ const STYLES = ['theme', 'components', 'controls', 'layout'];
 export const escaped = (text: string): string =>
   text.replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`).toWellFormed();
 
-/** An error as a page. It uses the styles of the pages, and is readable where a server does not have them. `root` is the URL of the server. */
+/** Renders an error as an HTML page, which stays readable on servers without the stylesheets. `root` is the URL of the server. */
 export const errorPage = (title: string, message: string, root: string, startPage: string): string => `<!doctype html>
 <html lang="en">
   <head>

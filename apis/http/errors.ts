@@ -112,7 +112,7 @@ export const errorAnswers = <S extends number>(when: Record<S, string>) =>
     ]),
   ) as Record<S, typeof ErrorAnswer>;
 
-/** Validates requests. A body has to have the right types; texts in a URL are converted, and defaults are filled in. */
+/** Validates requests. A body has to have the right types; strings in a URL are converted, and defaults are filled in. */
 export const compileValidator: FastifySchemaCompiler<TSchema> = ({ schema, httpPart }) => {
   const validator = Compile(schema);
   const names: Record<string, string> = { querystring: 'query parameter', params: 'path parameter', headers: 'header' };

@@ -37,19 +37,19 @@ export async function createHttpServer(options: {
   registry: Registry;
   /** Resolves with the reason why the process is not ready, or undefined if it is. Must not reject. */
   notReady: () => Promise<string | undefined>;
-  /** The same for a process that works, except for some parts, which it names. Must not reject. */
+  /** Like `notReady`, but describes the stopped parts of a process that otherwise works. Must not reject. */
   stoppedParts?: () => Promise<string | undefined>;
   /** Maps an error of a lower layer to a response. Returns undefined for an unexpected error. */
   translateError?: (error: unknown) => ApiError | undefined;
   /** The result of `listOrigins`. */
   allowedOrigins?: readonly string[];
-  /** Set inside an application, which decides under which names it is reached. */
+  /** True inside a host application, which is then responsible for checking the host name. */
   isMounted?: boolean;
-  /** A path without a trailing slash. Requests may have it in front of their own. */
+  /** An optional prefix of all request paths, without a trailing slash. */
   basePath?: string;
-  /** Setting DESK_URL. */
+  /** The value of `DESK_URL`. */
   deskUrl?: string | undefined;
-  /** Setting TRUSTED_PROXIES. If it is empty, no proxy is trusted. */
+  /** The value of `TRUSTED_PROXIES`. If it is empty, no proxy is trusted. */
   trustedProxies?: string;
   /** Milliseconds within which the whole body has to arrive, unless the route has a `bodyPause`. */
   bodyTimeout?: number;
@@ -137,16 +137,16 @@ function limitBodyTime({ raw, routeOptions }: FastifyRequest, reply: FastifyRepl
   const { bodyPause } = routeOptions.config;
   let read = 0;
   let timer: NodeJS.Timeout;
-  const look = () => {
+  const check = () => {
     if (raw.complete) return;
     const hasMoved = raw.socket.bytesRead > read;
     read = raw.socket.bytesRead;
     if (reply.raw.headersSent) raw.destroy();
-    else if (bodyPause !== undefined && hasMoved) timer = setTimeout(look, bodyPause);
+    else if (bodyPause !== undefined && hasMoved) timer = setTimeout(check, bodyPause);
     else
       answerAndClose(raw.socket, [408, 'BODY_UNFINISHED', 'The body did not arrive in time. Send the request again.']);
   };
-  timer = setTimeout(look, bodyPause ?? timeout);
+  timer = setTimeout(check, bodyPause ?? timeout);
   raw.once('close', () => clearTimeout(timer));
 }
 

@@ -13,7 +13,7 @@ declare module 'fastify' {
   }
 }
 
-/** `application/json`, and names for it such as `text/json` and `application/vnd.example+json`. */
+/** `application/json`, and variants such as `text/json` and `application/vnd.example+json`. */
 const JSON_TYPE = /^(?:text\/json|application\/(?:[\w.-]+\+)?json)\s*(?:;|$)/i;
 const TOO_DEEP = `The body is nested deeper than ${DEEPEST_NESTING} levels. Send flatter data.`;
 

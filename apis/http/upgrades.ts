@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import type { FastifyInstance } from 'fastify';
 
-/** Several desks may share a server. */
+/** The WebSocket paths of each server. Several mounted desks may share one server. */
 const pathsOf = new WeakMap<Server, (readonly string[])[]>();
 
 const matches = (path: readonly string[], asked: readonly string[]): boolean =>
@@ -42,8 +42,8 @@ function route(app: Pick<FastifyInstance, 'routing'>, request: IncomingMessage):
 }
 
 /**
- * Without a listener, Node ignores the wish for an upgrade, which some HTTP clients add to every request. To keep it that way, the server
- * reads the request again, without the header `Connection`.
+ * Without a listener, Node ignores the `Upgrade` header, which some HTTP clients add to every request. To keep it that way, the server reads the
+ * request again, without the header `Connection`.
  */
 function treatAsPlain(server: Server, request: IncomingMessage & { socket: Socket }, head: Buffer): void {
   const { method = 'GET', url = '/', httpVersion, rawHeaders, socket } = request;

@@ -33,7 +33,7 @@ export interface Pages {
   folders: Record<string, string>;
 }
 
-/** What a plugin adds to the pages. Its scripts use `extension.js` in `browser/live` and `browser/desk`, and `pluginTexts`. */
+/** A plugin's additions to the pages. Its scripts use `extension.js` in `browser/live` and `browser/desk`, and `pluginTexts`. */
 export interface PageAdditions extends Pages {
   /** New texts of the markup, and replacements for ours. */
   texts: Texts;
@@ -51,10 +51,10 @@ export interface PageAdditions extends Pages {
 interface Parts {
   /** The class of the body, and the prefix of the keys of its title and description. */
   name: string;
-  /** What the page's script needs to know, as the `data-*` attributes of the body. */
+  /** Values for the page's script, passed as the `data-*` attributes of the body. */
   data?: Record<string, string>;
   texts: Texts;
-  /** URLs. The scripts run in this sequence. */
+  /** The URLs of the stylesheets and scripts. The scripts run in this order. */
   styles: string[];
   scripts: string[];
   /** Text keys by URL. */

@@ -15,7 +15,10 @@ export const ATTACHED_API: OwnApi = {
   routes: registerRows,
 };
 
-/** A source that publishes tables of another application's database, and what that application sends with `ingestion.send`. The `kinds` of its lanes learn those of matched tables. */
+/**
+ * A source that publishes tables of another application's database, and what that application sends with `ingestion.send`. Tables that match a pattern
+ * are added to `kinds`.
+ */
 export function attachedSource(context: SourceContext, configured: ConfiguredTables, kinds?: Kinds): Source {
   const { system, pool, lanes, migrates, logger } = context;
   const given = { ...configured, system, kinds, claims: true, attaching: migrates ? { pool, logger } : undefined };

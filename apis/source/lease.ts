@@ -1,7 +1,7 @@
 import type { Logger } from '../../runtime/logger.ts';
 import type { SourceBatch } from '../../tables/read/inlet.ts';
 
-/** Lets only one process publish at a time, and records how far it has come. */
+/** Lets only one process publish at a time, and records its progress. */
 export interface Lease {
   /** Milliseconds after which the lease of a killed process expires. */
   duration: number;

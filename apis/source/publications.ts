@@ -8,8 +8,8 @@ import { laneKey, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
 import { inParts } from '../../runtime/parts.ts';
 import type { SourceBatch } from '../../tables/read/inlet.ts';
 
-/** From this number on, the messages of a kind are published in lists. */
-const MANY = 200;
+/** A batch with at least this many messages of a kind publishes them in lists. */
+const LIST_THRESHOLD = 200;
 
 /** `user` is the RabbitMQ user of the source. Consumers accept a version only from a user that they trust. */
 export function publicationsOf(batch: SourceBatch, lanes: Pick<Lanes, 'of'>, user: string | undefined): Publication[] {
@@ -27,7 +27,7 @@ export function publicationsOf(batch: SourceBatch, lanes: Pick<Lanes, 'of'>, use
       toPublications(
         messages.filter((message) => message.rerun === rerun),
         { lane: lanes.of(kind), ...versioned },
-        inLists || messages.length >= MANY,
+        inLists || messages.length >= LIST_THRESHOLD,
       ),
     ),
   );

@@ -22,12 +22,15 @@ export interface PublishOptions extends Reports, Pick<SessionOptions, 'rabbitmq'
   isRequested: boolean;
   /** Milliseconds without progress after which publishing gives up. */
   outageLimit: number;
-  /** The shortest retention, in milliseconds. Another process may have published an older batch, whose messages are deleted by now. */
+  /**
+   * The shortest retention, in milliseconds. A batch that has waited longer is dropped, because another process may have published its messages, and
+   * retention may have deleted them since.
+   */
   retention?: number;
   tracing?: Tracing | undefined;
   /** The caller opens the first session, so that publishing does not start without a broker. */
   session: PublisherSession;
-  /** Opens another session if that one breaks. */
+  /** Opens another session if the first one breaks. */
   connect: () => Promise<PublisherSession>;
   /** Receives the session at the end, unless it is broken. */
   onEnd: (session: PublisherSession) => void;
@@ -41,9 +44,9 @@ export interface PublishOptions extends Reports, Pick<SessionOptions, 'rabbitmq'
 }
 
 /**
- * Publishes what an inlet has. A batch is confirmed to the inlet only after the broker has stored it, so a crash in between repeats a batch
- * instead of skipping it. Each step is retried while its server is unavailable. Rejects with a permanent error, with `RUN_OUTAGE` after
- * `outageLimit` without progress, or with the latest error if it is stopped during an outage.
+ * Publishes the batches of an inlet. A batch is confirmed to the inlet only after the broker has stored it, so a crash in between repeats a batch
+ * instead of skipping it. Each step is retried while its server is unavailable. Rejects with a permanent error, with `RUN_OUTAGE` after `outageLimit`
+ * without progress, or with the latest error if it is stopped during an outage.
  */
 export async function publishInlet(inlet: SourceInlet, options: PublishOptions): Promise<'finished' | 'stopped'> {
   const { isRequested, record, stop, abort, logger } = options;
@@ -76,7 +79,7 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
     return done;
   }
 
-  /** A sequence has no publications yet, because they depend on what the broker knows about its kinds. */
+  /** `publications` is undefined for a sequence, whose routing depends on the broker's bindings. */
   async function send(batch: SourceBatch, publications: Publication[] | undefined, readAt: number): Promise<void> {
     const current = session ?? (await options.connect());
     if (abort.aborted) {

@@ -30,7 +30,7 @@ export function createSourceMetrics(registry: Registry) {
 }
 type SourceMetrics = ReturnType<typeof createSourceMetrics>;
 
-/** Fastify compiles a validator for each union in the first response, which takes as long as publishing thousands of rows. */
+/** Avoids a union, because Fastify compiles a validator for each one on the first response, which takes as long as publishing thousands of rows. */
 const textOrNull = (description?: string) =>
   Type.Unsafe<string | null>({ type: ['string', 'null'], ...(description !== undefined && { description }) });
 
@@ -96,7 +96,7 @@ export function createPublishing(
   let isRequested = true;
   let reports: Reports = { waits: () => undefined, logger: options.logger };
   let latest: OwnRun | undefined;
-  /** What was published before this time is confirmed to the inlet, except for stopped tables. */
+  /** Everything published before this time has been confirmed to the inlet, except for stopped tables. */
   let confirmedUntil = 0;
   let starting: Promise<OwnRun | undefined> | undefined;
 

@@ -12,7 +12,7 @@ import { matchTables } from '../../tables/read/matching.ts';
 import { rowMessageId } from '../../tables/read/outgoing.ts';
 import { compareKey } from '../../tables/read/replaced-keys.ts';
 
-export interface Retirement {
+interface Retirement {
   source: string;
   /** Empty for the whole source. */
   tables: readonly string[];
@@ -23,8 +23,8 @@ export interface Retirement {
 }
 
 /**
- * Takes the messages of a source, or of some of its tables, out of the books, and resolves with their number. The rows in the destination
- * stay. If a table is still in the config, only its removed kinds are retired. Rejects with a `ConfigurationError` as long as the config names what is retired.
+ * Takes the messages of a source, or of some of its tables, out of the balance, and resolves with their number. The rows in the destination stay. If a
+ * table is still in the config, only its removed kinds are retired. Rejects with a `ConfigurationError` as long as the config names what is retired.
  */
 export async function retire(retirement: Retirement): Promise<number> {
   const { source, tables, sources, destinationUrl, isDryRun, logger } = retirement;

@@ -10,7 +10,7 @@ import { INTAKE_KEY } from '../../rabbitmq/topology.ts';
 import type { SourceBatch } from '../../tables/read/inlet.ts';
 import { publicationsOf, toPublications } from './publications.ts';
 
-/** The most bytes of the header `types`. All properties have to fit into a frame, which may have only 4 KiB. */
+/** The maximum size of the header `types`, in bytes. All properties have to fit into a frame, which may have only 4 KiB. */
 const LONGEST_TYPES = 2_000;
 
 const keysOfSessions = new WeakMap<PublisherSession, IntakeKeyOf>();

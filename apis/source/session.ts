@@ -19,7 +19,10 @@ export interface Reports {
   logger: Logger;
 }
 
-/** Opens a connection to the broker. It may serve several runs, so `current` returns the latest. Rejects with a `BrokerUnavailableError`. */
+/**
+ * Opens a connection to the broker. It may serve several runs, so `current` returns the reports of the latest one. Rejects with a
+ * `BrokerUnavailableError`.
+ */
 export function openSession(
   { system, usedLanes, lanes, rabbitmq }: SessionOptions,
   current: () => Reports,
@@ -54,7 +57,7 @@ export function createKeptSession() {
     return session;
   };
   return {
-    /** Closes the session if there already is one, or after `close`. */
+    /** Keeps a session for the next run. Closes it instead if one is already kept, or after `close`. */
     keep(session: PublisherSession): void {
       if (kept || isClosed) void session.connection.close();
       else kept = session;

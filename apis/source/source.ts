@@ -1,4 +1,4 @@
-// What the process of a source needs to know about it. `attached.ts` describes a source of attached tables, and a plugin can bring its own.
+// The interface between a source and its process. `attached.ts` implements it for attached tables, and a plugin can bring its own.
 import type { Registry } from 'prom-client';
 import type { Static, TObject, TProperties } from 'typebox';
 import type { Pool } from '../../db/pool.ts';
@@ -21,13 +21,13 @@ declare module '../../messages/plugin.ts' {
 
 export interface Source extends Polling {
   inlet: SourceInlet;
-  /** Returns its tables as they are now, within a moment. */
+  /** Returns the source's current tables. The result may be cached briefly. */
   openTables: () => Promise<OpenedTables>;
-  /** The lanes to which it publishes. */
+  /** The lanes to which the source publishes. */
   usedLanes: readonly string[];
   /** Creates what is missing in its database, or rejects with the reason why the database cannot be used yet. */
   prepare: () => Promise<unknown>;
-  /** Whether it publishes continuously if the setting `PUBLISH` is not given. */
+  /** Whether the source publishes continuously if the setting `PUBLISH` is not given. */
   isContinuous: boolean;
   /** Without a lease, several processes may publish at the same time. That only causes duplicates, which consumers ignore. */
   lease?: Lease | undefined;
@@ -46,12 +46,12 @@ export type OpenSource = (
   },
 ) => Source;
 
-/** What a source adds to the API that all sources have. */
+/** The routes and fields that a source adds to the common API. */
 export interface OwnApi extends Pick<ApiDescription, 'description' | 'tags'> {
   routes: (app: HttpServer, services: SourceServices) => Promise<void> | void;
   /** Replaces fields in the answer of `GET /v0/process`. */
   status?: { fields: TProperties; read: () => Promise<object> };
-  /** Its routes list the values of its rows anyway, so `verify` may get a digest of each column. */
+  /** Lets `verify` read a digest of each column. This is only safe if the source's routes expose the values anyway. */
   revealsColumns?: boolean;
 }
 

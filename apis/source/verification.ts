@@ -37,7 +37,7 @@ import type { SourceServices } from './source.ts';
 import type { OpenedTables, PublishedTable } from '../../tables/read/tables.ts';
 import type { Target } from '../../tables/read/targets.ts';
 
-/** Answers the questions of a comparison from the source database. Its functions reject with an `ApiError` (400) if a question is invalid. */
+/** Serves the requests of a comparison from the source database. Its functions reject with an `ApiError` (400) if a request is invalid. */
 export function localSource({
   system,
   pool,
@@ -66,8 +66,8 @@ export function localSource({
   }
 
   /**
-   * `digestsOf` is defined if the digests have to be made of the published values, because the table has others or cannot convert all of
-   * them. `side` has no columns then, so that nothing is derived from the values that a `map` hides.
+   * Returns `digestsOf` if digests have to be computed from the published values, because a `map` changes them or the database cannot convert a column.
+   * `side` then has no columns, so that nothing is derived from values that a `map` hides.
    */
   async function sideOf(
     { table: name, kind, forms }: { table: string; kind?: string; forms: readonly Form[] },
@@ -98,7 +98,7 @@ export function localSource({
     return { target, side: { ...side, columns: [] }, digestsOf };
   }
 
-  /** The messages of a plugin write their keys in a format of their own, which is not another spelling. */
+  /** Looks up how the database spells these keys. A plugin's messages use a different key format, which must not count as a changed spelling. */
   async function spell({ shape, given }: Target & OfTarget, keys: readonly Key[]) {
     const all = await spellKeys(pool, shape, keys);
     return given ? all : all.map(({ key, spelled }) => ({ key: spelled ?? key, spelled }));
@@ -211,7 +211,10 @@ export function localSource({
   };
 }
 
-/** Adding a column changes the content of every row, but the destination has missed nothing as long as the column is null. */
+/**
+ * Returns the digests that a row had before its trailing null columns were added. A new column changes every digest, but the destination has missed
+ * nothing while it is null.
+ */
 function earlierDigestsOf(body: Record<string, unknown>): string[] {
   const fields = Object.entries(fieldsOf(body.data));
   const digests: string[] = [];
@@ -219,7 +222,7 @@ function earlierDigestsOf(body: Record<string, unknown>): string[] {
   return digests;
 }
 
-/** The keys of a question can be as long as an index allows. */
+/** The keys in a request can be as long as an index allows. */
 const BODY_LIMIT = KEYS_AT_ONCE * 8 * 1024;
 
 /** `POST /v0/verify/*`, through which the web process or the command `verify` compares the tables with the destination. */

@@ -14,8 +14,8 @@ import { differencesIn, isConclusive, summaryOf, type TableResult, unaccountedIn
 import { listTargets } from './targets.ts';
 import { createVerifier } from '../../tables/verify/verifier.ts';
 
-export interface BackgroundOptions extends Pick<BarrierOptions, 'readQueue' | 'stop'> {
-  /** A pool of `createVerifyPool`. */
+interface BackgroundOptions extends Pick<BarrierOptions, 'readQueue' | 'stop'> {
+  /** A pool from `createVerifyPool`. */
   pool: Pool;
   kinds: Kinds;
   sourceApis: readonly SourceApi[];
@@ -25,10 +25,10 @@ export interface BackgroundOptions extends Pick<BarrierOptions, 'readQueue' | 's
   logger: Logger;
 }
 
-/** Milliseconds until a new table is compared, and until a comparison is repeated that has found differences or was not conclusive. */
-const SOON = 10 * 60_000;
-/** Milliseconds between two looks at what is due. */
-const ROUND = 15_000;
+/** The delay before a new table is compared, and before a comparison with differences or without a clear result is repeated, in milliseconds. */
+const RECHECK_DELAY = 10 * 60_000;
+/** How often to check whether a comparison is due, in milliseconds. */
+const CHECK_INTERVAL = 15_000;
 /** A comparison rests this many times as long as it has worked, but at most `LONGEST_REST` milliseconds at a time. */
 const REST = 3;
 const LONGEST_REST = 2_000;
@@ -41,7 +41,7 @@ export function pauseAfter(
   interval: number,
 ): number {
   const isFine = isConclusive(result) && unaccountedIn(result) === 0;
-  return isFine ? interval : Math.min(interval, Math.max(SOON, 10 * seconds * 1_000));
+  return isFine ? interval : Math.min(interval, Math.max(RECHECK_DELAY, 10 * seconds * 1_000));
 }
 
 /**
@@ -86,7 +86,7 @@ export function verifyTask(options: BackgroundOptions): Task | undefined {
     for (const gauge of [metrics.verifiedAt, metrics.differences, metrics.verificationOverdue]) gauge.reset();
     for (const { target, latest } of tables) {
       const labels = { system: target.system, table: target.table.table, kind: target.table.kind };
-      const isLate = (latest?.age ?? knownFor(target)) > 2 * interval + SOON;
+      const isLate = (latest?.age ?? knownFor(target)) > 2 * interval + RECHECK_DELAY;
       metrics.verificationOverdue.set(
         labels,
         Number(interval > 0 && (isLate || (latest !== undefined && !isConclusive(latest.result)))),
@@ -99,7 +99,9 @@ export function verifyTask(options: BackgroundOptions): Task | undefined {
 
   async function verifyDue(): Promise<void> {
     for (const { target, latest } of await withLatest()) {
-      const isDue = latest ? latest.age >= pauseAfter(latest, interval) : knownFor(target) >= Math.min(interval, SOON);
+      const isDue = latest
+        ? latest.age >= pauseAfter(latest, interval)
+        : knownFor(target) >= Math.min(interval, RECHECK_DELAY);
       if (!isDue || target.table.is_walking) continue;
       workedSince = performance.now();
       const result = await verifier.verify(target);
@@ -114,7 +116,7 @@ export function verifyTask(options: BackgroundOptions): Task | undefined {
 
   return {
     name: 'verify',
-    interval: interval === 0 ? ROUND : Math.min(interval, ROUND),
+    interval: interval === 0 ? CHECK_INTERVAL : Math.min(interval, CHECK_INTERVAL),
     async runOnce() {
       for (const api of sourceApis) {
         await listTargets(api.system, remoteSource(api, stop), options.kinds).then(

@@ -121,7 +121,7 @@ async function finishRepair(
       }
       const result = await verifier.verify(target);
       latest.set(target, result);
-      // The same repair would have the same result again.
+      // Stop if the number of differences has not changed, because another repair would not help.
       if (round === REPAIRS || differencesIn(result) === 0 || differencesIn(result) === differencesIn(before)) continue;
       next.push([target, await verifier.verify(target, { repairs: true })]);
     }

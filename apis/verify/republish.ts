@@ -6,7 +6,7 @@ import { createFlow } from '../../tables/verify/flow.ts';
 import type { Project } from '../../tables/verify/result.ts';
 import { findTargets } from './targets.ts';
 
-/** The value of a key. A composite key has a list, which may end before its last columns. */
+/** A key value. For a composite key, pass a list, which may omit trailing columns. */
 type Bound = string | number | bigint | readonly (string | number | bigint)[];
 
 export interface RepublishOptions {
@@ -23,7 +23,7 @@ export interface RepublishOptions {
   rerun?: boolean;
   /** Resolves only when the rows have been processed, or when they stop making progress. */
   wait?: boolean;
-  /** With `wait`, it is called with the rows that have been published so far. */
+  /** With `wait`, reports how many rows have been published so far. */
   onProgress?: (progress: { rows: number; of: number }) => void;
 }
 
@@ -52,7 +52,7 @@ export function runRepublish(
 ): Promise<RepublishReport> {
   const { kind, from = [], to = [], rerun = false, wait = false } = options;
   return withSources(env, project, async (opened) => {
-    // Nothing is requested if the command cannot wait for it.
+    // Connect to the destination first, so that nothing is requested if waiting is impossible.
     const flow = wait && createFlow({ ...(await openDestination(env, project, opened)), timeout });
     const targets = await chooseTargets(opened.sources, project, options);
     const [target] = targets;

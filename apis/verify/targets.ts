@@ -10,7 +10,7 @@ import type { Sources } from './connections.ts';
 import type { SourceSide } from '../../tables/verify/protocol.ts';
 import type { Project } from '../../tables/verify/result.ts';
 
-/** Asks a source for its tables. Those that a pattern matches get their kinds, even if no consumer has heard of them yet. */
+/** Asks a source for its tables. Adds the kinds of tables that match a pattern, even if no consumer has seen them yet. */
 export async function listTargets(system: string, source: SourceSide, kinds: Kinds): Promise<Target[]> {
   const { tables } = await source.tables({});
   return tables.map((table) => {

@@ -26,7 +26,10 @@ import type { DeskBroker } from './dead-letters/worker.ts';
 import { bodyOf, onDestination } from './requests.ts';
 import { Time } from './schemas.ts';
 
-/** Registers `POST` for each kind of message that is accepted over HTTP. Returns the function that these routes use, for those of plugins. */
+/**
+ * Registers `POST` for each kind of message that is accepted over HTTP. Returns the function that these routes use, so that plugins' routes can use it,
+ * too.
+ */
 export function registerIntake(app: HttpServer, services: Services, messagePath = '/v0/messages'): Accept {
   const accept = createAccept(services);
   for (const kind of services.kinds.values()) {
@@ -112,8 +115,9 @@ function createAccept(services: Services): Accept {
 }
 
 /**
- * The current period of this length, and its neighbors. With a retention, the ID of a request without a key depends on the period. Otherwise,
- * the same body would get the ID of a message that retention has deleted, and collide with the row that this message has stored.
+ * Divides time into periods of `length` ms, and returns the numbers of the current one and its neighbors. With a retention, the ID of a request without
+ * a key depends on the period. Otherwise, the same body would get the ID of a message that retention has deleted, and collide with the row that this
+ * message has stored.
  */
 function periodsOf(length: number): number[] {
   const current = Math.floor(Date.now() / length);

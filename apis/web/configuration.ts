@@ -98,7 +98,7 @@ export interface SourceApi {
   system: string;
   /** Without a trailing slash. */
   url: string;
-  /** Setting SOURCE_API_TOKEN. */
+  /** The value of `SOURCE_API_TOKEN`. */
   token?: string;
   /** The login from the URL, for a proxy. The token needs the same header, and takes precedence. */
   authorization?: string;

@@ -1,5 +1,5 @@
-// Runs the web process inside a Fastify application. It has a Fastify instance of its own, which does not listen. The host hands it the raw
-// requests, so the plugins, parsers and error handlers of the two never meet.
+// Runs the web process inside a Fastify application. It uses a separate Fastify instance, which does not listen. The host hands it the raw requests, so
+// the plugins, parsers and error handlers of the two never meet.
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -15,13 +15,13 @@ import { routeUpgrades } from '../http/upgrades.ts';
 import { actorVia, BadCredentials, type Authenticator, ROLES } from './access/actor.ts';
 import { webService } from './process.ts';
 
-export interface MountOptions {
+interface MountOptions {
   env: NodeJS.ProcessEnv;
   config: Parameters<typeof webService>[2] & { kinds: Kinds };
   authorize: (request: FastifyRequest) => HostUser | undefined | Promise<HostUser | undefined>;
 }
 
-/** Milliseconds for which a request waits for the start. */
+/** How long a request waits for the web process to start, in milliseconds. */
 const START_WAIT = 10_000;
 
 /**
@@ -95,7 +95,7 @@ export function mountWeb(host: FastifyInstance, { env, config, authorize }: Moun
   routeUpgrades(host, [...segments, 'ws']);
 
   host.addHook('preClose', (done) => {
-    // The host's server would wait for them.
+    // Open WebSockets would keep the host's server from closing.
     for (const socket of sockets) socket.destroy();
     done();
   });
@@ -118,7 +118,7 @@ const BODY_READ = new ApiError(
 
 const refuse = (reply: FastifyReply, error: ApiError) => reply.code(error.statusCode).send(errorAnswer(error));
 
-/** It never returns undefined, so that a password cannot take the place of the host's login. */
+/** The authenticator rejects unknown users instead of returning undefined, so that a password cannot take the place of the host's login. */
 function authenticatorOf(
   authorize: MountOptions['authorize'],
   requests: WeakMap<IncomingMessage, FastifyRequest>,
@@ -129,7 +129,7 @@ function authenticatorOf(
     try {
       user = request && (await authorize(request));
     } catch (cause) {
-      // This is how `request.jwtVerify` and its like refuse a request.
+      // `request.jwtVerify` and similar helpers refuse a request by throwing an error with status 401 or 403.
       const { statusCode } = fieldsOf(cause);
       if (statusCode !== 401 && statusCode !== 403) throw new Error('authorize has failed', { cause });
     }

@@ -15,12 +15,15 @@ import type { Services } from './services.ts';
 /** @internal */
 declare module '../../messages/plugin.ts' {
   interface Plugin {
-    /** Loads the plugin's routes, pages and lists in the feed. */
+    /**
+     * Loads the plugin's routes, pages and lists in the feed. Its page scripts register themselves with the `extension.js` of each page in
+     * `apis/pages/browser/`.
+     */
     web?: () => Promise<WebPart>;
   }
 }
 
-/** What a plugin adds to the web process. */
+/** The routes, pages and hooks that a plugin adds to the web process. */
 export interface WebPart {
   /** The tags of its routes in the OpenAPI document, and optionally another title for the document. */
   api?: Partial<Pick<ApiDescription, 'title' | 'tags'>>;
@@ -36,8 +39,8 @@ export interface WebPart {
   /** The sources whose messages the plugin receives, so that the balance lists them before their first message. */
   sources?(kinds: Kinds): readonly ReceivingSource[];
   /**
-   * Returns a function for one dry run, if the plugin can tell in advance why a letter of this kind would stay dead. That function takes a
-   * parsed body, and rejects if a server is unavailable.
+   * Returns a function for one dry run, if the plugin can tell in advance why a dead letter of this kind would stay dead. That function takes a parsed
+   * body, and rejects if a server is unavailable.
    */
   checkRedrive?(kind: AnyKind, env: NodeJS.ProcessEnv): ((body: unknown) => Promise<string | undefined>) | undefined;
 }

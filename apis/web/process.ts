@@ -51,7 +51,7 @@ import { createDeskBroker, startWorker } from './dead-letters/worker.ts';
 import { feedTotalsTask } from './totals/totals.ts';
 import { createSchedulerCounter } from './scheduler/counts.ts';
 
-/** Milliseconds for a statement that a request waits for. */
+/** The timeout of statements that serve requests, in milliseconds. */
 const STATEMENT_TIMEOUT = 5_000;
 
 /** The parts of the config that the web process reads besides the kinds. */
@@ -77,9 +77,9 @@ type Addresses = Address & { intake?: Address };
 
 /** How the web process runs inside a host application, instead of listening on a port. */
 interface Mount {
-  /** Recognizes the users of the host, who take the place of ours. */
+  /** Authenticates the host's users, and replaces our own login. */
   authenticator: Authenticator;
-  /** Gets the server once it can answer requests. */
+  /** Called with the server once it can answer requests. */
   serve: (app: HttpServer) => void;
 }
 

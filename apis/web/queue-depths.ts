@@ -18,8 +18,8 @@ import { responseTimeout } from '../../runtime/response-timeout.ts';
 const TIMEOUT = 3_000;
 
 /**
- * Reads how many messages are in the queues, over the connection of `listenToAttempts` and the management API. No method rejects. The
- * result is undefined if the broker or the API does not respond.
+ * Reads how many messages are in the queues, over the connection of `listenToAttempts` and the management API. Except for `readQueue`, the methods
+ * resolve with undefined if the broker or the API does not respond.
  */
 export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
   let connection: BrokerConnection | undefined;

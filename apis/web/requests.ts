@@ -18,7 +18,7 @@ export async function onDestination<T>(work: () => Promise<T>): Promise<T> {
       const message = 'The destination database took too long to respond. Try again later, or narrow the search.';
       throw new ApiError(503, 'ENDPUT_TOO_SLOW', message, { cause: error });
     }
-    // Such as an impossible date or a NUL in a text.
+    // For example, an impossible date or a NUL character.
     if (isDatabaseError(error, 'data_exception')) {
       const message = `The destination database rejects a value of this request (${reasonOf(error)}). Correct that value.`;
       throw invalidRequest(message, { cause: error });

@@ -8,7 +8,7 @@ export { nullable };
 
 /** An object schema with a name for the API documentation. */
 export const named = <Fields extends TProperties>(title: string, fields: Fields) => Type.Object(fields, { title });
-/** The same for a request: other fields are rejected. */
+/** Like `named`, but for a request: other fields are rejected. */
 export const strict = <Fields extends TProperties>(title: string, fields: Fields) =>
   Type.Object(fields, { title, additionalProperties: false });
 

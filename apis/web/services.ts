@@ -31,13 +31,13 @@ export interface Services {
   /** Undefined if tracing is off. */
   tracing?: Tracing | undefined;
   queues: Omit<QueueDepths, 'onConnection'>;
-  /** Counts the messages in the lines. The result is shared, and may be some seconds old if they have many. */
+  /** Counts the messages in the scheduler. The result is cached, and may be a few seconds old if there are many. */
   readLines: () => Promise<SchedulerCounts>;
   /** Makes attempt records durable. */
   record: RecordContext['record'];
   /** Publishes tickets for new messages of a kind in the background. */
   tickets: { send(messageId: string, kind: string): void };
-  /** How long a request repeats an earlier one with the same key or, without a key, the same body. In milliseconds. */
+  /** How long a request counts as a repeat of an earlier one with the same key or, without a key, the same body. In milliseconds. */
   repeats: { keyTtl: number; bodyTtl: number };
   /** The sources of the config. */
   sources?: Readonly<Record<string, ConfiguredSource>> | undefined;

@@ -142,14 +142,14 @@ const messageIdOf = (target: Target, key: readonly string[]): string =>
 const keyOf = ({ shape }: PublishedTable, key: readonly string[]): Static<typeof Key> =>
   Object.fromEntries(shape.key.map(({ plainName }, n) => [plainName, key[n] ?? '']));
 
-/** The table, the key after which a page begins, and the kind, by default the first one. */
+/** Parses a page cursor into the table, the key after which the page begins, and the optional kind. */
 function placeOf(after: string): [table: string, key: string[], kind: string | undefined] {
   try {
     const [name, key, kind] = JSON.parse(after) as unknown[];
     if (typeof name === 'string' && Array.isArray(key) && key.every((one) => typeof one === 'string'))
       return [name, key, typeof kind === 'string' ? kind : undefined];
   } catch {
-    // Answered below.
+    // Falls through to the error below.
   }
   throw invalidRequest('query parameter "after" must be the "next" of the previous page.');
 }

@@ -1,4 +1,4 @@
-// Who has sent a request. Sessions, API tokens, a proxy and a host application all answer that in the same form.
+// The identity behind a request. Sessions, API tokens, a proxy and a host application all produce an `Actor`.
 import type { FastifyRequest } from 'fastify';
 import type { SessionOfUser } from '../../../db/destination/access/users.ts';
 import { CodedError } from '../../../runtime/logger.ts';
@@ -18,7 +18,7 @@ const INCLUDED: Record<Role, readonly Role[]> = {
 export const hasRole = (actor: Actor | undefined, role: Role): boolean =>
   actor !== undefined && INCLUDED[actor.role].includes(role);
 
-/** The ways to be recognized without a password. */
+/** The authentication methods other than a password. */
 export const VIAS = ['token', 'sso', 'host'] as const;
 type Via = (typeof VIAS)[number];
 
@@ -29,7 +29,7 @@ export type Actor = { name: string; role: Role; expiresAt?: Date } & (
 /** Recognizes who has sent a request. Returns undefined if the request has no credentials for it, and throws `BadCredentials` if they are invalid. */
 export type Authenticator = (request: FastifyRequest) => Actor | undefined | Promise<Actor | undefined>;
 
-/** The guard answers with status 401 and records the refusal. `who` has to be a known name, never a text from the request. */
+/** The guard answers with status 401 and records the refusal. `who` has to be a known name, never input from the request. */
 export class BadCredentials extends CodedError {
   override readonly name = 'BadCredentials';
   readonly who: string | undefined;

@@ -19,7 +19,7 @@ import { readWebConfiguration } from '../configuration.ts';
 import { forgetOperatorPassword } from './first-operator.ts';
 import { createPasswords, generatePassword, SHORTEST_PASSWORD } from './passwords.ts';
 
-export const DESK_USER_USAGE = `order-ingestion desk-user COMMAND
+const USAGE = `order-ingestion desk-user COMMAND
   list                       list the users of the desk
   add NAME --role ROLE       add a user; ROLE is viewer or operator
   password NAME              change the password of NAME, and end the sessions
@@ -30,7 +30,7 @@ With --password-stdin, add and password read the password from standard input. O
 `;
 
 /**
- * Runs one command of `DESK_USER_USAGE` in the database at DESTINATION_DATABASE_URL, and prints its result. Resolves with the exit code,
+ * Runs one command of `USAGE` in the database at DESTINATION_DATABASE_URL, and prints its result. Resolves with the exit code,
  * and rejects with a database error.
  */
 export async function runDeskUser(env: NodeJS.ProcessEnv, args: string[]): Promise<number> {
@@ -46,18 +46,18 @@ export async function runDeskUser(env: NodeJS.ProcessEnv, args: string[]): Promi
 
 /** Resolves with the text to print. Rejects with a `Refusal`, a `ConfigurationError` or a database error. */
 async function resultOf(env: NodeJS.ProcessEnv, args: string[]): Promise<string> {
-  const { order, fromStdin } = readArguments(args);
+  const { request, fromStdin } = readArguments(args);
   const configuration = readWebConfiguration(env);
   const logger = createLogger('desk-user', { LOG_LEVEL: 'error', LOG_FORMAT: configuration.LOG_FORMAT });
   const pool = createPool(configuration.destinationUrl, { name: 'desk-user', logger, max: 1 });
   try {
-    if (order.command === 'list') return (await listUsers(pool)).map(lineOf).join('');
+    if (request.command === 'list') return (await listUsers(pool)).map(lineOf).join('');
     const password = fromStdin ? (await text(process.stdin)).replace(/\r?\n$/, '') : undefined;
-    const known = order.command === 'add' ? undefined : await findUser(pool, order.name);
-    const name = known?.name ?? order.name;
-    const done = await change(pool, { ...order, name }, password);
+    const known = request.command === 'add' ? undefined : await findUser(pool, request.name);
+    const name = known?.name ?? request.name;
+    const done = await change(pool, { ...request, name }, password);
     // The file contains the old password.
-    if (order.command === 'password' && name === configuration.operator.name)
+    if (request.command === 'password' && name === configuration.operator.name)
       await forgetOperatorPassword(configuration.secretsFolder);
     return done;
   } finally {
@@ -70,22 +70,22 @@ class Refusal extends Error {
   override readonly name = 'Refusal';
 }
 
-type Order = { command: 'list' } | UserOrder;
-type UserOrder =
+type DeskRequest = { command: 'list' } | UserRequest;
+type UserRequest =
   | { command: 'add' | 'role'; name: string; role: UserRole }
   | { command: 'password' | 'disable' | 'enable'; name: string };
 
-function readArguments(args: string[]): { order: Order; fromStdin: boolean } {
+function readArguments(args: string[]): { request: DeskRequest; fromStdin: boolean } {
   try {
     const options = { role: { type: 'string' }, 'password-stdin': { type: 'boolean', default: false } } as const;
     const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
-    return { order: orderOf(positionals, values.role), fromStdin: values['password-stdin'] };
+    return { request: requestOf(positionals, values.role), fromStdin: values['password-stdin'] };
   } catch {
-    throw new Refusal(DESK_USER_USAGE);
+    throw new Refusal(USAGE);
   }
 }
 
-function orderOf([command, name, ...more]: string[], role: string | undefined): Order {
+function requestOf([command, name, ...more]: string[], role: string | undefined): DeskRequest {
   if (command === 'list' && name === undefined) return { command };
   if (name !== undefined && more.length === 0) {
     if ((command === 'add' || command === 'role') && (role === 'viewer' || role === 'operator'))
@@ -101,8 +101,8 @@ function lineOf({ name, role, createdAt, disabledAt }: User): string {
 }
 
 /** Changes a user and ends the user's sessions. Resolves with the text to print. If it rejects, nothing has changed. */
-async function change(pool: Pool, order: UserOrder, given: string | undefined): Promise<string> {
-  const { command, name } = order;
+async function change(pool: Pool, request: UserRequest, given: string | undefined): Promise<string> {
+  const { command, name } = request;
   if (!new RegExp(USER_NAME).test(name))
     throw new Refusal(
       `"${name}" is not a valid name. Use 1 to 63 letters, digits and . _ @ -, starting with a letter or digit.`,
@@ -112,10 +112,10 @@ async function change(pool: Pool, order: UserOrder, given: string | undefined): 
   if (needsPassword && password.length < SHORTEST_PASSWORD)
     throw new Refusal(`The password is too short. Use at least ${SHORTEST_PASSWORD} characters.`);
   const passwordHash = needsPassword ? await createPasswords().hash(password) : '';
-  const role = 'role' in order && { role: order.role };
+  const role = 'role' in request && { role: request.role };
   await inTransaction(pool, async (client) => {
-    if (order.command === 'add') {
-      if (!(await addUser(client, { name, role: order.role, passwordHash })))
+    if (request.command === 'add') {
+      if (!(await addUser(client, { name, role: request.role, passwordHash })))
         throw new Refusal(`The name ${name} is taken. Choose another one.`);
     } else {
       const changed = role || (command === 'password' ? { passwordHash } : { disabled: command === 'disable' });
@@ -129,7 +129,7 @@ async function change(pool: Pool, order: UserOrder, given: string | undefined): 
   return needsPassword && given === undefined ? `Done. Password of ${name}: ${password}\n` : 'Done.\n';
 }
 
-const ACTIONS: Record<UserOrder['command'], string> = {
+const ACTIONS: Record<UserRequest['command'], string> = {
   add: 'user_added',
   password: 'password_changed',
   role: 'role_changed',

@@ -101,8 +101,8 @@ export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } 
   }
 }
 
-/** In milliseconds. A system may run for months, so it never starts with a token that is about to expire. */
-const START_TOKEN = { lifetime: ms('2y'), leastLeft: ms('1y') };
+/** In milliseconds. A system may run for months, so `start` replaces a token that has less than `minRemaining` left. */
+const START_TOKEN = { lifetime: ms('2y'), minRemaining: ms('1y') };
 
 /** The token with which the commands on this machine reach the system. It is reused, and replaced if it was revoked or is old. */
 function tokenOfStart(env: NodeJS.ProcessEnv, folder: string): Promise<string> {
@@ -110,7 +110,7 @@ function tokenOfStart(env: NodeJS.ProcessEnv, folder: string): Promise<string> {
     const held = await readSecret(folder, SECRET_FILES.startToken);
     const known = held === undefined ? undefined : await useToken(pool, hashOfToken(held));
     if (held !== undefined && known?.state === 'valid') {
-      if (known.expiresAt.getTime() - Date.now() > START_TOKEN.leastLeft) return held;
+      if (known.expiresAt.getTime() - Date.now() > START_TOKEN.minRemaining) return held;
       await revokeToken(pool, known.name, actor);
     }
     await rm(join(folder, SECRET_FILES.startToken), { force: true });
@@ -189,7 +189,7 @@ export async function forgetOperatorPassword(folder: string): Promise<void> {
 }
 
 /** Creates a file that only its owner can read. Rejects if the file exists. */
-export const writeNew = (path: string, text: string): Promise<void> =>
+const writeNew = (path: string, text: string): Promise<void> =>
   writeFile(path, text, { flag: 'wx', mode: 0o600, flush: true });
 
 /** For `catch`: ignores errors with these codes. */

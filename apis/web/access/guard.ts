@@ -6,7 +6,7 @@ import type { Refusals } from './refusals.ts';
 
 export interface LoginOptions {
   signingSecret: string;
-  /** Milliseconds. */
+  /** The lifetime of a session token, in milliseconds. */
   sessionTtl: number;
   reading: 'anyone' | 'login' | 'private';
   loginsPerMinute: number;
@@ -76,7 +76,7 @@ export function createGuard(
     reading: reading === 'anyone' ? () => Promise.resolve() : requireRole('viewer'),
     /** Whether `reading` would let a request pass. It refuses nothing, so a route can respond with less. */
     mayRead: async (request: FastifyRequest) => reading === 'anyone' || isViewer(request),
-    /** Whether a viewer or an operator has sent the request, whatever `DESK_READING` says. It refuses nothing, either. */
+    /** Whether a viewer or an operator has sent the request, whatever `DESK_READING` says. Never rejects. */
     isViewer,
     /** Checks the credentials of a request again, for a connection that stays open. Rejects if they cannot be checked right now. */
     async isStillViewer(request: FastifyRequest): Promise<boolean> {

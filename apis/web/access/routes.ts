@@ -67,12 +67,12 @@ export async function registerLogin(
   const guard = createGuard(authenticators, refusals, login.reading);
   if (login.reading === 'private')
     app.addHook('onRoute', (route) => {
-      // Plugins such as @fastify/compress have already added hooks of their own.
+      // Other plugins, such as @fastify/compress, may already have added hooks.
       const hooks = [route.onRequest ?? []].flat();
       const isGuarded = ROLES.some((role) => hooks.includes(guard.requireRole(role)));
       if (!isGuarded && !route.config?.isOpen && !route.config?.isPublic) route.onRequest = [guard.reading, ...hooks];
     });
-  // The door of a host application refuses everyone whom it does not know. This hook asks it for files and metrics, too.
+  // The host application's authenticator rejects unknown users. This hook applies it to static files and metrics, too.
   if (services.isMounted)
     app.addHook('onRequest', async (request, reply) => {
       if (!request.routeOptions.config.isPublic) await guard.userOf(request, reply);
@@ -107,9 +107,9 @@ const shownSession = ({ name, role, via, expiresAt }: Pick<Actor, 'name' | 'role
   ...(expiresAt && { expires_at: new Date(Math.floor(expiresAt.getTime() / 1000) * 1000).toISOString() }),
 });
 
-/** Milliseconds after the login until which it can be renewed, and after its last token until the session is deleted. */
+/** How long a session can be renewed after the login, and how long it is kept after its last token expires, in milliseconds. */
 const RENEWABLE_FOR = 12 * 3_600_000;
-const REMEMBERED = 24 * 3_600_000;
+const SESSION_RETENTION = 24 * 3_600_000;
 const FORGET_AT_ONCE = 100;
 
 const endOfToken = ({ sessionTtl }: LoginOptions, renewableUntil: Date): Date =>
@@ -119,14 +119,14 @@ export const TOO_MANY = {
   429: 'Too many attempts from this address or with this name. Try again after `Retry-After` seconds.',
 };
 /** Number of addresses and names whose attempts are counted. Beyond that, the oldest is dropped. */
-const COUNTED = 20_000;
+const RATE_LIMIT_CACHE = 20_000;
 
 /** `POST /v0/login` exchanges a name and a password for a token. */
 async function registerLoginRoute(app: HttpServer, services: RouteServices): Promise<SignUp> {
   const { pool, passwords, login, refusals, sessions } = services;
 
   // Limits the attempts per minute and process, for each address and for each name.
-  await app.register(rateLimit, { global: false, cache: COUNTED });
+  await app.register(rateLimit, { global: false, cache: RATE_LIMIT_CACHE });
   const window = { max: login.loginsPerMinute, timeWindow: '1 minute' };
   const nameOf = ({ body }: FastifyRequest) => (Value.Check(Credentials, body) ? body.name.toLowerCase() : '');
   const limits = [app.createRateLimit(window), app.createRateLimit({ ...window, keyGenerator: nameOf })];
@@ -151,7 +151,7 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
       if (!(await openSession(client, { ...session, issuedAt, passwordHash }))) return false;
       // Customers are not in the audit table, which belongs to the desk.
       if (role !== 'customer') await writeAudit(client, { actor: name, action: 'login', detail: { role, address } });
-      await forgetSessions(client, new Date(Date.now() - REMEMBERED), FORGET_AT_ONCE);
+      await forgetSessions(client, new Date(Date.now() - SESSION_RETENTION), FORGET_AT_ONCE);
       return true;
     });
     return isOpen ? { ...shownSession(session), token: sessions.tokenOf(session) } : undefined;

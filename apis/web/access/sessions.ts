@@ -5,11 +5,11 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { isMessageId, onDestination } from '../requests.ts';
 import { BadCredentials, type Authenticator, tokenIn } from './actor.ts';
 
-/** Reject tokens of another system that has the same secret. */
+/** These claims keep out the tokens of another system that has the same secret. */
 const ISSUER = 'order-ingestion';
 const AUDIENCE = 'order-ingestion/desk';
 
-/** User and session. The role is read from the database for each request, so that a change takes effect at once. */
+/** `sub` is the user name, and `jti` the session ID. The role is read from the database for each request, so that a change takes effect at once. */
 interface Claims {
   sub: string;
   jti: string;

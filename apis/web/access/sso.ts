@@ -3,7 +3,7 @@ import { BlockList, isIPv6 } from 'node:net';
 import type { FastifyRequest } from 'fastify';
 import { actorVia, BadCredentials, type Authenticator } from './actor.ts';
 
-export type SsoSettings = Record<
+type SsoSettings = Record<
   'TRUSTED_PROXIES' | 'SSO_USER_HEADER' | 'SSO_GROUPS_HEADER' | 'SSO_OPERATOR_GROUPS' | 'SSO_VIEWER_GROUPS',
   string
 >;
@@ -56,7 +56,7 @@ export function createSsoAuthenticator(settings: SsoSettings): Authenticator | u
 
 const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
 
-/** Reads a header as UTF-8; empty if it is missing. If it is repeated, the proxy may have added its value to that of the client. */
+/** Reads a header as UTF-8; empty if it is missing. A repeated header is rejected, because the proxy may have added its value to that of the client. */
 function onlyHeader({ raw: { rawHeaders } }: FastifyRequest, name: string): string {
   const values = rawHeaders.filter((_, at) => at % 2 === 1 && rawHeaders[at - 1]?.toLowerCase() === name.toLowerCase());
   if (values.length > 1)

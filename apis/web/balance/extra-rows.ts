@@ -10,7 +10,7 @@ import {
 import type { Task } from '../../../runtime/tasks.ts';
 import { forgetContents, readVerifications } from '../../../tables/verify/verifications.ts';
 import { MAX_BODY_BYTES } from '../../../messages/body.ts';
-import { namesOf } from '../../../messages/message-kind.ts';
+import { namesFor } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
 import { laneQueue } from '../../../rabbitmq/topology.ts';
 import { backoffDelay, pause } from '../../../runtime/abort.ts';
@@ -31,17 +31,17 @@ import { ask, readSource, type SourceAnswer } from './source-apis.ts';
 const TIMES = {
   /** The pause between two rounds. Within these limits, it is `REST` times as long as the source has taken to answer. */
   round: { shortest: 1_000, longest: 15_000 },
-  /** The pause before a table that is not clean yet is looked at again. */
+  /** The pause before a table that is not clean yet is checked again. */
   again: { shortest: 1_000, longest: 10 * 60_000 },
   /** The pause between two pages of messages. */
   page: 50,
   /** How long a source or a lane may make no progress before the cleanup goes on without it. */
   timeout: 20_000,
-  /** The pause between two searches for dead letters that a newer source can heal. */
+  /** The pause between two searches for rows that were too large for an earlier release, and can be published now. */
   healing: 5 * 60_000,
 };
 const REST = 50;
-/** The most rows in a request to a source. */
+/** The maximum number of rows in a request to a source. */
 const AT_ONCE = 1_000;
 
 interface ExtraRowsOptions extends Omit<FlowOptions, 'timeout'> {
@@ -51,7 +51,7 @@ interface ExtraRowsOptions extends Omit<FlowOptions, 'timeout'> {
 
 type Named = Pick<Target['table'], 'table' | 'kind'>;
 
-/** The cleanup of a table and kind after the snapshot that began at `version`. It is done when it is never due again. */
+/** The cleanup of a table and kind after the snapshot that began at `version`. `dueAt` is Infinity once it is done. */
 interface Cleanup extends Named {
   version: number;
   passes: number;
@@ -59,9 +59,9 @@ interface Cleanup extends Named {
 }
 
 /**
- * Finds rows that the destination has although their source has lost them, for example with a partition. After a snapshot of a table, their
- * messages have lower versions than all others. Their source then publishes them again as they are, or deletes them. So it does no harm to
- * ask for a row that exists.
+ * Finds rows that the destination has although their source has lost them, for example with a dropped partition. After a snapshot of a table, their
+ * messages have lower versions than all others. Their source then publishes them again as they are, or deletes them. So it does no harm to ask for a
+ * row that exists.
  */
 export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
   const options = { ...given, timeout: TIMES.timeout };
@@ -77,10 +77,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
   const logFailure = (err: unknown) =>
     logger.debug({ err, source }, 'a source could not be compared with the destination');
 
-  function kindsOf({ kind }: Named): readonly string[] {
-    const known = kinds.get(kind);
-    return known ? namesOf(known) : [kind];
-  }
+  const kindsOf = ({ kind }: Named) => namesFor(kind, kinds);
 
   function rowsOf<Row extends StaleRow>(table: Named, rows: readonly Row[]): Row[] {
     const names = kindsOf(table);
@@ -137,7 +134,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
       if (requested > 0)
         logger.info({ source, table, kind, rows: requested }, 'asked a source for rows that it may have lost');
       const isDone = hasArrived && requested === 0 && !hasFailed;
-      // Only a comparison makes `status` report rows that stay, and only another one ends that report.
+      // `status` reports extra rows from the last comparison, so run one if rows may remain, and another once they are gone.
       const mayStay = hasArrived && older > 0 && (isDone ? kinds.get(kind)?.copying !== undefined : cleanup.passes > 0);
       const isReported = verified.some(
         (one) => one.source === source && nameOf(one) === nameOf(cleanup) && one.result.surplus > 0,
@@ -172,7 +169,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     }
   }
 
-  /** Has rows processed again whose keys have changed their spelling. */
+  /** Reprocesses rows whose keys have changed their spelling. A late attempt for the old spelling may have overwritten them. */
   async function repeatSuccessors(tables: readonly Named[]): Promise<void> {
     const rows = await findSuccessors(pool, source, tables.flatMap(kindsOf));
     if (rows.length === 0) return;

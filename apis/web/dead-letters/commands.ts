@@ -325,8 +325,8 @@ function withHiddenValues(hide: Hide, edited: object, original: unknown): object
 }
 
 /**
- * An edit replaces only the data of a received message. It keeps the source, in whose books it counts, and the metadata. The original bytes
- * no longer describe it, and remain in its history.
+ * An edit replaces only the data of a received message. It keeps the source, in whose balance it counts, and the metadata. The original bytes no longer
+ * describe it, and remain in its history.
  */
 function receivedBodyOf(
   kind: AnyKind,

@@ -57,7 +57,7 @@ interface Context {
   logger: Pick<Logger, 'warn'>;
 }
 
-/** The checks of single letters end after this many of a kind, or after this many milliseconds. */
+/** A dry run stops checking individual dead letters after this many per kind, or after this many milliseconds. */
 const MAX_CHECKED = 50_000;
 const CHECK_TIMEOUT = 5_000;
 const PAGE_SIZE = 100;

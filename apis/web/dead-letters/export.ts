@@ -11,7 +11,7 @@ import type { Services } from '../services.ts';
 import { filterFields, readLetterFilter } from './filter.ts';
 import { Letter } from './letter.ts';
 
-/** A page ends after this many letters, or once their bodies have this many bytes. */
+/** A page ends after this many dead letters, or once their bodies have this many bytes. */
 const PAGE = { letters: 1_000, bytes: 4 * 1024 * 1024 };
 
 const ExportedLetter = named('ExportedLetter', {
@@ -62,7 +62,7 @@ export function registerExport(
       const content = body && encoded(withoutHidden(kinds, letter, body));
       return [{ ...shown({ ...letter, ...stored }), ...titled(letter.title), body: content }];
     });
-    // The list may be shorter than the limit because of letters that were redriven while it was read, so only an empty page is the last.
+    // The list may be shorter than the limit because of dead letters that were redriven while it was read, so only an empty page is the last.
     const last = id === undefined ? found[bodies.length - 1] : undefined;
     return { dead_letters: letters, next: last ? writeCursor(last.died, last.messageId) : null };
   });

@@ -1,4 +1,4 @@
-// Finds the line and the group in which a dead letter continues. Its body or the config may have changed since it was accepted.
+// Finds the lane and the group in which a dead letter continues. Its body or the config may have changed since it was accepted.
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { contentOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
@@ -6,7 +6,7 @@ import { NO_GROUP, usesScheduler } from '../../../messages/placement.ts';
 import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import type { Services } from '../services.ts';
 
-/** Returns the group of a letter with this body. It has none if the body cannot be read. */
+/** Returns the group of a dead letter with this body. It has none if the body cannot be read. */
 export function groupOfLetter(letter: KeptMessage, body: Buffer | undefined, kinds: Kinds): string {
   if (!kinds.get(letter.kind)?.group) return NO_GROUP;
   const content = contentOf(
@@ -17,8 +17,8 @@ export function groupOfLetter(letter: KeptMessage, body: Buffer | undefined, kin
 }
 
 /**
- * Resolves with the placements that change, by the IDs of their letters. `body` is the result of an edit, and `ownIds` has the letters that
- * continue under another ID.
+ * Resolves with the placements that change, by message ID. `body` is the result of an edit, and `ownIds` has the dead letters that continue under
+ * another ID.
  */
 export async function placementsOf(
   letters: readonly KeptMessage[],

@@ -36,16 +36,16 @@ import { createTasks, type Task } from '../../../runtime/tasks.ts';
 import type { Services } from '../services.ts';
 import { placementsOf } from './placements.ts';
 
-/** Maximum number of operations that this process runs at the same time, and that it chooses from. */
+/** How many operations this process works on at a time, and how many running ones it loads. */
 const AT_ONCE = 6;
 const MAX_RUNNING = 500;
 /** Milliseconds after which an operation gives way to others. */
-const TURN = 1_000;
-/** Maximum number of letters in one transaction, and of bytes in their bodies. */
+const TIME_SLICE = 1_000;
+/** Maximum number of dead letters in one transaction, and of bytes in their bodies. */
 const STEP = 1_000;
 const STEP_BYTES = 8 * 1024 * 1024;
 /** An operation with a rate sends this many batches per second. */
-const PARTS = 10;
+const BATCHES_PER_SECOND = 10;
 
 interface WorkerContext extends Pick<
   Services,
@@ -64,7 +64,7 @@ interface WorkerContext extends Pick<
 function operationsTask(context: WorkerContext): Task {
   const { pool, metrics, logger, stop } = context;
   const working = new Map<string, Promise<unknown>>();
-  // The one that has waited longest comes next.
+  // Operations take turns in FIFO order.
   const inTurn = pLimit(AT_ONCE);
   const visit = (id: string): Promise<unknown> => {
     const work = () => withSessionLock(pool, `operation ${id}`, (client) => workAt(client, id, context));
@@ -96,7 +96,7 @@ async function workAt(client: PoolClient, id: string, context: WorkerContext): P
   const { broker, lanes, metrics, stop, cutOff } = context;
   const begunAt = performance.now();
   const isStopped = () => stop.aborted;
-  while (!isStopped() && performance.now() - begunAt < TURN) {
+  while (!isStopped() && performance.now() - begunAt < TIME_SLICE) {
     const operation = await readOperation(client, id);
     if (operation?.state !== 'running') return;
     const { act, rate, body } = operation;
@@ -110,7 +110,7 @@ async function workAt(client: PoolClient, id: string, context: WorkerContext): P
         await broker.purge(DEAD_LETTER_QUEUE);
         await beginRebuild(client, id);
       }
-      const atOnce = rate === null ? STEP : Math.max(1, Math.ceil(rate / PARTS));
+      const atOnce = rate === null ? STEP : Math.max(1, Math.ceil(rate / BATCHES_PER_SECOND));
       const letters = await readNextLetters(client, operation, Math.min(STEP, atOnce, left), STEP_BYTES);
       if (letters.length === 0) {
         await finishOperation(client, id);
@@ -140,8 +140,8 @@ async function workAt(client: PoolClient, id: string, context: WorkerContext): P
 }
 
 /**
- * Publishes what the broker has to confirm before the letters change. For a redrive, these are the records of the last attempts,
- * unless they would already have expired.
+ * Publishes what the broker has to confirm before the dead letters change. For a redrive, these are the records of the last attempts, unless they would
+ * already have expired.
  */
 async function publishBefore(
   { act }: Operation,
@@ -155,7 +155,7 @@ async function publishBefore(
     return recordLastAttempts(letters, { kinds, maxAttemptsOf: attemptsOf, record: recordInQueue(publish, ttl) }, ttl);
   }
   const published = letters.map((letter) => deadLetter(letter, expirationOf(kinds, letter.kind)));
-  // Bypass the exchange: other queues that are bound to it already received these letters.
+  // Bypass the exchange: other queues that are bound to it already received these dead letters.
   return publish(
     act === 'rebuild' ? published.map((one) => ({ ...one, exchange: '', routingKey: DEAD_LETTER_QUEUE })) : published,
   );
@@ -175,7 +175,7 @@ export function startWorker(context: Omit<WorkerContext, 'stop' | 'cutOff'>) {
   };
 }
 
-/** Milliseconds. */
+/** How long the broker may take to confirm, in milliseconds. */
 const CONFIRM_TIMEOUT = 30_000;
 
 /** Publishes for the desk. Connects when needed and reconnects after a failure. Rejects with a `BrokerUnavailableError`. */

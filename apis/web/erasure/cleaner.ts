@@ -22,11 +22,11 @@ import { type Logger, reasonOf } from '../../../runtime/logger.ts';
 import { inParts } from '../../../runtime/parts.ts';
 import type { Task } from '../../../runtime/tasks.ts';
 
-/** Milliseconds until the second cleaning. A consumer that has settled an attempt just before the erasure has published it by then. */
+/** Milliseconds until the second cleanup. A consumer that has settled an attempt just before the erasure has published it by then. */
 const SECOND_CLEANING = 60_000;
-/** The fewest milliseconds until a cleaning that has failed is repeated. */
+/** The minimum delay before a failed cleanup is retried, in milliseconds. */
 const RETRY_DELAY = 10_000;
-/** Unless an operator waits, a cleaning is followed by a pause that is this many times as long, because it moves all of `dlq_queue`. */
+/** A cleanup moves all of `dlq_queue`, so it is followed by a pause this many times as long, unless an operator is waiting. */
 const REST_FOR_WORK = 10;
 const MESSAGES_AT_ONCE = 100_000;
 const RECORDS_AT_ONCE = 500;
@@ -75,7 +75,7 @@ async function cleanDue(client: PoolClient, context: CleanerContext): Promise<vo
   });
   if (died.size > 0) await cleanQueue(DEAD_LETTER_QUEUE, withoutLetters(died));
 
-  // Another process, or the next start, begins again.
+  // An interrupted cleanup stays due, so another process or the next start repeats it.
   if (stop.aborted) return;
   if (problems.length === 0) return noteCleaned(client, taken, SECOND_CLEANING);
   const problem = problems.join('; ');
@@ -107,14 +107,14 @@ function rewritten(body: Buffer, change: (record: AttemptRecord) => AttemptRecor
   try {
     return Buffer.from(JSON.stringify(readRecords(body).map(change)));
   } catch {
-    // It does not contain attempt records. A consumer drops it, and says so.
+    // Keep a body that has no attempt records. A consumer will log and drop it.
     return body;
   }
 }
 
 const claimedId = new RegExp(CLAIMED_ID);
 
-/** A letter that was invalid has the hash of its bytes as its ID, but may have continued under the ID in its body. */
+/** Checks both IDs, because an invalid dead letter has the hash of its bytes as its ID, but may have continued under the ID in its body. */
 const withoutLetters =
   (erased: ErasedCycles): QueueFilter =>
   ({ content, properties }) => {

@@ -98,7 +98,7 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
     const comment = plainText('reason', reason);
     if (comment === null && !isDryRun) throw invalidRequest('An erasure needs a "reason" for the audit log.');
     const by = comment === null || isDryRun ? undefined : { actor: guard.actorOf(request).name, comment };
-    // These are read in the order in which a message passes them, so that it cannot slip through.
+    // Read the outboxes, the queues and the destination in the order in which a message passes through them, so that none is missed.
     const outboxes = 'group' in selection ? await readOutboxes(services) : [];
     const backlogs = await readBacklogs(services);
     const backlogged = [...backlogs.keys()].flatMap((lane) => lanes.namesIn(lane));
@@ -160,7 +160,7 @@ const PENDING: Record<NonNullable<FoundMessage['pending']>, string> = {
 const DOUBTFUL =
   'Some messages may belong to the group, but are invalid, or their bodies or parents are deleted. Check them with messages show, and erase them by ID.';
 
-/** Maps the lanes whose queues are not about to be emptied to the reason for the operator. */
+/** Returns an explanation for each lane whose queues are unavailable or have a backlog. */
 async function readBacklogs({ lanes, queues }: ErasureServices): Promise<Map<string, string>> {
   const backlogs = new Map<string, string>();
   const read = async (lane: string) => {
@@ -178,7 +178,7 @@ async function readBacklogs({ lanes, queues }: ErasureServices): Promise<Map<str
   return backlogs;
 }
 
-/** Gives a reason for each source whose outbox is not about to be emptied. */
+/** Returns an explanation for each source that is unavailable or has a backlog in its outbox. */
 async function readOutboxes({ sourceApis }: ErasureServices): Promise<string[]> {
   const reasons = sourceApis.map(async (api) => {
     const answer = await readSource(api).catch(() => undefined);

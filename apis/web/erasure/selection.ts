@@ -73,7 +73,7 @@ export async function select(selection: Selection, services: SelectionServices):
 /** The number of bodies that are read at a time. */
 const PAGE = 200;
 
-/** A message is stored without its group if it is invalid or older than the option `group`. Its body then decides. */
+/** A message is stored without its group if it is invalid or older than the option `group`. The group is then read from its body. */
 function selectGroup({ kind, group }: OfGroup, { deskPool: pool, kinds }: SelectionServices): Promise<Selected> {
   plainText('kind', kind);
   plainText('group', group);

@@ -18,7 +18,7 @@ import { orderFieldsOf, titled, titleOfRecord } from '../released/fields.ts';
 import type { AttemptEvent } from '../schemas.ts';
 import { type Feed, shortened } from './feed.ts';
 
-/** Messages that are parsed without a break. Each has up to 256 KiB of records. */
+/** How many deliveries are parsed before yielding to the event loop. Each has up to 256 KiB of records. */
 const MESSAGES_AT_ONCE = 4;
 
 interface ListenerOptions {
@@ -72,14 +72,17 @@ export const queueDepthTask = (feed: Feed, queues: QueueDepths): Task => ({
 async function listen(subscription: Subscription, options: ListenerOptions): Promise<never> {
   for (;;) {
     const deliveries = await unlessAborted(subscription.next(MESSAGES_AT_ONCE, 0), options.stop);
-    for (const delivery of deliveries) tell(delivery, options);
+    for (const delivery of deliveries) relay(delivery, options);
     subscription.acknowledge(deliveries);
     // Under load there is always another message. Let the event loop handle requests in between.
     await new Promise((resolve) => setImmediate(resolve));
   }
 }
 
-function tell({ content, properties }: ConsumeMessage, { kinds, feed, showsFailures, metrics }: ListenerOptions): void {
+function relay(
+  { content, properties }: ConsumeMessage,
+  { kinds, feed, showsFailures, metrics }: ListenerOptions,
+): void {
   let records: AttemptRecord[];
   let tally: Tally | undefined;
   try {

@@ -49,7 +49,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
   } = {};
   let seq = 0;
   let flushedAt = options.now;
-  /** The same on a monotonic clock. */
+  /** `flushedAt` on a monotonic clock. */
   let flushedAfter: number | undefined;
   let lastSnapshot: { seq: number; because: Snapshot['because']; bytes: Buffer } | undefined;
 
@@ -235,7 +235,7 @@ function createAttemptRates(startedAt: number) {
 
   return {
     rates,
-    /** Counts a message whose first step has finished: it came from its source. */
+    /** Counts a message whose first step has finished as new from its source. */
     arrived(source: string): void {
       countsOf(source).firstAttempts += 1;
     },
@@ -305,7 +305,7 @@ function createAttemptSample() {
 
 const graphemes = new Intl.Segmenter();
 
-/** Truncates a text to `FEED_NAME_LENGTH` UTF-16 units without splitting a visible character. */
+/** Truncates a string to `FEED_NAME_LENGTH` UTF-16 units without splitting a visible character. */
 export function shortened(text: string): string {
   if (text.length <= FEED_NAME_LENGTH) return text;
   const start = text.slice(0, FEED_NAME_LENGTH);

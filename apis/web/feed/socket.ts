@@ -195,7 +195,7 @@ export function createFeedClients(options: { metrics: WebMetrics; logger: Logger
     },
   };
 }
-export type FeedClients = ReturnType<typeof createFeedClients>;
+type FeedClients = ReturnType<typeof createFeedClients>;
 
 /** Errors need no handling here, because a broken socket also emits a close event. */
 const ignoreBrokenSocket = () => undefined;

@@ -54,7 +54,7 @@ export const Lane = named('Lane', {
   ),
   unacknowledged: nullable(
     Type.Integer(),
-    'Messages that consumers have in hand, a few seconds ago. Null if the management API does not respond.',
+    'Messages in flight at consumers, as of a few seconds ago. Null if the management API does not respond.',
   ),
   paused_at: nullable(Time('When an operator paused it'), 'Null if it is not paused.'),
   paused_by: nullable(Type.String(), 'The operator who paused it.'),

@@ -1,4 +1,4 @@
-// How the API shows the body of a message, and what its sender sent beside the data.
+// Formats the body of a message and its sender's metadata for the API.
 import Type, { type Static } from 'typebox';
 import { MAX_SHOWN_BYTES } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
@@ -28,7 +28,7 @@ export type ShownBody = Static<typeof ShownBody>;
 const Text = (description: string) => Type.Optional(Type.String({ description }));
 const Fields = (description: string) => Type.Record(Type.String(), Type.Unknown(), { description });
 
-export const ReceivedDetails = named('ReceivedDetails', {
+const ReceivedDetails = named('ReceivedDetails', {
   type: Text('The type of the event, with its action if it has one.'),
   exchange: Text('The exchange to which it was published. The default exchange has an empty name.'),
   routing_key: Text('Its routing key.'),
@@ -37,7 +37,7 @@ export const ReceivedDetails = named('ReceivedDetails', {
   properties: Fields('The other AMQP properties.'),
   original: Type.Optional(bytesSchema(MAX_ORIGINAL_BYTES)),
 });
-export type ReceivedDetails = Static<typeof ReceivedDetails>;
+type ReceivedDetails = Static<typeof ReceivedDetails>;
 
 export const ReceivedField = Type.Optional(
   nullable(
@@ -93,7 +93,7 @@ function shownReceived(received: Received): ReceivedDetails {
   };
 }
 
-export interface ShownContent {
+interface ShownContent {
   /** Without the field `received`. */
   body: ShownBody | null;
   received: ReceivedDetails | null;
@@ -130,7 +130,7 @@ function contentOf(kinds: Kinds, message: Named, body: Buffer | undefined): Show
 }
 
 /** The number of large bodies whose content is remembered, because the desk asks again every few seconds. */
-const REMEMBERED = 8;
+const CACHE_SIZE = 8;
 
 /** Returns a function that shows the content of a message. It rejects with the error of the destination database. */
 export function createContentReader(pool: Pool, kinds: Kinds): (sized: Sized) => Promise<ShownContent> {
@@ -145,7 +145,7 @@ export function createContentReader(pool: Pool, kinds: Kinds): (sized: Sized) =>
     const key = `${messageId} ${cycle} ${size}`;
     const content = remembered.get(key) ?? contentOf(kinds, message, await readWholeBody(pool, { message, size }));
     remembered.set(key, content);
-    for (const oldest of [...remembered.keys()].slice(0, -REMEMBERED)) remembered.delete(oldest);
+    for (const oldest of [...remembered.keys()].slice(0, -CACHE_SIZE)) remembered.delete(oldest);
     return content;
   };
 }

@@ -235,14 +235,14 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
 const stackOf = ({ message, trail }: KnownMessage): string | undefined =>
   message?.error && message.reason !== 'canceled' ? trail?.errorStack : undefined;
 
-/** A copied row without a body or a record is still known by its key. */
+/** Falls back to the key as the title of a copied row that has neither a body nor a record. */
 function titleOfKey({ kinds, message }: KnownMessage): string | undefined {
   const key = message?.version?.key;
   if (!message || key === undefined || kinds.get(message.kind)?.sink !== 'copy') return undefined;
   return titleOf(message.kind, { key: JSON.parse(key) as unknown }, kinds);
 }
 
-/** What is left of a message's content: its parsed body, the last record of an attempt that could read it, and its title. */
+/** Returns what is left of a message's content: its parsed body, the last record of an attempt that could read it, and its title. */
 export function contentOf({ kinds, message, trail, records }: KnownMessage) {
   const kept = message?.body();
   const body: unknown = kept && parsedOf(kept);
@@ -252,7 +252,7 @@ export function contentOf({ kinds, message, trail, records }: KnownMessage) {
 }
 
 /** Milliseconds by which records may arrive out of order, because several recorders write them. */
-const ON_ITS_WAY = 60_000;
+const MAX_RECORD_DELAY = 60_000;
 
 function timelineOf({ kinds, message, trail, records, ttl, now }: KnownMessage): TimelineAttempt[] {
   const timeline = (records ?? []).map(recorded);
@@ -268,7 +268,7 @@ function timelineOf({ kinds, message, trail, records, ttl, now }: KnownMessage):
     const end = ends.get(attempt);
     if (end !== undefined) {
       endedBefore = end;
-      timeout = Math.min(ttl, ON_ITS_WAY);
+      timeout = Math.min(ttl, MAX_RECORD_DELAY);
       continue;
     }
     const isExpired = endedBefore < now.getTime() - timeout;
@@ -312,7 +312,7 @@ function kept(failure: FailedAttempt, message: KeptMessage): TimelineAttempt {
 
 /** Describes an attempt without a record. The outcome of the last one is known. Without steps, all earlier ones failed. */
 function missing(message: KeptMessage, attempt: number, record: TimelineAttempt['record'], kinds: Kinds) {
-  // The row of a canceled or erased letter no longer describes its last attempt.
+  // The row of a canceled or erased message no longer describes its last attempt.
   const isLast = attempt === message.attempt && message.reason !== 'canceled' && message.reason !== 'erased';
   const ofEarlier = message.progress ? null : ('retrying' as const);
   return {

@@ -3,6 +3,7 @@ import { findInGroups, type Found, readFound, searchMessages } from '../../../db
 import { titleOf } from '../../../messages/content.ts';
 import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { KindAsked, namesAsked } from '../by-kind.ts';
 import { isMessageId, onDestination, plainText, readCursor, writeCursor } from '../requests.ts';
 import { After, named, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -22,9 +23,7 @@ const SearchQuery = strict('SearchQuery', {
         'An ID, a key, the key of a group, or parts of a title. For a source row, the values of its key, separated by spaces. They may follow the name of its kind.',
     }),
   ),
-  kind: Type.Optional(
-    Type.String({ minLength: 1, maxLength: 255, description: 'The name of a kind of message. Its aliases match too.' }),
-  ),
+  kind: KindAsked,
   state: Type.Optional(Type.Enum([...STATES])),
   after: After,
   limit: Type.Integer({ default: 20, minimum: 1, maximum: 100, description: 'Messages per page.' }),
@@ -88,7 +87,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       page: Number(page),
       item: Number(item),
     }));
-    const filter = { kinds: kind === undefined ? undefined : allNamesOf(kinds, kind), state };
+    const filter = { kinds: namesAsked(kind, kinds), state };
     // Keys come from the data of messages. Those of copied rows are their titles, which need no login.
     const mayReadKeys = await guard.isViewer(request);
     const words = wordsOf(text);
@@ -119,11 +118,6 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       keys_searched: mayReadKeys,
     };
   });
-}
-
-function allNamesOf(kinds: Kinds, name: string): string[] {
-  const kind = kinds.get(name);
-  return kind ? namesOf(kind) : [name];
 }
 
 /** Reads the words as the key of a source row. As in the title of a copied row, the first one may name its kind. */

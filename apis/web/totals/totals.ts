@@ -129,19 +129,19 @@ export async function feedTotalsTask(options: {
   let published = '';
   let wasNew = true;
   let state: 'starting' | 'up' | 'failed' = 'starting';
-  const isAway = () => {
+  const reportOutage = () => {
     feed.connection('endput', 'away', Date.now());
     metrics.destinationAway.set(1);
   };
   const watched = <T>(statement: Promise<T>): Promise<T> => {
     const silence = setTimeout(() => {
       logger.warn('the destination database does not respond, totals are stale; waiting for it');
-      isAway();
+      reportOutage();
     }, SILENCE);
     return statement.finally(() => clearTimeout(silence));
   };
 
-  const look = async (): Promise<void> => {
+  const refresh = async (): Promise<void> => {
     const hasPluginChanged = await watched(foldTotals(pool, ofPlugins));
     const totals = feedTotals(await watched(readShownTotals(pool, kinds)));
     const content = JSON.stringify({ ...totals, as_of: '' });
@@ -168,10 +168,10 @@ export async function feedTotalsTask(options: {
           await options.prepare();
           wasNew = true;
         }
-        await look();
+        await refresh();
       } catch (error) {
         state = 'failed';
-        if (!isProgrammingError(error)) isAway();
+        if (!isProgrammingError(error)) reportOutage();
         options.onState(explainFailure(error, 'the destination database is not ready: '));
         throw error;
       }
@@ -180,7 +180,7 @@ export async function feedTotalsTask(options: {
       feed.connection('endput', 'up', Date.now());
       metrics.destinationAway.set(0);
       options.onState(undefined);
-      // The time that migrations have taken calls for no rest.
+      // This run included the migrations, whose duration must not lengthen the pause.
       return before === 'up' ? undefined : { nextIn: INTERVAL };
     },
   };

@@ -48,13 +48,13 @@ export const SYMBOLS = {
 /**
  * A button that only operators can use. For everyone else, its description says why.
  * @param {Desk} page @param {keyof typeof SYMBOLS} kind @param {() => void} run
- * @param {{ className?: string, of?: string, isDirect?: boolean, vain?: string | undefined, label?: string }} [how] `of`: what it
- *   applies to, for screen readers; `isDirect`: it does not open a dialog; `vain`: why it would have no effect
+ * @param {{ className?: string, of?: string, isDirect?: boolean, disabledReason?: string | undefined, label?: string }} [how] `of`: what it   applies to, for
+ * screen readers; `isDirect`: it does not open a dialog; `disabledReason`: why it would have no effect
  */
-export function operatorButton(page, kind, run, { className = '', of, isDirect = false, vain, label } = {}) {
+export function operatorButton(page, kind, run, { className = '', of, isDirect = false, disabledReason, label } = {}) {
   const { known } = page.text;
   label ??= known(`action.${kind}`, known(`operation.${kind}`, kind));
-  const reason = whyNot(page) ?? vain;
+  const reason = whyNot(page) ?? disabledReason;
   return html`<button
     type="button"
     class="button ${className}"

@@ -16,5 +16,5 @@
  * @property {(page: Desk) => { columns: string[], cells: (row: UnaccountedRow) => unknown[] }} [unaccounted] replaces the columns of unaccounted rows
  */
 
-/** What plugins add to the desk. The markup runs their scripts before that of the page. @type {DeskExtension} */
+/** Plugins register their additions to the desk here. Their scripts run before the page's script. @type {DeskExtension} */
 export const extension = {};

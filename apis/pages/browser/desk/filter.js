@@ -64,7 +64,7 @@ export function changeFilter(filter, change) {
 export const queryOf = (filter) =>
   filter.message_id === undefined ? { ...filter } : { message_id: filter.message_id };
 
-/** The filter for a command on all matching letters. Each command implies the state, so the filter has none. @param {DeskFilter} filter */
+/** The filter for a command on all matching dead letters. Each command implies the state, so the filter has none. @param {DeskFilter} filter */
 export const commandFilter = (filter) => changeFilter(filter, { state: undefined, message_id: undefined });
 
 /** Converts the value of a `datetime-local` field to ISO 8601. @param {string} local */

@@ -11,10 +11,10 @@ import { EVERY, operatorButton, whyStale } from './components.js';
 
 /** With this many messages in its queue, a lane has a backlog. */
 const BACKLOG = 100;
-/** The number of lanes that are shown even if they work as usual, and of the kinds that a lane names. */
+/** How many healthy lanes are shown initially, and how many kinds a lane lists by name. */
 const FEW = 5;
 
-/** `waiting`: for a service that is unavailable. @param {Lane} lane */
+/** `waiting` means that a service is unavailable. @param {Lane} lane */
 function laneStateOf({ paused_at: pausedAt, waits_for: service }) {
   if (pausedAt !== null) return 'paused';
   return service === null ? undefined : 'waiting';
@@ -37,7 +37,7 @@ export function createLanes(page, loadLine) {
   /** The names of the lanes in the list. A lane stays there, so that its button does not vanish after a click. @type {Set<string>} */
   const listed = new Set();
 
-  /** Why a lane stands still. @param {Lane} lane */
+  /** Explains why a lane is paused or waiting. @param {Lane} lane */
   function reasonsOf({ paused_at: pausedAt, paused_by: actor, waits_for: service, waits_since: since }) {
     return [
       pausedAt && text('lane.paused', { actor: actor ?? '', time: formats.dateTime(pausedAt) }),

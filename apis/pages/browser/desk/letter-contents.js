@@ -6,7 +6,7 @@ import { kindOfBody, readable } from './message-text.js';
 /** @import { Desk, LetterDetails } from './components.js' */
 /** @typedef {NonNullable<LetterDetails['body']>} Body */
 
-/** The most characters of a body that are shown, because browsers take seconds to lay out a megabyte. */
+/** A body is truncated to this many characters, because browsers take seconds to lay out a megabyte. */
 const LONGEST = 100_000;
 
 /** Formatted bodies, because the dialog is drawn far more often than it is loaded. @type {WeakMap<Body, ReturnType<typeof format>>} */
@@ -20,7 +20,10 @@ function format(body) {
   return { kind, shown: whole.slice(0, LONGEST), isCut: body.cut || whole.length > LONGEST };
 }
 
-/** The parts of a letter that can be unfolded. The body is deleted some time after the message was stored. @param {Desk} page @param {LetterDetails} letter */
+/**
+ * The collapsible sections of a dead letter. The body is deleted some time after the message was stored. @param {Desk} page @param {LetterDetails}
+ * letter
+ */
 export function contents(page, { message_id: id, body, headers, type, received, error_stack: stack }) {
   const { text, count } = page.text;
   /** @typedef {'body' | 'original' | 'headers' | 'properties'} Part */

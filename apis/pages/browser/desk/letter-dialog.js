@@ -25,9 +25,9 @@ import { diffLines, readable } from './message-text.js';
 const AROUND = 2;
 /** The sign of each kind of line, and the outcome whose colors it uses. */
 const DIFF_LOOKS = { same: ['\u00a0', 'unknown'], removed: ['−', 'dead'], added: ['+', 'succeeded'] };
-/** The facts that the sender of a received message has given. */
+/** The fields of the sender's metadata that the dialog shows. */
 const SENT = /** @type {const} */ (['type', 'queue', 'exchange', 'routing_key']);
-/** The longest texts that are compared, in characters. */
+/** The maximum length of a body for a diff, in characters. */
 const LONGEST_DIFF = 300_000;
 const EVENT_SYMBOLS = { redriven: 'retrying', edited: 'edit', discarded: 'trash', restored: 'undo', updated: 'edit' };
 

@@ -13,7 +13,7 @@ import { changeFilter, commandFilter, queryOf } from './filter.js';
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterGroup>} LetterGroup */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dead-letters.ts').LetterGroupPage>} LetterGroupPage */
 
-/** Most letters that a command can name. For more, it has to use a filter. */
+/** The maximum number of IDs in a command. Larger selections need a filter. */
 const MAX_BY_NAME = 1_000;
 
 const keyOf = (/** @type {Letter} */ { message_id: id }) => id;
@@ -27,13 +27,13 @@ export const LOOKS = /** @type {const} */ ({
   deleted: ['trash', 'unknown'],
 });
 
-/** @param {Desk} page @param {FilterForm} filter @param {() => number | undefined} sum number of matching letters, if known */
+/** @param {Desk} page @param {FilterForm} filter @param {() => number | undefined} sum number of matching dead letters, if known */
 export function createLetters(page, filter, sum) {
   const { formats } = page;
   const { text, count, known } = page.text;
   let isOldestFirst = false;
   let hasChanged = false;
-  /** IDs, or `all` for every matching letter, including those not loaded yet. @type {Set<string> | 'all'} */
+  /** IDs, or `all` for every matching dead letter, including those not loaded yet. @type {Set<string> | 'all'} */
   let chosen = new Set();
   const list = createList(page, keyOf, async (asked, signal) => {
     const query = { ...queryOf(filter.current()), order: isOldestFirst ? 'oldest' : undefined, ...asked };
@@ -43,7 +43,7 @@ export function createLetters(page, filter, sum) {
 
   const isChosen = (/** @type {string} */ id) => chosen === 'all' || chosen.has(id);
   const ids = () => list.items.map(keyOf).filter(isChosen);
-  /** A letter found by its ID may be in any state, so its actions are only offered in its dialog. */
+  /** A dead letter found by its ID may be in any state, so its actions are only offered in its dialog. */
   const canChoose = () => filter.current().message_id === undefined;
 
   /** @param {Set<string> | 'all'} which */
@@ -56,7 +56,7 @@ export function createLetters(page, filter, sum) {
   async function read(isOther = false) {
     await list.load({ isOther });
     hasChanged &&= list.failure !== '';
-    // Deselects letters that are no longer listed, so that no command applies to something the user cannot see.
+    // Deselects dead letters that are no longer listed, so that no command applies to something the user cannot see.
     if (chosen !== 'all') choose(new Set(ids()));
   }
 
@@ -119,7 +119,7 @@ export function createLetters(page, filter, sum) {
       ? { selection: { filter: commandFilter(fits) }, scope: text('scope.filter'), inWords: filter.inWords(fits) }
       : { selection: { message_ids: named }, scope: count('scope.selected', size) };
     const tooMany = !isAll && size > MAX_BY_NAME ? text('letters.too-many', { most: formats.number(MAX_BY_NAME) }) : '';
-    const vain = tooMany || (size === 0 ? text('may.nothing-chosen') : undefined);
+    const disabledReason = tooMany || (size === 0 ? text('may.nothing-chosen') : undefined);
 
     /** @param {'all' | 'choose-all'} what */
     function ofAll(what) {
@@ -146,7 +146,7 @@ export function createLetters(page, filter, sum) {
           </button>
         </p>
         <div class="line to-end" id="letter-actions">
-          ${commandButtons(page, fits.state, { ...command, onStarted: () => choose(new Set()) }, { hasPrimary: true, vain })}
+          ${commandButtons(page, fits.state, { ...command, onStarted: () => choose(new Set()) }, { hasPrimary: true, disabledReason })}
         </div>
       </div>
     `;
@@ -203,7 +203,7 @@ export function createLetters(page, filter, sum) {
 }
 
 const FEW = 6;
-/** A cause names the kinds with the most dead letters. */
+/** How many kinds a cause lists, starting with the most frequent. */
 const NAMED_KINDS = 2;
 
 const causeOf = (/** @type {LetterGroup} */ { cause_key: key }) => key;
@@ -296,7 +296,7 @@ export function createGroups(page, filter) {
   return {
     load: () => void list.load(),
     tryAgain: list.tryAgain,
-    /** The number of matching letters; undefined if not all groups are loaded. */
+    /** The number of matching dead letters; undefined if not all groups are loaded. */
     sum: () => {
       const { cause_key: chosen } = filter.current();
       const counted = list.items.filter(({ cause_key: key }) => chosen === undefined || key === chosen);

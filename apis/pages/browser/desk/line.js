@@ -1,4 +1,4 @@
-// The parts of the desk for groups and scheduled messages. They are loaded once a lane or a message uses the line.
+// The parts of the desk for groups and scheduled messages. They are loaded once a lane or a message uses the scheduler.
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { letterLink } from '../view/hash-link.js';
@@ -57,7 +57,7 @@ export function createLine(page, lanes) {
     );
 
   /**
-   * A panel with the oldest groups of a sort, which only appears and polls while there are any.
+   * A panel with the oldest blocked or held groups, which only appears and polls while there are any.
    * @template {{ lane: string, group: string | null, since: string, waiting: number }} Group
    * @param {'blocked' | 'held'} sort
    * @param {{ keyOf: (group: Group, index: number) => unknown, details: (group: Group) => unknown, column: string, cell: (group: Group) => unknown }} how

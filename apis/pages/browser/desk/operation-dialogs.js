@@ -15,7 +15,7 @@ import { extension } from './extension.js';
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dry-run.ts').DryRunAnswer>} DryRunAnswer */
 
 /** Errors that no edit can resolve. @type {Set<string | undefined>} */
-const IN_VAIN = new Set(['LETTER_IS_COPY', 'ORDER_STORED', 'STEPS_DONE']);
+const PERMANENT_ERRORS = new Set(['LETTER_IS_COPY', 'ORDER_STORED', 'STEPS_DONE']);
 
 /** @param {Desk} page @param {unknown} error */
 function whyNotStarted({ text: texts }, error) {
@@ -36,7 +36,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   let failure = '';
   let hasCanary = kind === 'redrive';
 
-  async function look() {
+  async function preview() {
     failure = '';
     form.draw();
     try {
@@ -52,7 +52,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   function dryRun() {
     if (failure !== '')
       return html`<p>${failure}</p>
-        <button type="button" class="button is-small" @click=${look}>${text('message.again')}</button>`;
+        <button type="button" class="button is-small" @click=${preview}>${text('message.again')}</button>`;
     if (counted === undefined)
       return html`<p class="unseen">${text('dry-run.loading')}</p>
         <p class="bone bone-line"></p>
@@ -139,7 +139,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
     },
     explain: (error) => ({ failure: whyNotStarted(page, error) }),
   });
-  void look();
+  void preview();
 }
 
 /** Opens the form to edit a message. The API validates it. @param {Desk} page @param {LetterDetails} letter */
@@ -152,7 +152,7 @@ export function openEdit(page, letter) {
   let json = draft.text;
   let { cycle } = letter;
 
-  /** Loads the current state of the letter. The text stays, and is then based on that state. */
+  /** Loads the current cycle of the dead letter, so that the user's edit can be sent again without a conflict. */
   async function takeNewest() {
     try {
       const now = /** @type {LetterDetails} */ (await ask(path, {}, AbortSignal.timeout(30_000)));
@@ -175,7 +175,7 @@ export function openEdit(page, letter) {
     const { status, code } = error instanceof RequestFailed ? error : {};
     if (status === 400 || status === 422) return { faults: { [fields?.fieldOfRefusal(why) ?? 'json']: why } };
     if (status !== 409) return { failure: whyNotStarted(page, error) };
-    if (IN_VAIN.has(code)) return { failure: why };
+    if (PERMANENT_ERRORS.has(code)) return { failure: why };
     return {
       failure: html`
         <p>${text('edit.conflict')}</p>

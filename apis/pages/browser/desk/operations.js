@@ -18,7 +18,7 @@ const FEW = 8;
 const MORE = 50;
 const MAX_AT_ONCE = 200;
 /** How long the notice about a new operation is shown, in milliseconds. */
-const SAID_FOR = 12_000;
+const NOTICE_DURATION = 12_000;
 
 /** Returns the available controls of an operation. @param {Operation} operation @returns {Control[]} */
 export function controlsOf({ state }) {
@@ -226,7 +226,7 @@ export function createOperations(page, filter) {
         action: { text: text('operations.title'), run: () => document.getElementById('operations')?.scrollIntoView() },
         canDismiss: true,
       });
-      setTimeout(() => notices.hide('started'), SAID_FOR);
+      setTimeout(() => notices.hide('started'), NOTICE_DURATION);
       poll.now();
     },
     view() {

@@ -19,7 +19,10 @@ import { operatorButton } from './components.js';
 
 const { text, count } = lineText;
 
-/** The open dialogs, which reload after each request. A refusal also means that a message has changed. @type {Set<() => void>} */
+/**
+ * The open dialogs, which reload after each request. They also reload after a refusal, because it means that the message has changed. @type {Set<() =>
+ * void>}
+ */
 const reloads = new Set();
 
 /** @param {Named} message */

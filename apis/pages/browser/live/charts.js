@@ -166,7 +166,7 @@ export function byMinute(buckets) {
   });
 }
 
-/** Most rows that are shown even if empty; MAX_ATTEMPTS may be a thousand. */
+/** The maximum number of empty rows to show, because MAX_ATTEMPTS may be a thousand. */
 const MAX_ROWS = 12;
 
 /** Returns a row for each possible attempt. @param {{ attempt: number, messages: number }[]} needed @param {number} maxAttempts */

@@ -10,9 +10,9 @@ import { sumOf } from './state.js';
 /** Milliseconds of silence after which the connection counts as lost. The feed sends at least every 5 seconds. */
 const SILENCE = 15_000;
 /** Milliseconds after which a connection counts as stable. */
-const GOOD_AFTER = 5_000;
+const STABLE_AFTER = 5_000;
 /** How long the notice after a reconnect is shown, in milliseconds. */
-const BACK_FOR = 15_000;
+const NOTICE_DURATION = 15_000;
 
 /** The close code for a token that is no longer valid. */
 const LOGIN_ENDED = 4401;
@@ -24,7 +24,7 @@ const LOGIN_ENDED = 4401;
  * is lost or silent, or when a frame is missing.
  * @param {(frame: ServerFrame) => void} onFrame
  * @param {(state: ConnectionState, triedAt?: number) => void} onState `triedAt`: milliseconds since 1970
- * @param {() => string} [tokenOf] the token for the next connection, or an empty text
+ * @param {() => string} [tokenOf] the token for the next connection, or an empty string
  */
 export function createConnection(onFrame, onState, tokenOf = () => '') {
   /** @type {WebSocket | undefined} */
@@ -84,7 +84,7 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
       liveSince = Date.now();
       onState('live');
       // A connection that breaks soon after its first frame still counts as a failure for the backoff.
-    } else if (Date.now() - liveSince > GOOD_AFTER) failures = 0;
+    } else if (Date.now() - liveSince > STABLE_AFTER) failures = 0;
     onFrame(frame);
   }
 
@@ -154,7 +154,7 @@ export function startConnection({ text: { text, count }, formats, notices, state
     // The notice stays during the next attempt.
     if (next !== 'connecting') triedAt = at;
     if (next === 'waiting') {
-      // A browser does not say whether the login was refused.
+      // Browsers do not reveal why a handshake failed, so check whether the session has ended.
       if (isPrivate()) void session.look();
       if (state.totals) loss ??= { at: Date.now(), before: state.totals, behind: 0, hasGap: false };
       notices.hide('back');
@@ -179,7 +179,7 @@ export function startConnection({ text: { text, count }, formats, notices, state
     const said = text(`connection.back.${how}`, { time: formats.duration(Date.now() - loss.at), what });
     notices.show('back', { tone: 'info', text: said, canDismiss: true });
     clearTimeout(hiding);
-    hiding = setTimeout(() => notices.hide('back'), BACK_FOR);
+    hiding = setTimeout(() => notices.hide('back'), NOTICE_DURATION);
     loss = undefined;
   }
 

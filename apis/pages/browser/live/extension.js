@@ -9,5 +9,5 @@
  * @property {(page: LivePage, details: MessageDetails) => [name: string, value: unknown][]} [factsOf] replaces the source in the dialog of a message
  */
 
-/** What plugins add to the live page. The markup runs their scripts before that of the page. @type {LiveExtension} */
+/** Plugins register their additions to the live page here. Their scripts run before the page's script. @type {LiveExtension} */
 export const extension = { parts: [] };

@@ -5,9 +5,9 @@ import { sumOf } from './state.js';
 
 /** @import { FeedState, LivePage } from './state.js' */
 
-/** One line of a title. The name of a source has at most three. */
+/** Splits a title into lines of 21 characters. At most three are shown. */
 const LINE = /.{1,21}/gsu;
-/** The outcomes whose colors the components have. @type {Partial<Record<PartName, string>>} */
+/** Each component uses the color of an outcome. @type {Partial<Record<PartName, string>>} */
 const COLORS = { attempts: 'running', retry: 'retrying', destination: 'succeeded', dead: 'dead' };
 
 /** Draws the system as a diagram with counts and rates, and as a table for screen readers. @param {LivePage} page */

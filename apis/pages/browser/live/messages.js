@@ -16,7 +16,7 @@ import { whyQuiet } from './state.js';
 /** Rows in the list, and rows added per update. */
 const ROWS = 40;
 const ROWS_AT_ONCE = 5;
-/** The number of attempts of all kinds that are kept for a change of the chosen kind. */
+/** How many recent attempts are kept to refill the list when the user selects another kind. */
 const KEPT = 500;
 
 /** Shows attempts as they finish. Returns the listener for the feed. @param {LivePage} page @param {() => string[]} kinds */
@@ -141,7 +141,7 @@ export function row({ text: texts, formats, state, openMessage }, message, { out
     <span aria-hidden="true">${text('messages.attempt.short', { attempt, of })}</span>
     <span class="unseen">${text('messages.attempt', { attempt, of })}</span>
   `;
-  /** The label already says how the message ended. @param {Pick<AttemptEvent, 'steps' | 'step' | 'step_attempt'>} event */
+  /** Shows the step, unless the message ended early, which the label already says. @param {Pick<AttemptEvent, 'steps' | 'step' | 'step_attempt'>} event */
   function steps({ steps: all = 0, step = '', step_attempt: tried = 1 }) {
     if (outcome === 'ended') return nothing;
     const name = texts.known(`step.${step}`, step);

@@ -10,7 +10,7 @@ import { extension } from './extension.js';
 const MAX_ARRIVALS = 200;
 
 /** Minimum milliseconds between two announcements for screen readers. */
-const SAID_EVERY = 10_000;
+const ANNOUNCE_INTERVAL = 10_000;
 
 /** Shows notifications of new messages. Returns the listener for the feed. @param {LivePage} page */
 export function startNotifications({ text: { text, count }, formats, drawings, refresh, announce, openMessage }) {
@@ -40,7 +40,7 @@ export function startNotifications({ text: { text, count }, formats, drawings, r
 
   drawings.add(() => {
     draw(byId('toasts'), repeat(groups.at(performance.now()), keyOf, toast));
-    if (unsaid === 0 || performance.now() - saidAt < SAID_EVERY) return;
+    if (unsaid === 0 || performance.now() - saidAt < ANNOUNCE_INTERVAL) return;
     announce(count('notify.messages', unsaid));
     unsaid = 0;
     saidAt = performance.now();
@@ -74,7 +74,7 @@ export function startNotifications({ text: { text, count }, formats, drawings, r
 }
 
 /** How long a notification is shown, in milliseconds. */
-const STAYS = 5_000;
+const TOAST_DURATION = 5_000;
 /** More notifications than this are merged into one that shows a count. */
 const MAX = 3;
 
@@ -96,7 +96,7 @@ export function createNotificationGroups() {
     add(messages, of, now) {
       if (of === 0) return;
       const before = at(now).reduce((sum, { count }) => sum + count, 0);
-      const until = now + STAYS;
+      const until = now + TOAST_DURATION;
       const last = shown.at(-1);
       const isGroup = last !== undefined && last.count > 1;
       if (!isGroup && of <= messages.length && before + of <= MAX) {

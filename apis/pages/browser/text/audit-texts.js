@@ -1,4 +1,4 @@
-/** The texts of the audit log, which loads them. @satisfies {import('./texts.js').Texts} */
+/** The texts of the audit log, loaded on demand. @satisfies {import('./texts.js').Texts} */
 export const auditTexts = {
   'audit.when': ['Time', 'Hora'],
   'audit.who': ['User', 'Usuário'],

@@ -78,7 +78,7 @@ export function createFormats(locale) {
     rate: (value) => (value < 10 ? one() : whole()).format(value),
     /** @param {number} share 0 to 1 */
     percent: (share) => percent().format(share),
-    /** Formats the text itself, so that no digit is lost. The price of a dead letter may be any text. @param {string} amount */
+    /** Formats the string without converting it to a number, so that no digit is lost. The price of a dead letter may be any text. @param {string} amount */
     money: (amount) =>
       /^-?\d+(\.\d+)?$/.test(amount) ? cents().format(/** @type {Intl.StringNumericLiteral} */ (amount)) : amount,
     /** A price of the shop, with its currency. @param {string} amount */

@@ -1,6 +1,6 @@
 import { chooseLocale, createText } from './language.js';
 
-/** The texts about groups and scheduled messages. Only projects that have any load them. @satisfies {import('./texts.js').Texts} */
+/** The texts about groups and scheduled messages. They are loaded only in projects that use the scheduler. @satisfies {import('./texts.js').Texts} */
 export const lineTexts = {
   'line.lane': ['Lane', 'Fila'],
   'line.group': ['Group', 'Grupo'],

@@ -76,7 +76,7 @@ export function openForm(
   });
   const form = /** @type {HTMLFormElement} */ (dialog.querySelector('form'));
 
-  function look() {
+  function validate() {
     const values = /** @type {Values} */ (Object.fromEntries(new FormData(form)));
     faults = check?.(values, (name) => form.querySelector(`[name=${name}]:invalid`) !== null) ?? {};
     return values;
@@ -84,7 +84,7 @@ export function openForm(
 
   async function trySending() {
     wasTried = true;
-    const values = look();
+    const values = validate();
     if (!isSending && Object.values(faults).every((fault) => fault === '')) {
       isSending = true;
       failure = '';
@@ -110,7 +110,7 @@ export function openForm(
     onInput?.(name, value);
     // Keeps the server's errors for the other fields.
     const before = faults;
-    if (wasTried) look();
+    if (wasTried) validate();
     faults = { ...before, [name]: '', ...faults };
     draw();
   });

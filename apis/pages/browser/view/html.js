@@ -70,7 +70,7 @@ export const wideButton = (label, run) =>
 /** Placeholders for `n` entries while they load. @param {string} className @param {number} n */
 export const bones = (className, n) => Array.from({ length: n }, () => html`<li class=${className}></li>`);
 
-/** The first cell of a row names it. @param {readonly string[]} columns @param {unknown[][]} rows */
+/** The first cell of each row is its header. @param {readonly string[]} columns @param {unknown[][]} rows */
 export const table = (columns, rows) =>
   html`<table class="bars">
     <thead>

@@ -1,7 +1,7 @@
 /** Values that local storage did not accept. They last as long as the page. @type {Map<string, string>} */
 const unkept = new Map();
 
-/** Pages under a path share their local storage with the host's own pages and with other desks. @param {string} name */
+/** Prefixes a key with the base path, because the host's pages and other desks share the local storage. @param {string} name */
 export const storageKey = (name) => location.pathname.replace(/[^/]*$/, '').slice(1) + name;
 
 /** Reads a value from local storage, which may be disabled. @param {string} name */

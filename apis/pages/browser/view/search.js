@@ -13,7 +13,7 @@ import { STATE_SYMBOLS } from './timeline.js';
 
 const STATES = /** @type {const} */ (['waiting', 'stored', 'dead', 'discarded', 'deleted']);
 
-/** The most requests, of about a second each, that a search makes by itself while it finds nothing. */
+/** How many requests, of about a second each, a search makes automatically while it finds nothing. */
 const MAX_REQUESTS = 20;
 
 const keyOf = (/** @type {Found} */ { message_id: id }) => id;

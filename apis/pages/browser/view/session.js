@@ -10,7 +10,7 @@ import { ask, DESK_TOKEN, needsLogin, post, whyItFailed } from './request.js';
 /** A page with a login. @typedef {ReturnType<typeof withSession<Page>>} SessionPage */
 /** @typedef {'in' | 'out' | 'ended'} Change */
 
-/** What the server has noted in the markup: whether nothing can be read without a login, and whether a proxy or a host logs users in. */
+/** The server notes in the markup whether nothing can be read without a login, and whether a proxy or a host logs users in. */
 export const isPrivate = () => document.body.dataset.reading === 'private';
 const hasOutsideLogin = () => document.body.dataset.login !== undefined;
 
@@ -32,7 +32,7 @@ function createSession({ clock, everySecond }, onAnonymous) {
   let usedAt = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let lookingAgain;
-  /** Whether a host logs users in, or a proxy has logged in the last one. */
+  /** True if the host application handles logins, or if the last user came through single sign-on. */
   let isFromOutside = document.body.dataset.login === 'host';
   /** @type {Set<(how: Change) => void>} */
   const listeners = new Set();

@@ -138,7 +138,7 @@ export function createMessageDialog(page, { kind, link, path, title, className =
 export const shownOutcome = ({ outcome, step_number: at = 0, steps = 0 }) =>
   outcome === 'succeeded' && at < steps ? 'ended' : outcome;
 
-/** Describes that outcome: with the status that was stored, if there is one. @param {Text} texts @param {string | undefined} result */
+/** Describes the outcome `ended` by the status that was stored, if there is one. @param {Text} texts @param {string | undefined} result */
 export const endedBecause = ({ text, known }, result) => known(`status.${result}`, text('outcome.ended'));
 
 /**
@@ -194,7 +194,7 @@ export function timeline({ text: texts, formats, clock }, message) {
   }
 
   function next() {
-    // Nobody knows when a message will run that waits for another one.
+    // A message that waits for another one has no known start time.
     if (message.line?.behind || message.state !== 'waiting' || !due || !position || !of) return nothing;
     const last = message.timeline.at(-1);
     const attempt = position.attempt + 1;
