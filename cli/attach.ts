@@ -74,7 +74,7 @@ export const detach = new Command('detach')
   .addHelpText(
     'after',
     `
-The command "retire" takes the messages of a table out of the books. A running source attaches a table again if one of its patterns matches it.
+The command "retire" takes the messages of a table out of the balance. A running source attaches a table again if one of its patterns matches it.
 After the last table, run detach without tables to remove ingestion.send and the other shared objects.`,
   )
   .action(async (url: string, given: string[], { dryRun = false }: { dryRun?: boolean }) => {

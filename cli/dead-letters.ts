@@ -20,14 +20,14 @@ export const deadLetters = refusingMistakes(
   new Command('dead-letters').description('lists, shows, exports, redrives and discards dead letters'),
 ).addHelpText('afterAll', EXIT_CODES);
 
-/** An empty or repeated filter would select other letters than the user expects, for example if a variable of a script is not set. */
+/** An empty or repeated filter would select other dead letters than the user expects, for example if a variable of a script is not set. */
 function readFilter(text: string, earlier: string | undefined): string {
   if (earlier !== undefined) throw new InvalidArgumentError('Give this option only once.');
   if (text.trim() === '') throw new InvalidArgumentError('It must not be empty.');
   return text;
 }
 
-/** The API checks a date, and this machine's clock decides when a duration began. */
+/** Passes a date on for the API to validate. Converts a duration to that long ago, by this machine's clock. */
 const readTime = (text: string, earlier: string | undefined): string =>
   /^\d{4}-/.test(readFilter(text, earlier))
     ? text
@@ -48,62 +48,65 @@ const selecting = (usage: string, description: string): Command =>
     .option('--source <name>', 'only this source', readFilter)
     .option('--reason <reason>', 'only this reason, such as attempts_exhausted or invalid_message', readFilter)
     .option('--title <words>', 'only titles with words that begin like these', readFilter)
-    .option('--since <time>', 'only letters that died since then, such as 1h or 2026-01-31T12:00Z', readTime)
-    .option('--until <time>', 'only letters that died before then', readTime);
+    .option('--since <time>', 'only messages that died since then, such as 1h or 2026-01-31T12:00Z', readTime)
+    .option('--until <time>', 'only messages that died before then', readTime);
 
 const reading = (usage: string, description: string): Command =>
-  selecting(usage, description).option('--discarded', 'discarded letters instead of dead ones');
+  selecting(usage, description).option('--discarded', 'discarded messages instead of dead letters');
 
-const changing = (act: Action, description: string): Command =>
-  withWait(selecting(`${act} [ids...]`, description))
-    .option('--all', 'all letters. Without IDs or a filter, this is required')
-    .option('--dry-run', 'only counts the letters by kind, source and cause')
-    .option('--comment <text>', `the reason, for the history of the letters${act === 'discard' ? ' (required)' : ''}`)
+const changing = (action: Action, description: string): Command =>
+  withWait(selecting(`${action} [ids...]`, description))
+    .option('--all', 'all dead letters. Without IDs or a filter, this is required')
+    .option('--dry-run', 'only counts the dead letters by kind, source and cause')
+    .option(
+      '--comment <text>',
+      `the reason, for the history of the dead letters${action === 'discard' ? ' (required)' : ''}`,
+    )
     .action((ids: string[], options: ChangeOptions) =>
-      inTerminal(options, async (terminal) => (await changes()).changeLetters(terminal, act, ids, options)),
+      inTerminal(options, async (terminal) => (await changes()).changeLetters(terminal, action, ids, options)),
     );
 
 const letters = () => import('./desk/letters.ts');
 const changes = () => import('./desk/changes.ts');
 
-withLimit(reading('causes', 'counts the letters by cause, most frequent first')).action(
+withLimit(reading('causes', 'counts the dead letters by cause, most frequent first')).action(
   (options: FilterOptions & ListOptions) =>
     inTerminal(options, async (terminal) => (await letters()).listCauses(terminal, options)),
 );
 
-withLimit(reading('list [ids...]', 'lists letters, newest first')).action(
+withLimit(reading('list [ids...]', 'lists dead letters, newest first')).action(
   (ids: string[], options: FilterOptions & ListOptions) =>
     inTerminal(options, async (terminal) => (await letters()).listLetters(terminal, ids, options)),
 );
 
-reading('show [id]', 'shows a letter, or the newest one that matches, with its stack, attempts and body')
+reading('show [id]', 'shows a dead letter, or the newest one that matches, with its stack, attempts and body')
   .addOption(new Option('--body', 'prints only its complete body').conflicts(['json', 'original']))
   .addOption(new Option('--original', 'prints only the payload as it arrived').conflicts('json'))
   .action((id: string | undefined, options: ShowOptions & WebOptions) =>
     inTerminal(options, async (terminal) => (await letters()).showLetter(terminal, id, options)),
   );
 
-reading('export [ids...]', 'prints a line of JSON for each letter, with its body').action(
+reading('export [ids...]', 'prints a line of JSON for each dead letter, with its body').action(
   (ids: string[], options: FilterOptions & WebOptions) =>
     inTerminal(options, async (terminal) => (await letters()).exportLetters(terminal, ids, options)),
 );
 
-changing('redrive', 'processes letters again, with all their attempts')
+changing('redrive', 'processes dead letters again, with all their attempts')
   .addOption(
     new Option('--canary [share]', 'sends 1, then 10, then 100, and stops if more than this share dies again')
       .preset('0')
       .argParser(readShare),
   )
   .option('--rate <count>', 'the largest number of messages per second', readCount)
-  .option('--again', 'selects the letters that were sent back to another program, and sends them once more');
-changing('discard', 'gives up on letters. They stay in the books');
-changing('restore', 'makes discarded letters dead letters again');
+  .option('--again', 'selects the dead letters that were sent back to another program, and sends them once more');
+changing('discard', 'gives up on dead letters. They stay in the balance');
+changing('restore', 'makes discarded messages dead letters again');
 
 withWait(
   subcommand(deadLetters, 'edit <id> <file>', 'replaces the body with a file of JSON, or - for stdin, and redrives it'),
 )
-  .option('--comment <text>', 'the reason, for the history of the letter')
-  .option('--cycle <number>', 'refuses the edit unless the letter is still in this cycle', readCycle)
+  .option('--comment <text>', 'the reason, for the history of the dead letter')
+  .option('--cycle <number>', 'refuses the edit unless the dead letter is still in this cycle', readCycle)
   .action((id: string, file: string, options: EditOptions) =>
     inTerminal(options, async (terminal) => (await changes()).editLetter(terminal, id, file, options)),
   );

@@ -11,7 +11,7 @@ export const deskUser = new Command('desk-user')
     process.exitCode = await runDeskUser(process.env, args);
   });
 
-/** For `start`, which shows how to log in. */
+/** A hidden command that `start` runs to show how to log in. */
 export const firstLogin = new Command('first-login').option('--token').action(async (options: { token?: boolean }) => {
   const { printFirstLogin } = await import('../apis/web/access/first-operator.ts');
   process.exitCode = await printFirstLogin(process.env, options);

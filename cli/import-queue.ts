@@ -20,7 +20,7 @@ export const importQueue = new Command('import-queue')
   )
   .option('--url <url>', 'the broker and virtual host of the queue (default: those of the kind, or RABBITMQ_URL)')
   .addOption(new Option('--url-variable <name>', 'the environment variable that has this URL').conflicts('url'))
-  .option('--source <name>', 'replaces the name of the queue in the books')
+  .option('--source <name>', 'replaces the name of the queue in the balance')
   .option('--error-header <name>', 'the header in which the other program writes its error')
   .option('--dry-run', 'only counts the messages and their causes')
   .option('--read-quorum', 'lets a dry run read a quorum queue, although that counts toward its delivery limit')
@@ -65,7 +65,7 @@ The exit code is 0 when it is done, 1 after an error, and ${EXIT_INTERRUPTED} if
     }
   });
 
-/** Causes come from other programs, and could contain commands for the terminal. */
+/** Causes come from other programs, and could contain terminal escape sequences. */
 const print = (lines: readonly (string | false)[]): boolean =>
   process.stdout.write(lines.flatMap((line) => (line === false ? [] : `${line.replace(/\p{Cc}/gu, ' ')}\n`)).join(''));
 

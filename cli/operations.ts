@@ -34,7 +34,7 @@ const changing = (change: string, description: string): Command =>
   );
 changing('pause', 'pauses an operation');
 withWait(changing('resume', 'resumes an operation that was paused, or stopped by its canary'));
-changing('cancel', 'cancels an operation. The letters that it has not reached stay as they are');
+changing('cancel', 'cancels an operation. The dead letters that it has not reached stay as they are');
 
 export const audit = withLimit(asksWeb(new Command('audit').description('lists who did what, newest first')))
   .addHelpText('after', EXIT_CODES)

@@ -2,8 +2,8 @@ import type { Config } from '../config/define.ts';
 import { loadProjectSettings, printEnvWarnings, withEnvWarnings } from '../config/project-settings.ts';
 
 /**
- * Reads the config and the settings of the project in the current folder. The launcher ignores the settings of services that run there
- * already.
+ * Reads the config and the settings of the project in the current folder. With `isLauncher`, ignores the settings of a system that is already running
+ * there.
  */
 export async function openProject(
   isLauncher = false,
@@ -16,14 +16,14 @@ export async function openProject(
   ]);
   loadProjectSettings(isLauncher, { isQuiet });
   const config = await loadConfig().catch((error: unknown) => {
-    // A doubtful line may be the cause.
+    // A malformed line in `.env` may be the cause.
     if (isQuiet) printEnvWarnings();
     throw error;
   });
   return { config, env: environmentOf(config, process.env) };
 }
 
-/** The same for a process with a log, which gets the warnings about `.env`. */
+/** Like `openProject`, but the warnings about `.env` go to the process's log. */
 export async function openProjectForProcess(): ReturnType<typeof openProject> {
   const { config, env } = await openProject(false, { isQuiet: true });
   return { config: withEnvWarnings(config), env };

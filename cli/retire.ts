@@ -3,7 +3,7 @@ import { ConfigurationError, readConfiguration } from '../runtime/configuration.
 import { openProject } from './project.ts';
 
 export const retire = new Command('retire')
-  .description('takes a source or some of its tables out of the books, once the config no longer names them')
+  .description('takes a source or some of its tables out of the balance, once the config no longer names them')
   .argument('<source>', 'name of the source, as balance lists it, such as billing or queue:billing.events')
   .argument('[tables...]', 'names of its tables, such as public.invoices (default: the whole source)')
   .option('--dry-run', 'only counts the messages')
@@ -46,5 +46,5 @@ Nothing changes while one of the messages waits for a retry or is a dead letter.
     const what = tables.join(', ') || `source ${source}`;
     process.stdout.write(`Messages of ${what} that ${isDryRun ? 'would be' : 'were'} retired: ${messages}\n`);
     if (messages === 0)
-      process.stdout.write('Nothing is left to retire under this name. balance lists the sources in the books.\n');
+      process.stdout.write('Nothing is left to retire under this name. The command balance lists the sources.\n');
   });

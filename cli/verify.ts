@@ -5,9 +5,9 @@ import { createProgress } from '../runtime/progress.ts';
 import { openProject } from './project.ts';
 
 /** The number of differences of a table that are printed as text. */
-const LISTED = 100;
+const MAX_LISTED = 100;
 /** The exit code if it is not known whether the tables are equal. */
-const NOT_KNOWN = 2;
+const EXIT_UNKNOWN = 2;
 
 export const verify = new Command('verify')
   .description('compares the rows of source tables with the destination')
@@ -19,7 +19,7 @@ export const verify = new Command('verify')
     '\nThe application can go on writing. Rows whose change is in flight are left out.\n' +
       'Exit code: 0 if the tables are equal, 1 if they differ, 2 if a table could not be compared.',
   )
-  .exitOverride(({ exitCode }) => process.exit(exitCode && NOT_KNOWN))
+  .exitOverride(({ exitCode }) => process.exit(exitCode && EXIT_UNKNOWN))
   .action(async (tables: string[], { repair = false, json = false }: { repair?: boolean; json?: boolean }) => {
     const progress = createProgress();
     const print = (text: string) => {
@@ -43,10 +43,10 @@ export const verify = new Command('verify')
       process.exitCode = report.code;
     } catch (error) {
       const { reasonOf } = await import('../runtime/logger.ts');
-      if (json) output.end({ equal: false, code: NOT_KNOWN, tables: [] });
+      if (json) output.end({ equal: false, code: EXIT_UNKNOWN, tables: [] });
       progress.clear();
       process.stderr.write(`The tables could not be compared: ${reasonOf(error)}\n`);
-      process.exitCode = NOT_KNOWN;
+      process.exitCode = EXIT_UNKNOWN;
     }
   });
 
@@ -55,7 +55,7 @@ interface Output {
   end: (report: VerifyReport) => void;
 }
 
-/** Writes each difference as soon as it is known, so that their number does not matter. */
+/** Streams the differences, so that any number of them fits in memory. */
 function jsonOutput(print: (text: string) => void): Output {
   const opening = '{"differences": [';
   let isFirst = true;
@@ -75,8 +75,8 @@ function textOutput(print: (text: string) => void, repairs: boolean): Output {
     add({ label: name, ...difference }) {
       const count = (counts.get(name) ?? 0) + 1;
       counts.set(name, count);
-      if (count <= LISTED) print(`${name}: ${lineOf(difference)}\n`);
-      if (count === LISTED + 1) print(`${name}: more rows differ. --json lists all of them\n`);
+      if (count <= MAX_LISTED) print(`${name}: ${lineOf(difference)}\n`);
+      if (count === MAX_LISTED + 1) print(`${name}: more rows differ. --json lists all of them\n`);
     },
     end(report) {
       const lines = report.tables.flatMap(({ label, after_repair: repaired, ...result }) => [
@@ -98,7 +98,7 @@ function lineOf({ type, key, columns, is_dead: isDead }: Difference): string {
 
 function verdictOf({ code, tables }: VerifyReport, repairs: boolean): string {
   const results = tables.map((table) => table.after_repair ?? table);
-  if (code === NOT_KNOWN) return 'UNKNOWN: not every table could be compared.';
+  if (code === EXIT_UNKNOWN) return 'UNKNOWN: not every table could be compared.';
   if (code === 0) {
     if (results.some(({ waited_for: reason }) => reason !== null))
       return 'No difference was found, but some changes have not arrived yet. Verify again once they have.';

@@ -1,11 +1,11 @@
-// What all commands that ask the web process share. It loads no client before a command runs, so that --help answers at once.
+// Shared code for the commands that call the web process. The client is loaded only when a command runs, so that --help answers at once.
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { isDuration, parseDuration } from '../runtime/configuration.ts';
 import type { Terminal, WebOptions } from './desk/terminal.ts';
 
 export type { WebOptions };
 
-/** The same as `EXIT.failed`. A script must not take a mistake in its command for a finding. */
+/** Equals `EXIT.failed`, so that scripts can tell a usage error from a problem in the system. */
 const FAILED = 3;
 
 export const URL_OPTION = [
@@ -13,7 +13,7 @@ export const URL_OPTION = [
   'URL of the web process (default: the setting INGESTION_URL, or the one that runs on this machine)',
 ] as const;
 
-/** Makes a mistake in the arguments of a command end with the exit code of a refusal. */
+/** Makes usage errors exit with `FAILED`. */
 export const refusingMistakes = (command: Command): Command =>
   command.exitOverride(({ exitCode }) => process.exit(exitCode && FAILED));
 
@@ -31,7 +31,7 @@ export async function inTerminal(options: WebOptions, action: (terminal: Termina
   process.stdout.write('', () => process.exit());
 }
 
-/** Adds a subcommand that asks the web process. */
+/** Adds a subcommand that calls the web process. */
 export const subcommand = (parent: Command, usage: string, description: string, isDefault = false): Command =>
   asksWeb(parent.command(usage, { isDefault }).description(description));
 

@@ -22,7 +22,7 @@ export const variableOf = (source: string): string => `${source.toUpperCase()}_D
 /** The schema of a listed table, as in SQL. */
 export const schemaOf = (table: string): string => /^("(?:[^"]|"")*"|[^.]*)\./s.exec(table)?.[1] ?? '';
 
-/** A string in TypeScript. */
+/** Formats a string as a TypeScript literal. */
 const literal = (text: string): string =>
   `'${JSON.stringify(text).slice(1, -1).replaceAll('\\"', '"').replaceAll("'", "\\'")}'`;
 
@@ -32,7 +32,7 @@ export const entryOf = (name: string, except: readonly string[] = []): string =>
   return `${literal(name)}: { kind: copyOf({ ${OPTIONS}${more} }), deletes: 'follow' },`;
 };
 
-/** Gives a table an obstacle if its kind would get the name of another one, as with `"a b"` and `a_b`. */
+/** Marks a table as unusable if its kind would get the same name as another table's, as with `"a b"` and `a_b`. */
 export function withNameConflicts(tables: readonly ListedTable[]): ListedTable[] {
   const owners = new Map<string, string>();
   return tables.map((table) => {

@@ -7,7 +7,7 @@ import { appendToEnvFile } from '../../runtime/env-file.js';
 
 export const savedSettings = (folder: string): NodeJS.ProcessEnv => readDotEnv(join(folder, '.env')).values;
 
-/** The file has no way to escape a quote, but a URL does. */
+/** `.env` cannot escape a quote, so it is percent-encoded. */
 const escaped = (url: string): string => url.replaceAll("'", '%27');
 
 /**

@@ -1,4 +1,4 @@
-// `init --from`: looks at a database, says what it will do, attaches the tables, and writes a project that copies them.
+// `init --from`: inspects a database, says what it will do, attaches the tables, and writes a project that copies them.
 import { createInterface } from 'node:readline/promises';
 import type pg from 'pg';
 import { SOURCE_NAME } from '../../config/define.ts';
@@ -40,8 +40,8 @@ export interface FromOptions {
 
 /** The oldest major versions of PostgreSQL that work. */
 const OLDEST = { source: 13, destination: 15 };
-/** The number of tables that a sentence names. */
-const NAMED = 5;
+/** How many tables a sentence lists before "and n more". */
+const MAX_LISTED = 5;
 
 const NEXT = `
 Start the copy:
@@ -217,7 +217,7 @@ async function adviseOnSecrets(client: pg.Client, tables: readonly ListedTable[]
 const placeOf = ({ host, port }: pg.Client, database: string): string => `${database} at ${host}:${port}`;
 
 const listOf = (names: readonly string[]): string =>
-  names.slice(0, NAMED).join(', ') + (names.length > NAMED ? ` and ${names.length - NAMED} more` : '');
+  names.slice(0, MAX_LISTED).join(', ') + (names.length > MAX_LISTED ? ` and ${names.length - MAX_LISTED} more` : '');
 
 const tableOf = (tables: readonly ListedTable[]): string[] =>
   inColumns(

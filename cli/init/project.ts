@@ -15,7 +15,7 @@ const KIND = ['kinds/reading.ts', 'kinds/reading.sql'];
 const TSCONFIG = {
   compilerOptions: {
     ...{ target: 'es2023', module: 'preserve', noEmit: true, strict: true, skipLibCheck: true },
-    // What Node can run without compiling it.
+    // These options allow only code that Node can run without compiling it.
     ...{ allowImportingTsExtensions: true, erasableSyntaxOnly: true },
   },
 };
@@ -53,7 +53,7 @@ export async function initProject(folder: string): Promise<string> {
   return `${report()}\n${config === undefined ? NEXT : ''}`;
 }
 
-/** The same for a project that copies a database. The folder may be that of the application, so its type of modules stays as it is. */
+/** Like `initProject`, for a project that copies a database. The folder may be that of the application, so its module type stays as it is. */
 export async function initCopyProject(folder: string, config: string, saveSecrets: () => void): Promise<string> {
   const { done, create, createTsconfig, createToken, ignore, report } = createWriter(folder);
   if (!existsSync(join(folder, 'package.json'))) await create('package.json', declareModules);

@@ -20,8 +20,8 @@ import { createFirstCopy, type Reading } from './first-copy.ts';
 
 /** Milliseconds between two readings while rows arrive, and while they do not. */
 const INTERVALS = { moving: 500, idle: 2_000 };
-/** Counting takes time from the copy, so a pause is so many times as long as the reading before it, within these intervals. */
-const RESTS = 5;
+/** Counting slows down the copy, so each pause is this many times as long as the last count, within `INTERVALS`. */
+const REST_FACTOR = 5;
 
 const SourceState = Type.Object({ tables: Type.Array(TableState), stopped: Type.Array(StoppedTable) });
 
@@ -72,7 +72,7 @@ export async function showFirstCopy(config: Config, { settings, screen, stop }: 
     lines.forEach(screen.say);
     screen.hideRoutine(bar !== undefined);
     if (isComplete) break;
-    const rest = Math.max(INTERVALS.moving, RESTS * (performance.now() - beganAt));
+    const rest = Math.max(INTERVALS.moving, REST_FACTOR * (performance.now() - beganAt));
     await pause(bar ? Math.min(rest, INTERVALS.idle) : INTERVALS.idle, stop);
   }
   screen.progress.clear();

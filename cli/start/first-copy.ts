@@ -16,9 +16,9 @@ export interface Copy {
 }
 
 export interface Reading {
-  /** Milliseconds. */
+  /** The time of the reading, in milliseconds on a monotonic clock. */
   at: number;
-  /** Without the stopped tables. */
+  /** Excludes the stopped tables. */
   copies: readonly Copy[];
   stopped: readonly Pick<StoppedTable, 'table' | 'reason'>[];
 }
