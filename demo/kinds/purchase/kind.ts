@@ -44,7 +44,7 @@ const Purchase = Type.Object({
 /** A price in cents. Sums of integers are exact. */
 const cents = (price: number | string): number => Math.round(Number(price) * 100);
 
-/** Refuses an order that contradicts itself. The first step compares its prices with the catalogue. */
+/** Refuses an order that contradicts itself. The first step compares its prices with the catalog. */
 function check({ cliente, itens, valorTotal }: Purchase): void {
   // Everything that the destination could refuse must be found here, before the payment.
   if (cliente.includes('\0') || !cliente.isWellFormed()) {
@@ -99,7 +99,7 @@ function languageOf(acceptLanguage = '*'): (typeof LANGUAGES)[number] {
   return language.toLowerCase() === 'en' ? 'en' : 'pt-BR';
 }
 
-/** Resolves with the product names from the catalogue. */
+/** Resolves with the product names from the catalog. */
 const validate: Step<Purchase> = async (order, context) => {
   check(order);
   const known = await readProducts(order, context.query);

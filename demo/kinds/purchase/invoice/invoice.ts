@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 export const LANGUAGES = ['pt-BR', 'en'] as const;
 type Language = (typeof LANGUAGES)[number];
 
-/** The currency of the catalogue. */
+/** The currency of the catalog. */
 export const CURRENCY = 'BRL';
 
 const TEXTS = {
@@ -19,7 +19,7 @@ export interface Invoice {
   language: Language;
   customer: string;
   date: Date;
-  /** `amount` is a decimal text. */
+  /** `amount` is a decimal string. */
   lines: readonly { text: string; amount: string }[];
   total: string;
 }
@@ -35,7 +35,7 @@ const [MAIN_FONT = 'Helvetica'] = FONTS;
 type FontChoice = (character: string) => string;
 let fontChoice: FontChoice | undefined;
 
-/** Creates a function that returns the first font with a character. */
+/** Creates a function that returns the first font that has a glyph for a character. */
 async function loadFonts(): Promise<FontChoice> {
   const { create } = await import('fontkit');
   const fonts = FONTS.map((file) => {
@@ -46,7 +46,7 @@ async function loadFonts(): Promise<FontChoice> {
     (fonts.find(({ characters }) => characters.has(character.codePointAt(0) ?? 0)) ?? fonts.at(-1))?.file ?? MAIN_FONT;
 }
 
-/** Splits a text into parts with the same font. Leaves out characters that only control others, which fonts show as boxes. */
+/** Splits text into runs of the same font. Drops control characters, which fonts would show as boxes. */
 function partsOf(text: string, fontOf: FontChoice): { font: string; text: string }[] {
   const parts: { font: string; text: string }[] = [];
   for (const character of text.normalize('NFC').replace(/[\p{Cc}\p{Cf}\p{Variation_Selector}]/gu, '')) {
