@@ -18,15 +18,14 @@ const ENTRY_POINTS = {
 /** Folders with files that the programs read, such as SQL and pages. */
 const WITH_ASSETS = ['apis', 'db', 'plugins', 'tables'];
 
-/** What `order-ingestion init` copies into a new project. */
+/** The files that `order-ingestion init` copies into a new project. */
 const EXAMPLE = ['ingestion.config.ts', 'kinds/reading.ts', 'kinds/reading.sql'].map(
   (file) => `examples/own-kind/${file}`,
 );
 
 /**
- * Builds the programs of the package. Everything is bundled except other packages, because a process starts faster with a few large
- * files than with hundreds of small ones. Resolves with the names of all files. Those of earlier builds stay, because processes that run
- * may still load them.
+ * Builds the programs of the package. Everything is bundled except other packages, because a process starts faster with a few large files than with
+ * hundreds of small ones. Resolves with the names of all files. Files from earlier builds stay, because running processes may still load them.
  */
 export async function buildPrograms(): Promise<string[]> {
   const packages = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
