@@ -58,10 +58,7 @@ const changing = (action: Action, description: string): Command =>
   withWait(selecting(`${action} [ids...]`, description))
     .option('--all', 'all dead letters. Without IDs or a filter, this is required')
     .option('--dry-run', 'only counts the dead letters by kind, source and cause')
-    .option(
-      '--comment <text>',
-      `the reason, for the history of the dead letters${action === 'discard' ? ' (required)' : ''}`,
-    )
+    .option('--comment <text>', `the reason, for their history${action === 'discard' ? ' (required)' : ''}`)
     .action((ids: string[], options: ChangeOptions) =>
       inTerminal(options, async (terminal) => (await changes()).changeLetters(terminal, action, ids, options)),
     );

@@ -11,7 +11,7 @@ import type { Task } from '../runtime/tasks.ts';
 
 /** How often claims are renewed, and how long they are cached after a read, in milliseconds. */
 export const CLAIM_INTERVAL = 500;
-/** Milliseconds for which redeliveries wait, so that a consumer that has only lost its connection can claim their attempts. */
+/** How long redeliveries wait, in milliseconds, so that a consumer that has only lost its connection can claim their attempts. */
 export const TIME_TO_CLAIM = 2 * CLAIM_INTERVAL;
 /** Milliseconds after a reconnect, in addition to three heartbeats, until even a cluster has returned the old deliveries. */
 const TIME_TO_RETURN = 120_000;

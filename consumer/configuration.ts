@@ -34,9 +34,7 @@ declare module '../messages/plugin.ts' {
  */
 export const LONGEST_WAIT = 10 * 60_000;
 
-/**
- * Reads the consumer's settings and converts durations to milliseconds. Throws a `ConfigurationError` that lists every fault.
- */
+/** Reads the consumer's settings and converts durations to milliseconds. Throws a `ConfigurationError` that lists every fault. */
 export function readConsumerConfiguration(env: NodeJS.ProcessEnv) {
   const settings = readConfiguration(
     {

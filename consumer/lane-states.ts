@@ -14,7 +14,7 @@ import type { Tables } from './tables.ts';
 
 /** How often holds are reported again so that they do not expire, in milliseconds. */
 const HOLD_REPORT_INTERVAL = 20_000;
-/** Milliseconds for which a lane has to be full before the sweeper is notified. Shorter waits never make a message overdue. */
+/** How long a lane has to be full before the sweeper is notified, in milliseconds. Shorter waits never make a message overdue. */
 const BACKLOG_AFTER = 3_000;
 
 /** The latest checkpoint of a lane that this consumer has seen. `isReached` is undefined unless it still has to be reported. */

@@ -8,7 +8,7 @@ const UNPROBED_TIMEOUT = 5_000;
 /** After a hold, concurrency ramps up one by one. At this number, it jumps to the lane's limit. */
 const RAMP_UP_LIMIT = 1_000;
 /**
- * Milliseconds for which a lane starts handlers in one turn of the event loop. Handlers that use the CPU would otherwise stall all lanes. This covers
+ * How long a lane starts handlers in one turn of the event loop, in milliseconds. Handlers that use the CPU would otherwise stall all lanes. This covers
  * only their work before the first `await`.
  */
 const TIME_SLICE = 20;

@@ -8,7 +8,7 @@ import { delayBefore, type RetryPolicy } from '../messages/retries.ts';
 import { nextAttempt } from '../messages/steps.ts';
 
 /**
- * Decides what happens to a message whose attempt has failed. `delay` is the time in milliseconds for which the handler asked. `idleFor` is
+ * Decides what happens to a message whose attempt has failed. `delay` is the delay that the handler requested, in ms. `idleFor` is
  * given for a row of a copy that waits for other rows: the milliseconds since the copies last made progress.
  */
 export type Decide = (message: Message, error: Failure, delay?: number, idleFor?: number) => Outcome;

@@ -11,10 +11,7 @@ declare module '../messages/plugin.ts' {
   }
 }
 
-/**
- * Runs beside the lanes until `stop` is aborted, also during outages. It never runs in the quarantine's process. If it rejects, the
- * consumer stops.
- */
+/** Runs beside the lanes until `stop` is aborted, also during outages. It never runs in the quarantine's process. If it rejects, the consumer stops. */
 export type ConsumerPart = (context: PartContext) => Promise<void>;
 
 export interface PartContext extends Pick<ConsumerSetup, 'configuration' | 'kinds' | 'lanes'> {

@@ -18,10 +18,7 @@ export const needsStore = ({ outcome }: Attempt): boolean =>
   (outcome.state === 'stored' && outcome.kind.store !== undefined) ||
   (outcome.state === 'deleted' && outcome.kind.storeDeletion !== undefined);
 
-/**
- * Runs the `store` of kinds on connections of their lane, so that a slow or blocked one holds up no other lane. `name` is shown in
- * `pg_stat_activity`.
- */
+/** Runs the `store` of kinds on connections of their lane, so that a slow or blocked one holds up no other lane. `name` is shown in `pg_stat_activity`. */
 export function openStores(
   url: string,
   name: string,

@@ -1,4 +1,4 @@
-// Lets a route in another application's Fastify server accept WebSockets, whether or not that application has WebSockets of its own.
+// Lets a route in another application's Fastify server accept WebSockets, whether or not that application uses WebSockets itself.
 import { type IncomingMessage, type Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';

@@ -15,10 +15,7 @@ export const ATTACHED_API: OwnApi = {
   routes: registerRows,
 };
 
-/**
- * A source that publishes tables of another application's database, and what that application sends with `ingestion.send`. Tables that match a pattern
- * are added to `kinds`.
- */
+/** Publishes another application's tables and its `ingestion.send` messages. Tables that match a pattern are added to `kinds`. */
 export function attachedSource(context: SourceContext, configured: ConfiguredTables, kinds?: Kinds): Source {
   const { system, pool, lanes, migrates, logger } = context;
   const given = { ...configured, system, kinds, claims: true, attaching: migrates ? { pool, logger } : undefined };

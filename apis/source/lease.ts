@@ -18,7 +18,7 @@ export interface Lease {
 }
 
 export interface HeldLease {
-  /** Records a confirmed batch, or without one, that publishing has started. Rejects if the lease was lost. */
+  /** Records a confirmed batch. Without a batch, records that publishing has started. Rejects if the lease was lost. */
   record: (batch?: SourceBatch) => Promise<void>;
   /** Records the result, unless publishing has not started. Never rejects. */
   release: (result?: 'finished' | 'stopped' | 'failed') => Promise<void>;

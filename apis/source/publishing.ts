@@ -103,10 +103,7 @@ export function createPublishing(
   const connect = () => openSession({ system, rabbitmq, usedLanes, lanes }, () => reports);
   const isRunning = () => starting !== undefined || latest?.run.state === 'running';
 
-  /**
-   * Resolves once a run has started, or with undefined if another one is in progress or the process is stopping. Rejects with the error of a
-   * server.
-   */
+  /** Resolves once a run has started, or with undefined if another one is in progress or the process is stopping. Rejects with the error of a server. */
   async function start(): Promise<OwnRun | undefined> {
     if (isRunning() || stopping.signal.aborted) return undefined;
     starting = startNow();

@@ -19,10 +19,7 @@ export interface Reports {
   logger: Logger;
 }
 
-/**
- * Opens a connection to the broker. It may serve several runs, so `current` returns the reports of the latest one. Rejects with a
- * `BrokerUnavailableError`.
- */
+/** Connects to the broker. A session may serve several runs, so `current` returns the latest run's reports. Rejects with a `BrokerUnavailableError`. */
 export function openSession(
   { system, usedLanes, lanes, rabbitmq }: SessionOptions,
   current: () => Reports,

@@ -211,10 +211,7 @@ export function localSource({
   };
 }
 
-/**
- * Returns the digests that a row had before its trailing null columns were added. A new column changes every digest, but the destination has missed
- * nothing while it is null.
- */
+/** Returns a row's digests without its trailing null columns. A new column changes every digest, but is not a difference while it is null. */
 function earlierDigestsOf(body: Record<string, unknown>): string[] {
   const fields = Object.entries(fieldsOf(body.data));
   const digests: string[] = [];

@@ -32,7 +32,7 @@ const CHECK_INTERVAL = 15_000;
 /** A comparison rests this many times as long as it has worked, but at most `LONGEST_REST` milliseconds at a time. */
 const REST = 3;
 const LONGEST_REST = 2_000;
-/** Milliseconds for which a comparison waits for a lane. */
+/** How long a comparison waits for a lane, in milliseconds. */
 const TIMEOUT = 120_000;
 
 /** Milliseconds from the end of one comparison to the next. Repeated ones keep the databases busy for a tenth of the time at most. */
@@ -44,9 +44,7 @@ export function pauseAfter(
   return isFine ? interval : Math.min(interval, Math.max(RECHECK_DELAY, 10 * seconds * 1_000));
 }
 
-/**
- * Compares each table with the destination when that is due, and keeps the metrics up to date. One web process at a time does the work.
- */
+/** Compares each table with the destination when that is due, and keeps the metrics up to date. One web process at a time does the work. */
 export function verifyTask(options: BackgroundOptions): Task | undefined {
   const { pool, sourceApis, interval, metrics, logger, stop } = options;
   if (sourceApis.length === 0) return undefined;

@@ -26,10 +26,7 @@ import type { DeskBroker } from './dead-letters/worker.ts';
 import { bodyOf, onDestination } from './requests.ts';
 import { Time } from './schemas.ts';
 
-/**
- * Registers `POST` for each kind of message that is accepted over HTTP. Returns the function that these routes use, so that plugins' routes can use it,
- * too.
- */
+/** Registers `POST` for each kind that is accepted over HTTP. Returns the `Accept` function, which plugins' routes use, too. */
 export function registerIntake(app: HttpServer, services: Services, messagePath = '/v0/messages'): Accept {
   const accept = createAccept(services);
   for (const kind of services.kinds.values()) {

@@ -15,10 +15,7 @@ import type { Services } from './services.ts';
 /** @internal */
 declare module '../../messages/plugin.ts' {
   interface Plugin {
-    /**
-     * Loads the plugin's routes, pages and lists in the feed. Its page scripts register themselves with the `extension.js` of each page in
-     * `apis/pages/browser/`.
-     */
+    /** Loads the plugin's routes, pages and feed lists. Its scripts register with each page's `extension.js` in `apis/pages/browser/`. */
     web?: () => Promise<WebPart>;
   }
 }

@@ -3,7 +3,7 @@ import { type RecordContext, recordOfAttempt } from '../../messages/record.ts';
 import { type Tally, tallyAnnouncement } from '../../rabbitmq/attempt-records.ts';
 import type { Publish } from '../../rabbitmq/publisher.ts';
 
-/** Milliseconds for which attempts are counted before they are announced. */
+/** How long attempts are counted before they are announced, in milliseconds. */
 const INTERVAL = 200;
 
 const keyOf = (source: string, kind: string): string => `${source}\n${kind}`;

@@ -10,7 +10,7 @@ import type { StartWorker } from './watch.ts';
 /** Tells a program that it was started to empty a quarantine. The value is the name of the lane. */
 export const QUARANTINE_VARIABLE = 'ORDER_INGESTION_QUARANTINE';
 
-/** What the process reports: the start of a handler, the outcome of an attempt, or an empty object as a heartbeat. */
+/** A report from the child process: the start of a handler, the outcome of an attempt, or an empty object as a heartbeat. */
 export interface Report {
   isHandling?: true;
   outcome?: AttemptOutcome;

@@ -17,7 +17,7 @@ import { actorVia, BadCredentials, type Authenticator, tokenIn } from './actor.t
 /** Lets people and secret scanners recognize a token. */
 const PREFIX = 'oit_';
 
-/** Milliseconds for which a process reuses the lookup of a valid token. */
+/** How long a process reuses the lookup of a valid token, in milliseconds. */
 const REUSED_FOR = 1_000;
 
 export const generateToken = (): string => PREFIX + randomBytes(32).toString('hex');

@@ -57,10 +57,7 @@ interface WorkerContext extends Pick<
   cutOff: AbortSignal;
 }
 
-/**
- * Executes running operations. Any number of processes may do this: a session lock on the writing connection gives each
- * operation to one of them.
- */
+/** Executes running operations. Any number of processes may do this: a session lock on the writing connection gives each operation to one of them. */
 function operationsTask(context: WorkerContext): Task {
   const { pool, metrics, logger, stop } = context;
   const working = new Map<string, Promise<unknown>>();

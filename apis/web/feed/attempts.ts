@@ -72,17 +72,14 @@ export const queueDepthTask = (feed: Feed, queues: QueueDepths): Task => ({
 async function listen(subscription: Subscription, options: ListenerOptions): Promise<never> {
   for (;;) {
     const deliveries = await unlessAborted(subscription.next(MESSAGES_AT_ONCE, 0), options.stop);
-    for (const delivery of deliveries) relay(delivery, options);
+    for (const delivery of deliveries) emit(delivery, options);
     subscription.acknowledge(deliveries);
     // Under load there is always another message. Let the event loop handle requests in between.
     await new Promise((resolve) => setImmediate(resolve));
   }
 }
 
-function relay(
-  { content, properties }: ConsumeMessage,
-  { kinds, feed, showsFailures, metrics }: ListenerOptions,
-): void {
+function emit({ content, properties }: ConsumeMessage, { kinds, feed, showsFailures, metrics }: ListenerOptions): void {
   let records: AttemptRecord[];
   let tally: Tally | undefined;
   try {

@@ -9,7 +9,7 @@ import { After, named, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { idsOfKey, idsOfRow, type KeyServices, wordsOf } from './keys.ts';
 
-/** Milliseconds for which one request reads the table. */
+/** How long one request reads the table, in milliseconds. */
 const SEARCH_TIME = 1_000;
 
 const STATES = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;

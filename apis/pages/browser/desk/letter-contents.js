@@ -20,10 +20,7 @@ function format(body) {
   return { kind, shown: whole.slice(0, LONGEST), isCut: body.cut || whole.length > LONGEST };
 }
 
-/**
- * The collapsible sections of a dead letter. The body is deleted some time after the message was stored. @param {Desk} page @param {LetterDetails}
- * letter
- */
+/** Collapsible sections. The body is deleted some time after the message was stored. @param {Desk} page @param {LetterDetails} letter */
 export function contents(page, { message_id: id, body, headers, type, received, error_stack: stack }) {
   const { text, count } = page.text;
   /** @typedef {'body' | 'original' | 'headers' | 'properties'} Part */

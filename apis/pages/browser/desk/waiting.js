@@ -19,10 +19,7 @@ import { operatorButton } from './components.js';
 
 const { text, count } = lineText;
 
-/**
- * The open dialogs, which reload after each request. They also reload after a refusal, because it means that the message has changed. @type {Set<() =>
- * void>}
- */
+/** Open dialogs reload after each request, even a refused one, which means that the message has changed. @type {Set<() => void>} */
 const reloads = new Set();
 
 /** @param {Named} message */

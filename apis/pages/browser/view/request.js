@@ -50,10 +50,7 @@ export async function saveFile(path, name) {
 /** @param {string} address @param {Options} options @returns {Promise<unknown>} */
 const answerOf = async (address, options) => (await answerTo(address, options)).json().catch(() => undefined);
 
-/**
- * `address` is an absolute API path. It is made relative, because the pages may be mounted under a path. @param {string} address @param {Options}
- * options
- */
+/** Makes the API path relative, because the pages may be mounted under a prefix. @param {string} address @param {Options} options */
 async function answerTo(address, options) {
   const token = recall(DESK_TOKEN);
   const headers = { ...options.headers, ...(token && { 'x-desk-token': token }) };
