@@ -10,7 +10,7 @@ const SMALLEST_FRACTION = 2 ** -1022;
 /** Separates amounts of money, which have up to six decimal places, from quotients, to which PostgreSQL gives at least eight (below a trillion). */
 const PLACES_OF_AMOUNTS = 6;
 
-function isLongFraction({ digits }: LongNumber): boolean {
+export function isLongFraction({ digits }: LongNumber): boolean {
   const [, fraction = '', exponent = '0'] = /^-?\d+(?:\.(\d+))?(?:e(.+))?$/i.exec(digits) ?? [];
   const size = Math.abs(Number(digits));
   return fraction.length - Number(exponent) > PLACES_OF_AMOUNTS && size >= SMALLEST_FRACTION && size < LARGEST_FRACTION;

@@ -48,7 +48,7 @@ export function createRowCheck(understood: Understood, options: { importTotals?:
     const cells = fitCells(row.cells, names);
     if (cells === undefined)
       return rejectedRow(line, `the row has ${row.cells.length} columns, but the header has ${names.length}`);
-    const price = readPrice(cells[priceAt], understood.decimal);
+    const price = readPrice(cells[priceAt], understood);
     const total = isTotal?.(count, cells, Number(price.value));
     if (total !== undefined) return rejectedRow(line, total);
     const given = cells[productAt];
@@ -92,13 +92,13 @@ export const uuidOf = (text: string): string => createHash('sha256').update(text
 
 function readPrice(
   given: unknown,
-  decimal: 'point' | 'comma' | undefined,
+  { table, decimal }: Understood,
 ): { value: string; fault?: never } | { value?: never; fault: string } {
   const text = textOf(given);
   if (text === '') return { fault: 'the price is missing' };
-  // A JSON number with more digits may have been rounded when it was written or parsed.
-  if (typeof given === 'number' && text.replace(/\D/g, '').replace(/^0+/, '').length > 15)
-    return { fault: `price ${text} has too many digits for a JSON number: write it as a string` };
+  // A spreadsheet keeps only 15 digits of a number.
+  if (table.format === 'xlsx' && typeof given === 'number' && text.replace(/\D/g, '').replace(/^0+/, '').length > 15)
+    return { fault: `price ${text} has too many digits for a number in a workbook: write it as text` };
   const amount = parseAmount(text);
   if (!amount) return { fault: `price ${shown(given)} is not a number` };
   return { value: toDecimal(amount, typeof given === 'number' ? 'point' : decimal) };

@@ -60,13 +60,36 @@ describe('a price', () => {
     expect([amount('0.125', 'comma'), amount('1234.567', 'comma')]).toEqual(['0.125', '1234.567']);
   });
 
-  it.each(['12345678901234567890', '9007199254740993'])(
-    'is refused as the JSON number %s, because a float changes it',
+  const pricesOf = async (prices: string[], hints = {}) => {
+    const rows = await rowsOf(prices.map((price) => `{"product":"p","price":${price}}`).join('\n'), hints);
+    return rows.map((row) => (typeof row === 'string' ? row : row[2]));
+  };
+
+  it.each(['12345678901234567890', '9007199254740993', '1234567890123456', '12345678901234567.89'])(
+    'keeps the digits of the JSON number %s',
     async (price) => {
-      const rows = await rowsOf(`{"product":"p","price":${price}}\n{"product":"q","price":1}`);
-      expect(rows[0]).toMatch(/has too many digits for a JSON number: write it as a string/);
+      expect(await pricesOf([price])).toEqual([price]);
     },
   );
+
+  it('is the nearest double if it is a long fraction in JSON', async () => {
+    expect(await pricesOf(['19.989999999999998', '19.98999999999999843681', '0.30000000000000004'])).toEqual([
+      '19.99',
+      '19.99',
+      '3: price "0.30000000000000004" is not a positive number with at most 2 decimals',
+    ]);
+  });
+
+  it('has a decimal point if it is a long JSON number, and does not decide how text is read', async () => {
+    const long = '12345678901234567.250';
+    expect(await pricesOf([long], { decimal: 'comma' })).toEqual(['12345678901234567.25']);
+    expect(await pricesOf([long, '"3,50"', '"1.200"'])).toEqual(['12345678901234567.25', '3.50', '1200']);
+    await expect(pricesOf([long, '"1,200"'])).rejects.toThrow('Add decimal=comma');
+  });
+});
+
+it('keeps the digits of long JSON numbers in other columns', async () => {
+  expect(await rowsOf('[{"product":9007199254740993,"price":1}]')).toEqual([[1, '9007199254740993', '1']]);
 });
 
 describe('a time', () => {

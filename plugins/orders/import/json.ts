@@ -1,4 +1,6 @@
 import { DEEPEST_NESTING, isDeeperThan } from '../../../messages/body.ts';
+import { longNumbersIn, parseJson } from '../../../messages/json.ts';
+import { isLongFraction, replaceNumbers } from '../../../messages/numbers.ts';
 import { UnreadableFileError } from './file.ts';
 import type { Line } from './delimited.ts';
 import type { RejectedRow } from './rows.ts';
@@ -27,12 +29,14 @@ export function jsonFormOf(head: string): JsonForm | undefined {
   return hasArray ? 'array' : 'objects';
 }
 
+/** Returns the object, or why there is none. Numbers that JavaScript would round become strings, unless they are long fractions. */
 export function parseObject(json: string): JsonObject | string {
   try {
-    const value: unknown = JSON.parse(json);
+    const value = parseJson(json);
     if (isDeeperThan(value, DEEPEST_NESTING)) return `this is nested deeper than ${DEEPEST_NESTING} levels`;
-    const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
-    return isObject ? (value as JsonObject) : 'this is not a JSON object';
+    if (typeof value !== 'object' || value === null || Array.isArray(value)) return 'this is not a JSON object';
+    // Some programs print all digits of a double, such as 19.98999999999999843681 for 19.99.
+    return replaceNumbers(value, longNumbersIn({ value }, 'value').filter(isLongFraction), Number) as JsonObject;
   } catch {
     return 'this is not valid JSON';
   }

@@ -32,7 +32,7 @@ The body is the file itself: CSV, TSV, JSON, NDJSON or an Excel workbook (.xlsx)
   ${LISTED_REJECTIONS} rejected rows are listed.
 * To send a file again safely, add a header \`Idempotency-Key\`: the import continues where it was interrupted, or gives the same answer again.
   Or name the columns that identify a row with \`key\`: rows that were imported before are not inserted again.
-* Times without a zone are UTC. JSON numbers may have up to 15 digits; write longer ones as strings.`;
+* Times without a zone are UTC.`;
 
 const columnName = (text: string) => Type.Optional(Type.String({ minLength: 1, maxLength: 200, description: text }));
 

@@ -3,6 +3,8 @@ export interface Row {
   /** 1-based line of the file on which the row starts. */
   line: number;
   cells: readonly unknown[];
+  /** True if the price is a JSON number that became a string to keep its digits. */
+  hasLongPrice?: boolean;
 }
 
 /** A row that is not imported, and why. */

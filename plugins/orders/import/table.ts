@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream';
+import { hasLongNumbers } from '../../../messages/json.ts';
 import { type Columns, findColumns, type WantedColumns } from './columns.ts';
 import { type Dialect, type Line, readDelimited, readLines, type QuoteEvidence } from './delimited.ts';
 import { decode, detectEncoding, type Encoding } from './encoding.ts';
@@ -220,15 +221,20 @@ async function openJson(
   if (seen === 0) throw new UnreadableFileError('the file has no JSON object: it needs one for each order');
   const names = [...fields.keys()];
   const paths = [...fields.values()];
-  const toRow = (row: ObjectRow | RejectedRow): Row | RejectedRow =>
-    'reason' in row ? row : { line: row.line, cells: paths.map((path) => valueAt(row.object, path)) };
+  const columns = findColumns(names, hints.columns);
+  const pricePath = paths[columns.positions.price ?? -1] ?? [];
+  const toRow = (row: ObjectRow | RejectedRow): Row | RejectedRow => {
+    if ('reason' in row) return row;
+    const hasLongPrice = hasLongNumbers(valueAt(row.object, pricePath.slice(0, -1)), pricePath.at(-1) ?? '');
+    return { line: row.line, cells: paths.map((path) => valueAt(row.object, path)), hasLongPrice };
+  };
   return {
     format: form === 'lines' ? 'ndjson' : 'json',
     encoding,
     delimiter: undefined,
     header: undefined,
     names,
-    columns: findColumns(names, hints.columns),
+    columns,
     read: async function* () {
       for await (const rows of objects()) yield rows.map(toRow);
     },

@@ -76,7 +76,9 @@ export async function understand(
     if (understood.rows <= EXAMPLES_WITHIN) collectExamples(cells);
     if (positions.price === undefined || positions.product === undefined) return undefined;
     const price = cells[positions.price];
-    const amount = typeof price === 'number' ? undefined : parseAmount(textOf(price));
+    // A number always has a decimal point, so it says nothing about the prices that are written as text.
+    const isNumber = typeof price === 'number' || row.hasLongPrice;
+    const amount = isNumber ? undefined : parseAmount(textOf(price));
     if (amount) {
       prices.add(amount.mark, row.line, textOf(price));
       thousandths.add(amount);
@@ -88,7 +90,7 @@ export async function understand(
       times.add(time.order, row.line, textOf(cells[positions.created_at]));
     }
     if (textOf(cells[positions.product]) === '') return 'the product is empty';
-    if (typeof price === 'number') return undefined;
+    if (isNumber) return undefined;
     if (!amount) return 'the price is not a number';
     const isRefused =
       amount.mark !== 'either' && brokenRule({ product: 'any', price: toDecimal(amount) }) !== undefined;

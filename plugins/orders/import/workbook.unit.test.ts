@@ -90,3 +90,13 @@ it.each([
     /needs more than the \d+ MiB.*save it as CSV, or raise the memory limit/,
   );
 });
+
+it('a price with more digits than a spreadsheet keeps is rejected', async () => {
+  const { rows } = await readFile(
+    workbook([
+      ['product', 'price'],
+      ['Tea', 1234567890123456],
+    ]),
+  );
+  expect(rows).toEqual([expect.stringContaining('has too many digits')]);
+});
