@@ -20,6 +20,8 @@ export const ordersSource: OpenSource = (context) => {
   const leaseDuration = parseDuration(settings.RUN_LEASE);
   const redis = createRunLease(connection, system, leaseDuration);
 
+  if (!context.env.SIMULATED_FAILURES)
+    logger.warn('most orders fail on purpose, because SIMULATED_FAILURES is not set. Set it to off for real orders');
   const simulation = { enabled: settings.SIMULATED_FAILURES === 'on', maxAttempts: settings.MAX_ATTEMPTS };
   const watch = watchTables({ ...context, open: () => openOrders(pool, { system, simulation }) });
   const metrics = createOrderMetrics(registry);
