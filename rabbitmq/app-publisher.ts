@@ -3,6 +3,7 @@ import pLimit from 'p-limit';
 import { BodyError, fieldsOf, MAX_SYSTEM_LENGTH, parsedOf } from '../messages/body.ts';
 import { writeBody } from '../messages/content.ts';
 import { InvalidMessageError, TransientError } from '../messages/failure.ts';
+import { FOLLOW_UP_SOURCE } from '../messages/follow-ups.ts';
 import type { DataMessage } from '../messages/define-kind.ts';
 import type { AnyKind, Kind } from '../messages/message-kind.ts';
 import { laneNameOf } from '../messages/lanes.ts';
@@ -71,6 +72,7 @@ export interface Publisher {
 const BACKOFF = { shortest: 100, longest: 2_000 };
 /** The maximum number of unconfirmed messages. Further calls wait, because confirms get more expensive as this number grows. */
 const MAX_UNCONFIRMED = 500;
+const SHARED_WITH_FOLLOW_UPS = `publisher.send: the system "${FOLLOW_UP_SOURCE}" shares its keys and its balance with follow-ups. Use another name, unless you are rescheduling one`;
 
 /** Publishes messages of your application. Connects when the first one is sent. `url` can list the nodes of a cluster, separated by commas. */
 export function createPublisher(
@@ -91,6 +93,7 @@ export function createPublisher(
   const limiter = pLimit(MAX_UNCONFIRMED);
   let isClosed = false;
   let issued = 0;
+  let hasSent = false;
   const checkOptions = warnOfIgnored(['key', 'delay', 'at', 'traceparent'], (warning) =>
     process.emitWarning(`publisher.send: ${warning}`),
   );
@@ -174,6 +177,8 @@ export function createPublisher(
       const type = typeof kind === 'string' ? kind : kind.name;
       const messageId = idOfKey({ system, kind: firstNameOf(kind), key: keyOf('send', options) });
       checkOptions(options);
+      if (system === FOLLOW_UP_SOURCE && !hasSent) process.emitWarning(SHARED_WITH_FOLLOW_UPS);
+      hasSent = true;
       const sendAt = sendAtOf(options);
       const body = bodyOf(kind, envelopeOf({ id: messageId, source: system, data, sendAt }));
       const publication = { exchange: ORDERS_EXCHANGE, mandatory: true, body, messageId, type, appId: system };
