@@ -4,12 +4,13 @@ import { settingsOfPlugins } from '../messages/plugin.ts';
 import { suggest } from '../runtime/options.ts';
 import { namesOf, type RELEASED_NAMES } from '../runtime/released-names.ts';
 import * as groups from '../runtime/settings.ts';
+import { launcherSettings } from '../runtime/launcher-settings.ts';
 import { FORMER_CORE_SETTINGS } from './order-settings.ts';
 
 const CORE = {
   ...{ ...groups.processSettings, ...groups.databaseSettings, ...groups.rabbitmqSettings },
   ...{ ...groups.destinationSettings, ...groups.consumerSettings, ...groups.attemptLogSettings },
-  ...{ ...groups.webSettings, ...groups.sourceSettings, ...groups.kafkaRelaySettings, ...groups.launcherSettings },
+  ...{ ...groups.webSettings, ...groups.sourceSettings, ...groups.kafkaRelaySettings, ...launcherSettings },
 };
 
 /** Every setting that a config may have, by its current name. */

@@ -3,11 +3,12 @@ import { orderLauncherSettings, orderSourceSettings, shopSettings } from '../con
 import { GIVEN_BY_LAUNCHER } from '../runtime/data-folder.ts';
 import { RELEASED_NAMES } from '../runtime/released-names.ts';
 import * as groups from '../runtime/settings.ts';
+import { launcherSettings } from '../runtime/launcher-settings.ts';
 
 type Section = [heading: string, settings: TProperties];
 
 const CORE: Section[] = [
-  ['The command start: Docker or local programs, ports on this machine, number of consumers', groups.launcherSettings],
+  ['The command start: Docker or local programs, ports on this machine, number of consumers', launcherSettings],
   ['Every process', groups.processSettings],
   ['Every process that uses a database', groups.databaseSettings],
   ['Every process that uses RabbitMQ', groups.rabbitmqSettings],

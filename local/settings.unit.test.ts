@@ -8,7 +8,7 @@ import demonstration from '../ingestion.config.ts';
 import { readConfiguration } from '../runtime/configuration.ts';
 import { settingsFor } from '../config/settings.ts';
 import { namesOf as allNamesOf } from '../runtime/released-names.ts';
-import { launcherSettings } from '../runtime/settings.ts';
+import { launcherSettings } from '../runtime/launcher-settings.ts';
 import { layOut } from './layout.ts';
 import { assignedSettings, type Form, ignoredSettings, serversPassword } from './settings.ts';
 

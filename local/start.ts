@@ -6,7 +6,7 @@ import { type Config, environmentOf } from '../config/define.ts';
 import { checkForWeb } from '../messages/plugin.ts';
 import { readConfiguration, removedSettings } from '../runtime/configuration.ts';
 import { dataFolder, DESK_FOLDER } from '../runtime/data-folder.ts';
-import { launcherSettings } from '../runtime/settings.ts';
+import { launcherSettings } from '../runtime/launcher-settings.ts';
 import { composeEnvironment, stopContainers, takeDown } from './docker/compose.ts';
 import { commandLine } from './command-line.ts';
 import { dockerForm } from './docker/docker-form.ts';

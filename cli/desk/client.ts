@@ -1,8 +1,9 @@
 // The client of the web API, for commands.
 import { readConfiguration } from '../../runtime/configuration.ts';
 import { CodedError, reasonOf } from '../../runtime/logger.ts';
-import { launcherSettings, webSettings } from '../../runtime/settings.ts';
+import { webSettings } from '../../runtime/settings.ts';
 import { faultOfLogin, splitLogin } from '../../runtime/url-login.ts';
+import { launcherSettings } from '../../runtime/launcher-settings.ts';
 
 /** The exit codes of all commands that ask the web process. `failed`: it is unreachable, or it has refused the command. */
 export const EXIT = { ok: 0, wrong: 1, inProgress: 2, failed: 3 } as const;

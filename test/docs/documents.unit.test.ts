@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { KNOWN_SETTINGS } from '../../config/settings.ts';
 import { orderLauncherSettings } from '../../config/order-settings.ts';
-import { launcherSettings } from '../../runtime/settings.ts';
+import { launcherSettings } from '../../runtime/launcher-settings.ts';
 import {
   ABOUT_ORDERS,
   anchorsOf,
