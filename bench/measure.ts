@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { OurServer } from '../local/services/node-program.ts';
 import { reasonOf } from '../runtime/logger.ts';
 import { eventually } from '../test/harness/eventually.ts';
 import { queryOnce } from '../test/harness/query-once.ts';
@@ -7,7 +6,15 @@ import { inWords, say } from './figures.ts';
 import { cpuBetween, metricValue, sum } from './machine.ts';
 import { type Job, type Scenario, scheduleOf } from './plan.ts';
 import { type BenchResult, expectFigures, type Measurement, type Milestone, perSecond, tenthsOf } from './result.ts';
-import { lastCommitOf, openSystem, readMetrics, type Services, sharesOf, type System } from './system.ts';
+import {
+  lastCommitOf,
+  openSystem,
+  readMetrics,
+  type Services,
+  sharesOf,
+  type System,
+  type OurServer,
+} from './system.ts';
 
 type Found = Omit<Measurement, 'scenario' | 'round'>;
 

@@ -7,9 +7,9 @@ import { DATA_FOLDER_VARIABLE, endProcesses, findLeftovers, type ServiceProcess 
 import { startPostgres } from '../local/services/postgres.ts';
 import { startRabbitmq } from '../local/services/servers.ts';
 import { startRedis } from '../plugins/orders/local/redis.ts';
-import { type OurServer, type Program, startProgram, startServer } from '../local/services/node-program.ts';
+import { type Program, startProgram, startServer } from '../local/services/node-program.ts';
 import { freePorts } from '../local/services/ports.ts';
-import { newPassword, withoutSettings } from '../local/settings.ts';
+import { newPassword } from '../local/settings.ts';
 import { openConnection } from '../rabbitmq/connection.ts';
 import { offersDelayedExchange } from '../rabbitmq/declare.ts';
 import { dataFolder } from '../runtime/data-folder.ts';
@@ -18,8 +18,11 @@ import '../test/harness/unpacked-programs.ts';
 import { callManagement } from '../test/harness/management.ts';
 import { queryOnce } from '../test/harness/query-once.ts';
 import { allowVhost } from '../test/harness/secret.ts';
+import { withoutSettings } from '../test/harness/environment.ts';
 import { readCpu, sum, untilQuiet } from './machine.ts';
 import { expectFigures } from './result.ts';
+
+export type OurServer = Awaited<ReturnType<typeof startServer>>;
 
 /** Starts all servers that a system needs. They are stopped and deleted when `work` ends or this process exits. */
 export const withServices = <T>(work: (services: Services) => Promise<T>): Promise<T> =>

@@ -6,10 +6,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { withoutSettings } from '../test/harness/environment.ts';
 import { serveRequests } from './desk/client.fixture.ts';
 import { buildPrograms } from '../build/build.ts';
 import { nodeProgram } from '../local/services/node-program.ts';
-import { withoutSettings } from '../local/settings.ts';
 
 beforeAll(() => buildPrograms());
 

@@ -1,5 +1,7 @@
+import type { Config } from '../config/define.ts';
+import { sampleOf } from '../messages/sample.ts';
 import { inColumns, withoutPassword } from '../runtime/logger.ts';
-import { commandLine } from './command-line.ts';
+import { BY_MAKE, commandLine } from './command-line.ts';
 import { isWeb, numbered, type Running } from './layout.ts';
 import { USER } from './service.ts';
 
@@ -20,7 +22,7 @@ export function addressesOf(running: readonly Running[], password: string, desk:
 export const addressTable = (addresses: readonly string[][]): string[] =>
   inColumns(addresses, false).map((line) => `  ${line}`);
 
-/** `next` says what to do first. */
+/** The text after a successful start. `next` is the result of `nextStep`. */
 export const readyText = (addresses: readonly string[][], seconds: string, next: string): string => `
 Everything is ready (${seconds} s).
 
@@ -42,4 +44,17 @@ export function deskNote(env: NodeJS.ProcessEnv, answer: string, show = 'in'): s
   if (isSet) return `user ${user}, password from DESK_OPERATOR_PASSWORD`;
   if (file !== undefined) return `user ${user}, password: ${show} ${file}`;
   return `user ${user}, password was changed; ${command} sets a new one`;
+}
+
+/** Tells a new user how to send a message once everything is ready. Empty if there is no command for that. */
+export function nextStep(
+  env: NodeJS.ProcessEnv,
+  { kinds }: Pick<Config, 'kinds'>,
+  running: readonly Running[],
+): string {
+  if (env[BY_MAKE])
+    return 'Next, in another terminal: make sample inserts orders into both sources and publishes them.\n';
+  const { url = '' } = running.find(({ service }) => isWeb(service)) ?? {};
+  const sample = sampleOf(kinds)?.replaceAll('{origin}', url);
+  return sample === undefined ? '' : `Next, send a message from another terminal:\n\n  ${sample}\n\n`;
 }

@@ -2,9 +2,8 @@ import { readFileSync } from 'node:fs';
 import { defineConfig, defineKind, order, Type } from 'order-ingestion';
 import { describe, expect, test } from 'vitest';
 import demonstration from '../ingestion.config.ts';
-import { addressesOf, addressTable, deskNote, readyText } from './addresses.ts';
+import { addressesOf, addressTable, deskNote, readyText, nextStep } from './addresses.ts';
 import { chooseNames, layOut, settingsOf } from './layout.ts';
-import { nextStep } from './next-step.ts';
 import { readLauncherSettings } from './settings.ts';
 
 const PORTS = {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { reasonOf } from '../runtime/logger.ts';
+import { fieldsOf, parsedOf } from '../messages/body.ts';
 import { withoutRowValues } from './log-files.ts';
 import { ProcessError } from './services/process.ts';
 import { logFolder } from './settings.ts';
@@ -62,10 +63,6 @@ function findReason(output: string): string | undefined {
 
 /** Returns the message of a JSON log line of level `fatal`. */
 function fatalIn(line: string): string | undefined {
-  try {
-    const { level = 0, msg, err } = JSON.parse(line) as { level?: number; msg?: string; err?: { message?: string } };
-    return level >= 60 ? (err?.message ?? msg) : undefined;
-  } catch {
-    return undefined;
-  }
+  const { level, msg, err } = fieldsOf(parsedOf(line, Infinity));
+  return Number(level) >= 60 ? ((fieldsOf(err).message ?? msg) as string | undefined) : undefined;
 }

@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createDatabase, queryOnce } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
+import { withoutSettings } from '../test/harness/environment.ts';
 import { startProgram } from './services/node-program.ts';
 import { stopLeftovers, SUCCESS } from './services/process.ts';
-import { withoutSettings } from './settings.ts';
 
 const PORTS = ['RABBITMQ_PORT', 'RABBITMQ_MANAGEMENT_PORT', 'CONSUMER_PORT', 'WEB_PORT'];
 

@@ -23,7 +23,7 @@ interface Installer {
   signal?: AbortSignal;
 }
 
-/** `more` are the programs that plugins need. */
+/** Lists the required programs that are not installed. `more` adds the programs that plugins need. */
 export const missingRequirements = (more: readonly Requirement[], path = process.env.PATH): Requirement[] =>
   ([...more, 'rabbitmq-server', 'epmd'] as const).filter(
     (program) => !(program === 'rabbitmq-server' ? findRabbitmq(path) : findOnPath(program, path)),

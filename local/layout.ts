@@ -156,7 +156,7 @@ export interface Ports {
   consumers: readonly number[];
 }
 
-/** Returns the URL of the server that the user has in place of ours, if any. This is possible for the destination and the attempt log. */
+/** Returns the URL of the user's own server that replaces ours, if any. This is possible for the destination and the attempt log. */
 export function ownUrlOf({ settings = [] }: Service, env: NodeJS.ProcessEnv): string | undefined {
   const setting = settings.find((name) => ['DESTINATION_DATABASE_URL', 'ATTEMPT_LOG_URL'].includes(name));
   return (setting && env[setting]) || undefined;
@@ -177,15 +177,12 @@ export function layOut(
 ) {
   const { web, intake, systems, attached, programs, servers } = servicesOf(project, hasMongod);
   const portOf = ({ variable }: Service) => ports[variable] ?? 0;
-  const at = (service: Service, port = portOf(service)): Running => {
-    return { service, url: service.url(port, password, addressOf(env.HTTP_HOST)) };
+  const at = (service: Service, port = portOf(service), host = env.HTTP_HOST): Running => {
+    return { service, url: service.url(port, password, addressOf(host)) };
   };
   const opened = intake
     .filter(({ variable }) => variable in ports)
-    .map((service) => ({
-      service,
-      url: service.url(portOf(service), password, addressOf(env.INTAKE_HOST || env.HTTP_HOST)),
-    }));
+    .map((service) => at(service, portOf(service), env.INTAKE_HOST || env.HTTP_HOST));
   // Our processes get the URLs of these services.
   const used = [
     ...programs.map(({ service }) => at(service)),

@@ -10,7 +10,7 @@ import { findProcess, stillRuns } from './services/process.ts';
 import type { Screen } from './screen.ts';
 import type { Form, LauncherSettings } from './settings.ts';
 
-/** Passed to `dockerForm` and `localForm`. */
+/** The options of `dockerForm` and `localForm`. */
 export interface Launch {
   config: Config;
   /** The settings of the config and the environment. */

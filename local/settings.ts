@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import Type from 'typebox';
 import { type Config, environmentOf } from '../config/define.ts';
 import { readDotEnv } from '../config/project-settings.ts';
-import { findSetting, settingsFor } from '../config/settings.ts';
+import { settingsFor } from '../config/settings.ts';
 import { readConfiguration } from '../runtime/configuration.ts';
 import { dataFolder, GIVEN_BY_LAUNCHER, ROOT } from '../runtime/data-folder.ts';
 import { appendToEnvFile } from '../runtime/env-file.js';
@@ -58,9 +58,6 @@ export function readLauncherSettings(env: NodeJS.ProcessEnv, project: Project) {
   };
 }
 export type LauncherSettings = ReturnType<typeof readLauncherSettings>;
-
-export const withoutSettings = (env: NodeJS.ProcessEnv): NodeJS.ProcessEnv =>
-  Object.fromEntries(Object.entries(env).filter(([name]) => !findSetting(name)));
 
 export const logFolder = (folder: string): string => join(folder, 'logs');
 

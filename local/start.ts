@@ -57,7 +57,6 @@ export async function start(given: NodeJS.ProcessEnv, config: Config, options: S
   const docker = mayUseDocker && !watch ? await findDocker(env, stop.signal) : undefined;
   if (stop.signal.aborted) return 0;
   const choice = chooseForm(settings.RUN_WITH, docker);
-  if (choice.form === undefined) throw new UserError(choice.error);
   form = choice.form;
   // Skip this check in Docker, where a container may get variables that this process lacks.
   if (form === 'local') checkForWeb(config.kinds);
@@ -99,20 +98,17 @@ export async function start(given: NodeJS.ProcessEnv, config: Config, options: S
   return exitCode;
 }
 
-/** Whether to use Docker, with a note if the user may have expected otherwise, or the error that prevents the start. */
-type Choice = { form: Form; note?: string } | { form?: never; error: string };
-
-export function chooseForm(runWith: 'auto' | Form, docker?: Docker): Choice {
+/** Decides whether to use Docker, with a note if the user may have expected otherwise. Throws a `UserError` if it is required but unusable. */
+export function chooseForm(runWith: 'auto' | Form, docker?: Docker): { form: Form; note?: string } {
   if (runWith === 'docker' && !docker)
-    return {
-      error:
-        'RUN_WITH=docker is set, but the config does not name a Compose file. npx order-ingestion init --docker writes one.',
-    };
+    throw new UserError(
+      'RUN_WITH=docker is set, but the config does not name a Compose file. npx order-ingestion init --docker writes one.',
+    );
   if (runWith === 'local' || !docker) return { form: 'local' };
   if (docker.kind === 'usable') return { form: 'docker' };
   const { why, remedy } = docker;
   if (runWith === 'docker')
-    return { error: `RUN_WITH=docker is set, but ${why}.\n${remedy}, or set RUN_WITH=local to run without Docker.` };
+    throw new UserError(`RUN_WITH=docker is set, but ${why}.\n${remedy}, or set RUN_WITH=local to run without Docker.`);
   // Without Docker on the machine, the user does not expect it to be used.
   if (docker.kind === 'absent') return { form: 'local' };
   const note = `Running without Docker, because ${why}. (RUN_WITH=local skips this check.)`;

@@ -17,7 +17,8 @@ test('everything runs in Docker if possible, otherwise without it, with a note i
 });
 
 test('if the user requires Docker and it cannot be used, nothing starts and the error says what to do', () => {
-  const whyNot = (docker: Docker) => chooseForm('docker', docker) as { error: string };
-  expect(whyNot(unusable).error).toMatch(/the engine does not answer.\nStart the engine, or set RUN_WITH=local/);
-  expect(whyNot(absent).error).toContain('Install Docker');
+  expect(() => chooseForm('docker', unusable)).toThrow(
+    /the engine does not answer.\nStart the engine, or set RUN_WITH=local/,
+  );
+  expect(() => chooseForm('docker', absent)).toThrow('Install Docker');
 });

@@ -7,7 +7,7 @@ type Answer = { name: string } & ({ isTooOld: true } | (StoreFormat & { isTooOld
 
 const NAME = '$$name$$, current_database()';
 
-/** Prints an `Answer`, or nothing. The last statement fails harmlessly if there is no record. */
+/** SQL that prints an `Answer` as JSON, or nothing. The last statement fails harmlessly if there is no record. */
 export const STORE_QUERY =
   'set search_path to public, ingestion; ' +
   `copy (select jsonb_build_object(${NAME}, $$isTooOld$$, true) where to_regclass($$dead_letters$$) is not null) to stdout; ` +

@@ -5,9 +5,9 @@ import { parseEnv } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { queryOnce } from '../test/harness/databases.ts';
 import { eventually } from '../test/harness/eventually.ts';
+import { withoutSettings } from '../test/harness/environment.ts';
 import { startProgram } from './services/node-program.ts';
 import { stopLeftovers } from './services/process.ts';
-import { withoutSettings } from './settings.ts';
 
 const PORTS = [
   ...['DESTINATION_PORT', 'ATTEMPT_LOG_PORT', 'MONGO_PORT', 'RABBITMQ_PORT', 'RABBITMQ_MANAGEMENT_PORT'],

@@ -36,7 +36,7 @@ export const isBodyError = (thrown: unknown): thrown is BodyError =>
 
 /**
  * Numbers that JavaScript would round become strings. Throws a `BodyError` if the body is too large, not UTF-8, not JSON or nested too deeply. If
- * `body` is a string, it must be ASCII.
+ * `body` is a string, `limit` counts its characters, which equal its bytes only in ASCII.
  */
 export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES): unknown {
   if (body.length > limit) throw new BodyTooLargeError(`the body has ${body.length} bytes, the limit is ${limit}`);

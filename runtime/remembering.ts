@@ -12,7 +12,7 @@ export function rememberingLast<Argument extends string | number | object, Resul
   };
 }
 
-/** Wraps a pure function so that it is called once for each argument. It forgets nothing, so use it for one batch only. */
+/** Wraps a function so that it is called once for each argument. It forgets nothing, so the arguments must be few, such as those of one batch. */
 export function rememberingAll<Argument extends string | number, Result extends string | object>(
   convert: (argument: Argument) => Result,
 ): (argument: Argument) => Result {

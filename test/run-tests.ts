@@ -6,7 +6,7 @@ import { installByApt, thisMachine } from '../local/install.ts';
 import { ALL_CHECKS, changedFiles, checksOf, runChecks } from './checks.ts';
 import { findBrowserForTests } from './harness/chromium.ts';
 import { outputOf } from '../local/services/process.ts';
-import { withoutSettings } from '../local/settings.ts';
+import { withoutSettings } from './harness/environment.ts';
 
 /** The projects of `vitest.config.ts` that each command runs. Each project belongs to exactly one command. */
 export const PROJECTS = {

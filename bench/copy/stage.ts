@@ -5,7 +5,8 @@ import pg from 'pg';
 import { freePort } from '../../local/services/ports.ts';
 import { startPostgres } from '../../local/services/postgres.ts';
 import { DATA_FOLDER_VARIABLE, type ServiceProcess } from '../../local/services/process.ts';
-import { newPassword, withoutSettings } from '../../local/settings.ts';
+import { newPassword } from '../../local/settings.ts';
+import { withoutSettings } from '../../test/harness/environment.ts';
 
 export const DATABASE = 'shop';
 

@@ -1,9 +1,8 @@
 /** `make bench-pages`: measures the storefront's pages, feed and API. `--quick` uses small sizes to check that the benchmark works. */
 import { parseArgs } from 'node:util';
-import type { OurServer } from '../../local/services/node-program.ts';
 import { inWords, keepResult, say, type TableResult } from '../figures.ts';
 import { describeSurroundings } from '../machine.ts';
-import { openSystem, withServices } from '../system.ts';
+import { openSystem, withServices, type OurServer } from '../system.ts';
 import { measurePage } from './browser.ts';
 import { DEAD_LETTERS, fill, ORDERS, publishAttempts, storeOrdersAtRate } from './data.ts';
 import { askAboutLetters, askAboutOrders, measureFeed, redriveGroup } from './storefront.ts';

@@ -1,12 +1,11 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
-import type { OurServer } from '../../local/services/node-program.ts';
 import { queryOnce } from '../../test/harness/query-once.ts';
 import { say } from '../figures.ts';
 import { metricValue, sum } from '../machine.ts';
 import { quantile } from '../result.ts';
-import { call, readMetrics } from '../system.ts';
+import { call, readMetrics, type OurServer } from '../system.ts';
 
 /** A GET request. `n` counts its repetitions. */
 type Question = [name: string, path: (n: number) => string];

@@ -7,14 +7,14 @@ import { execFile } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs, promisify } from 'node:util';
 import { createPublisher } from '../../index.ts';
-import { nodeProgram, type OurServer } from '../../local/services/node-program.ts';
+import { nodeProgram } from '../../local/services/node-program.ts';
 import { newPassword } from '../../local/settings.ts';
 import { parseDuration } from '../../runtime/configuration.ts';
 import { inParts } from '../../runtime/parts.ts';
 import { eventually } from '../../test/harness/eventually.ts';
 import { queryOnce } from '../../test/harness/query-once.ts';
 import { aligned, inWords, say, tableOf } from '../figures.ts';
-import { call, openSystem, type System, withServices } from '../system.ts';
+import { call, openSystem, type System, withServices, type OurServer } from '../system.ts';
 import { keepsGrowing, thirdsOf } from './plan.ts';
 import { checkBooks, checkEffects, readSizes, type Sizes } from './samples.ts';
 

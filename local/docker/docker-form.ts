@@ -7,10 +7,9 @@ import manifest from '../../package.json' with { type: 'json' };
 import { ROOT } from '../../runtime/data-folder.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { overriding, withBothNames } from '../../runtime/released-names.ts';
-import { addressesOf, deskNote, readyText } from '../addresses.ts';
+import { addressesOf, deskNote, readyText, nextStep } from '../addresses.ts';
 import { commandLine } from '../command-line.ts';
 import { chooseNames, isWeb, numbered } from '../layout.ts';
-import { nextStep } from '../next-step.ts';
 import { apiTokenIn, type Launch, writeRunning } from '../running.ts';
 import { logFolder } from '../settings.ts';
 import { ProcessError } from '../services/process.ts';
@@ -207,11 +206,8 @@ async function startContainers(before: readonly compose.Container[], run: Docker
   throw new ProcessError('docker', 'could not start the containers', end);
 }
 
-export function whatIsWrong({
-  State,
-  Health,
-  ExitCode = 0,
-}: Omit<compose.Container, 'Name' | 'Service'>): string | undefined {
+export function whatIsWrong(container: Omit<compose.Container, 'Name' | 'Service'>): string | undefined {
+  const { State, Health, ExitCode = 0 } = container;
   if (State === 'restarting' || State === 'exited' || State === 'dead') return `ended with exit code ${ExitCode}`;
   return Health === 'unhealthy' ? 'is unhealthy' : undefined;
 }

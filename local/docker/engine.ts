@@ -1,6 +1,7 @@
 import { follow } from '../../runtime/abort.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
 import { findOnPath, startProcess, SUCCESS } from '../services/process.ts';
+import { parsedOf } from '../../messages/body.ts';
 
 export interface DockerRun {
   env: NodeJS.ProcessEnv;
@@ -120,13 +121,7 @@ export function warningsOf(info: string, platform = process.platform): string[] 
   return warnings;
 }
 
-function parse<T>(text: string): Partial<T> | undefined {
-  try {
-    return (JSON.parse(text) as Partial<T> | null) ?? undefined;
-  } catch {
-    return undefined;
-  }
-}
+const parse = <T>(text: string) => parsedOf(text, Infinity) as Partial<T> | null | undefined;
 
 /** Compares versions such as `v2.40.3-desktop.1`. A version that cannot be parsed counts as older. */
 function isOlder(version: string, oldest: string): boolean {

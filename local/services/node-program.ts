@@ -46,7 +46,6 @@ export async function startServer(program: Program) {
     untilReady(child, () => isHealthy(health), deadline, onReason);
   return { ...child, port, url, ready };
 }
-export type OurServer = Awaited<ReturnType<typeof startServer>>;
 
 /** Returns the address at which to reach a server that listens on `host`. A wildcard address includes the loopback address. */
 export function addressOf(host = '127.0.0.1'): string {

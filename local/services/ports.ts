@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
+import { rememberingAll } from '../../runtime/remembering.ts';
 import { findProcess, outputOf, programOf } from './process.ts';
 
 /** Below the ephemeral ports of Linux (32768) and macOS (49152), which outgoing connections could take at any time. */
@@ -9,23 +10,18 @@ const [LOWEST, HIGHEST] = [10_240, 32_767];
 /** Ports that this process has claimed or will claim. */
 const chosen = new Set<number>();
 
-const claims = new Map<number, Promise<boolean>>();
-
 /**
  * Claims a port until this process exits. Returns false if another launcher has claimed it, even if nothing listens on it yet.
  * The claim is a UDP socket with the same number: it does not conflict with a TCP server, and the system releases it.
  */
-function claim(port: number): Promise<boolean> {
-  const known = claims.get(port);
-  if (known) return known;
-  const claimed = new Promise<boolean>((resolve) => {
-    const socket = createSocket('udp4').unref();
-    socket.once('error', (error: NodeJS.ErrnoException) => resolve(error.code !== 'EADDRINUSE'));
-    socket.bind({ port, address: '127.0.0.1', exclusive: true }, () => resolve(true));
-  });
-  claims.set(port, claimed);
-  return claimed;
-}
+const claim = rememberingAll(
+  (port: number) =>
+    new Promise<boolean>((resolve) => {
+      const socket = createSocket('udp4').unref();
+      socket.once('error', (error: NodeJS.ErrnoException) => resolve(error.code !== 'EADDRINUSE'));
+      socket.bind({ port, address: '127.0.0.1', exclusive: true }, () => resolve(true));
+    }),
+);
 
 /** Returns a free port of 127.0.0.1, which no other launcher or test run gets while this process runs. */
 export async function freePort(): Promise<number> {

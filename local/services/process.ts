@@ -36,7 +36,7 @@ export class ProcessError extends Error {
   }
 }
 
-/** Kills every process that is still running when this process exits. */
+/** A function for each running child that kills its group. They are all called when this process exits. */
 const running = new Set<() => void>();
 process.on('exit', () => running.forEach((end) => end()));
 

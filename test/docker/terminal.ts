@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
 import { ProcessError, startProcess, SUCCESS, untilReady } from '../../local/services/process.ts';
-import { withoutSettings } from '../../local/settings.ts';
 import { ADDRESS_FILE } from '../../runtime/data-folder.ts';
+import { withoutSettings } from '../harness/environment.ts';
 import '../harness/end-with-worker.ts';
 
 /** In milliseconds. The first start downloads and builds all images. */

@@ -3,8 +3,8 @@ import { cp, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { withoutSettings } from '../../local/settings.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
+import { withoutSettings } from '../harness/environment.ts';
 
 // `make test-more` repeats these tests on another version of Node, because 20 compiles TypeScript and 24 runs it.
 

@@ -5,10 +5,10 @@ import { inject } from 'vitest';
 import { buildTypes } from '../../build/types.ts';
 import { freePort } from '../../local/services/ports.ts';
 import { DATA_FOLDER_VARIABLE, runToEnd, startProcess, untilReady } from '../../local/services/process.ts';
-import { withoutSettings } from '../../local/settings.ts';
 import { ROOT } from '../../runtime/data-folder.ts';
 import { OPERATOR, SIGNING_SECRET } from '../harness/secret.ts';
 import type { SystemUrls } from '../harness/system.ts';
+import { withoutSettings } from '../harness/environment.ts';
 
 const PORTS = { consumer: 'CONSUMER_HTTP_PORT', storefront: 'WEB_HTTP_PORT', source: 'HTTP_PORT' };
 
