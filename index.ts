@@ -252,11 +252,8 @@ export async function importQueue(
   config: Config,
   options: ImportOptions,
 ): Promise<ImportReport> {
-  return (await import('./plugins/queues/dead-letters/import.ts')).importQueue(
-    environmentOf(config, env),
-    config.kinds,
-    options,
-  );
+  const { importQueue: run } = await import('./plugins/queues/dead-letters/import.ts');
+  return run(environmentOf(config, env), config.kinds, options);
 }
 
 /** Counts the messages that `importQueue` would move, and their causes. They stay in the queue. */
@@ -265,11 +262,8 @@ export async function previewImport(
   config: Config,
   options: ImportOptions,
 ): Promise<ImportPreview> {
-  return (await import('./plugins/queues/dead-letters/preview.ts')).previewImport(
-    environmentOf(config, env),
-    config.kinds,
-    options,
-  );
+  const { previewImport: run } = await import('./plugins/queues/dead-letters/preview.ts');
+  return run(environmentOf(config, env), config.kinds, options);
 }
 
 /** Runs a command of `order-ingestion desk-user`, such as `['list']`, and prints the result. Resolves with the exit code. */

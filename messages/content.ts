@@ -34,18 +34,10 @@ export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersi
 }
 
 function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: boolean): Content {
-  const {
-    origin,
-    deleted,
-    key,
-    key_data: keyData,
-    successor,
-    refused,
-    refused_by_source: unsendable,
-    send_at: sendAt,
-  } = fieldsOf(parsed);
+  const fields = fieldsOf(parsed);
+  const { origin, deleted, key, key_data: keyData, successor, refused, send_at: sendAt } = fields;
   // The source refused this outbox entry. It may not even have a kind, so this check comes first.
-  if (typeof unsendable === 'string') return { unreadable: unsendable };
+  if (typeof fields.refused_by_source === 'string') return { unreadable: fields.refused_by_source };
   const kind = kindOfBody(name, fieldsOf(origin), kinds, isVersion);
   if (typeof kind === 'string') return { unreadable: kind };
   const description = descriptionFor(kind, origin);

@@ -32,7 +32,7 @@ export type OutputOf<Schema> = Schema extends StandardSchemaV1
 /** Returns what the handler gets. Throws a `BodyError` that names the first invalid field. */
 type Read = (data: unknown) => unknown;
 
-/** The schemas of ArkType are functions. */
+/** Whether a schema implements Standard Schema. It need not be an object: those of ArkType are functions. */
 export const isStandard = (schema: unknown): schema is StandardSchemaV1 =>
   typeof (schema as Partial<StandardSchemaV1> | undefined)?.['~standard']?.validate === 'function';
 

@@ -1,7 +1,7 @@
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import Type from 'typebox';
 import { Compile } from 'typebox/compile';
-import { ignoredOptions, isSynchronous, optionsOf } from '../runtime/options.ts';
+import { ignoredOptions, isSynchronous, optionsOf, withoutUndefined } from '../runtime/options.ts';
 import { checkBody, fieldsOf, MAX_SYSTEM_LENGTH, UUID_TEXT, type Validator } from './body.ts';
 import { LONGEST_TITLE } from './content.ts';
 import {
@@ -44,6 +44,7 @@ export interface DataMessage<Data, Input = Data> {
   readonly '~input'?: Input;
 }
 
+/** The options that `defineKind` passes on to the kind unchanged. */
 type Passed =
   | 'aliases'
   | 'primary'
@@ -162,7 +163,7 @@ export function defineKind<
 export function defineKind(given: object): AnyKind {
   const definition = given as AnyDefinition;
   const { name, title, check, http, on, steps, store, table, columns, hasNoMessageId, key, schema } = definition;
-  const { aliases, migrations, sample, lane, primary, retries, ordered, onDead } = definition;
+  const { aliases, migrations, sample, lane, primary, retries, ordered, onDead, keep, hide } = definition;
   if (on && (steps ?? definition.handle))
     throw new TypeError(`kind "${name}" has both on and ${steps ? 'steps' : 'handle'}. Remove one of them`);
   const router = on && routerOf(name, on);
@@ -187,8 +188,8 @@ export function defineKind(given: object): AnyKind {
   const titleOf = (data: unknown, body: unknown) => title?.(data) ?? defaultTitle(receivedOf(body));
   const kind: Kind<DataMessage<unknown>, unknown> = {
     name,
+    ...withoutUndefined({ table, sample, lane, ordered, onDead, keep, hide }),
     ...(aliases && { aliases }),
-    ...(table !== undefined && { table }),
     ...(columns && { columns }),
     ...(hasNoMessageId && { hasNoMessageId }),
     ...(key && { key }),
@@ -196,16 +197,10 @@ export function defineKind(given: object): AnyKind {
     ...deletersOf(definition, data),
     ...(schema && { schema }),
     ...(migrations && { migrations }),
-    ...(sample !== undefined && { sample }),
-    ...(lane !== undefined && { lane }),
     ...(definition.group !== undefined && { group: onMessage(definition.group) }),
     ...(definition.later !== undefined && { later: onMessage(definition.later) }),
-    ...(ordered !== undefined && { ordered }),
-    ...(onDead !== undefined && { onDead }),
     ...(primary && { primary }),
     ...(retries && { retries }),
-    ...(definition.keep !== undefined && { keep: definition.keep }),
-    ...(definition.hide !== undefined && { hide: definition.hide }),
     template: (id, source) => envelopeOf({ id, source, data: exampleOf(jsonSchemaOf(data)) ?? {} }),
     ...(router && { handles: router.handles, handledTypes: router.types }),
     schemaChecker: checker,
@@ -248,18 +243,18 @@ export function defineKind(given: object): AnyKind {
     warnings: [
       ...ignoredOptions(definition, OPTIONS),
       ...(isStandard(data) ? [] : warningsOfSchema(data, 'data')),
-      ...(definition.hide ? warningsOfHidden(definition.hide, jsonSchemaOf(data)) : []),
+      ...(hide ? warningsOfHidden(hide, jsonSchemaOf(data)) : []),
       ...(steps && definition.handle ? ['handle is ignored, because it has steps. Remove one of them'] : []),
     ],
   };
   return kind;
 }
 
-/** A webhook writes its own response, and must not have an answer. */
+/** Applies the default of `http.answer`, except for a webhook, which writes its own response. */
 const answerOf = (http: Pick<HttpRoute, 'answer'>) =>
   fieldsOf(http).webhook === undefined && { answer: http.answer ?? DEFAULT_ANSWER };
 
-/** Anything but a synchronous function stays as it is, so that the checks of the config can report it. */
+/** Adapts a function of the data to take the whole message. Anything but a synchronous function is kept, so that the config check reports it. */
 const onMessage = <Result>(given: (data: unknown, metadata: Metadata) => Result) =>
   isSynchronous(given)
     ? (message: DataMessage<unknown>): Result => given(message.data, metadataOf(receivedOf(message) ?? {}))

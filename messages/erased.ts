@@ -11,20 +11,18 @@ export type ErasedCycles = ReadonlyMap<string, number>;
 export const isErasedIn = (erased: ErasedCycles, { message_id, cycle }: { message_id: string; cycle: number }) =>
   cycle <= (erased.get(message_id) ?? -1);
 
-/** An allowlist, because a kind can add arbitrary fields to its records. */
+/** The fields that an erased record keeps. This is an allowlist, because a kind can add arbitrary fields to its records. */
 const KEPT = new Set([
-  ...[
-    'message_id',
-    'kind',
-    'cycle',
-    'version',
-    'processing',
-    'processed_at',
-    'outcome',
-    'next_attempt_at',
-    'consumer',
-    'duration_ms',
-  ],
+  'message_id',
+  'kind',
+  'cycle',
+  'version',
+  'processing',
+  'processed_at',
+  'outcome',
+  'next_attempt_at',
+  'consumer',
+  'duration_ms',
   ...Object.keys(StepRecord.properties),
 ]);
 

@@ -112,7 +112,7 @@ export const LONGEST_DELAY = 2 ** 32 - 1;
 /** How far ahead a message can be due, in milliseconds: a year, with room for a leap day and for clocks that differ. */
 export const MAX_TIME_AHEAD = parseDuration('367d');
 
-/** Numbers from here on are read as Unix times: as a delay, this many seconds would be 31 years, while as a time it is in 2001. */
+/** Numbers of at least this size are read as Unix times: as a delay, this many seconds would be 31 years, while as a time it is in 2001. */
 const MIN_UNIX_TIME = 1e9;
 
 /** Converts a duration, a number of seconds or a point in time to milliseconds from `now`. Returns undefined for any other string. */
@@ -133,9 +133,8 @@ export const LONGEST_STACK = 4000;
 const MAX_CAUSES = 10;
 export const CAUSED_BY = '\nCaused by: ';
 
-/** Compares the code, because a kind may come from another copy of this package. */
 export const isInvalidMessage = (thrown: unknown): thrown is InvalidMessageError =>
-  thrown instanceof Error && 'code' in thrown && thrown.code === 'INVALID_MESSAGE';
+  withCode(thrown, 'INVALID_MESSAGE') !== undefined;
 
 /** Returns the error if it has this `code`. Unlike `instanceof`, this also recognizes errors from another copy of this package. */
 const withCode = <Thrown extends Error & { code: string }>(

@@ -109,7 +109,7 @@ export function refuseLateSend(parent: Message, kind: Named, logger: Logger): ne
   throw new Error(text);
 }
 
-/** Programs in JavaScript may pass anything. */
+/** Tolerates any value, because JavaScript callers may pass something other than a kind. */
 const nameOf = (kind: Named): string => (typeof kind === 'string' ? kind : String(fieldsOf(kind).name));
 
 function checkOptions(options: unknown): void {

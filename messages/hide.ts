@@ -126,7 +126,7 @@ export function restoreHidden(hide: Hide, edited: unknown, original: unknown): u
   return restore(edited, original, hideInBody(hide, original), '');
 }
 
-/** Only one item may differ from what was shown, since two could have changed places. */
+/** Whether an edit may have moved the items of a list. If two of them differ from what was shown, they could have changed places. */
 const isRearranged = (now: readonly unknown[], shown: unknown): boolean =>
   !Array.isArray(shown) ||
   shown.length !== now.length ||

@@ -62,7 +62,7 @@ export interface ReceivedMessage extends Arrived {
 
 /** This decoder strips a byte order mark. */
 const utf8 = new TextDecoder('utf-8', { fatal: true });
-/** The envelope adds a level. */
+/** The nesting limit of a payload, which leaves one level for the envelope. */
 const DEEPEST_DATA = DEEPEST_NESTING - 1;
 const TOO_DEEP = `the payload is nested deeper than ${DEEPEST_DATA} levels`;
 const tooLarge = (bytes: number) => `the payload has ${bytes} bytes, the limit is ${MAX_PAYLOAD_BYTES}`;
@@ -83,7 +83,7 @@ export function decodeJson(bytes: Buffer | string): { json: string; data: unknow
   }
 }
 
-/** Does not validate the data. A consumer does, so that an invalid message becomes a dead letter like any other. */
+/** Builds the message to store. Validating its data is left to a consumer, so that an invalid message becomes a dead letter like any other. */
 export function receivedMessageOf(incoming: Incoming): ReceivedMessage {
   const { kind, source, key, id, payload, metadata, traceparent, redelivered = false, dead } = incoming;
   const [messageId = timeOrderedId(Date.now(), randomUUID()), ...formerIds] =

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 /** Matches every number that a double may not hold: one with 16 digits or more, or with a three-digit exponent. It may also match in a string. */
 const LONG_NUMBER = /[:,[]\s*-?\d(?:[\d.]{15}|[\d.]*[eE][+-]?\d{3})/;
 const NUMBER = /^-?(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
-/** JavaScript writes larger numbers with an exponent. */
+/** Matches long integers of up to 21 digits. JavaScript writes larger ones with an exponent. */
 const LONG_INTEGER = /^-?\d{16,21}$/;
 
 export type Path = readonly (string | number)[];
@@ -41,7 +41,7 @@ export function parseJson(text: string): unknown {
 
 export const quoteLongNumbers = (json: string): string => replaceRounded(json, (number) => `"${number}"`);
 
-/** Returns whether `exact` contains a long number. */
+/** Records the long numbers of `exact` in `marks`, and returns whether there are any. */
 function mark(exact: Fields, rounded: Fields, levels: number): boolean {
   let own: Map<string, string> | undefined;
   for (const key in exact) {
@@ -126,7 +126,7 @@ export const noteOnDigits = (value: unknown): string =>
     ? ` (JavaScript would round ${value}, so it arrives as a string: send fewer digits, or allow strings in the schema)`
     : '';
 
-/** Skips strings with `endOfString`, because a regular expression would overflow its stack if a string has millions of escapes. */
+/** Replaces the numbers that a double would round. It skips strings with `endOfString`, because millions of escapes overflow a regular expression. */
 function replaceRounded(json: string, replace: (number: string) => string): string {
   if (!LONG_NUMBER.test(json)) return json;
   const quoteOrNumber = /"|-?\d[\d.eE+-]*/g;

@@ -83,7 +83,7 @@ function faultOfOrder({ group, ordered, onDead }: Partial<Record<keyof AnyKind, 
   return undefined;
 }
 
-/** Kinds that share a lane cannot disagree about it. If two do, the later one is reported. `users` includes the kind. */
+/** Kinds that share a lane cannot disagree about it. If two do, the later one is reported. `users` lists all kinds of the lane. */
 export function faultOfSharing(kind: AnyKind, lane: string, users: readonly AnyKind[]): string | undefined {
   const options = optionsOfLane(kind);
   const earlier = users.slice(0, users.indexOf(kind)).filter((other) => faultOfKind(other) === undefined);

@@ -7,7 +7,7 @@ import type { AnyKind, KeepOptions, Kinds, ProjectKeepOptions } from './message-
 import { ordinaryRouteOf } from './plugin.ts';
 
 const FOREVER = 'forever';
-/** RabbitMQ refuses a longer expiration. */
+/** The longest retention period. It becomes the expiration of dead letters in RabbitMQ, which refuses a longer one. */
 const LONGEST = '3650d';
 const KIND_FIELDS = ['stored', 'discarded'] as const;
 const PROJECT_FIELDS = [...KIND_FIELDS, 'audit'] as const;

@@ -1,4 +1,4 @@
-import { ignoredOptions, optionsOf } from '../runtime/options.ts';
+import { ignoredOptions, optionsOf, withoutUndefined } from '../runtime/options.ts';
 import { BodyError, fieldsOf } from './body.ts';
 import type { AnyKind, AttachedTable, Copying, LaneOptions, RetryOptions, Row, TableKind } from './message-kind.ts';
 import { filledIn, isPattern, plainNameOf } from './table-names.ts';
@@ -128,8 +128,7 @@ export const copyOf =
       ...(aliases && { aliases }),
       ...(primary && { primary }),
       ...(retries && { retries }),
-      ...(options.keep !== undefined && { keep: options.keep }),
-      ...(options.hide !== undefined && { hide: options.hide }),
+      ...withoutUndefined({ keep: options.keep, hide: options.hide }),
       // `copyOf` does not support `ordered`. It is passed on so that the config check rejects it instead of ignoring it.
       ...(fieldsOf(options).ordered === true && { ordered: true }),
       ...(schema && { schema }),

@@ -35,11 +35,17 @@ export function faultOfOptions(name: string, given: unknown, options: readonly s
   return unknown === undefined ? undefined : `${name}.${unknown}`;
 }
 
+/** Drops the properties that are undefined, so that the result fits a type in which they are optional. */
+export const withoutUndefined = <T extends object>(object: T) =>
+  Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as {
+    [K in keyof T]?: Exclude<T[K], undefined>;
+  };
+
 /** False for an asynchronous function, and for anything that is not a function. */
 export const isSynchronous = (given: unknown): boolean =>
   typeof given === 'function' && given.constructor.name !== 'AsyncFunction';
 
-/** Bounds memory and log output, because option names may come from external input. */
+/** The limit for warnings about unknown options. It bounds memory and log output, because option names may come from external input. */
 const MAX_WARNINGS = 20;
 
 /** Returns a function that warns once about each unknown option. It is for calls that cannot refuse them, because earlier releases did not. */

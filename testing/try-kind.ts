@@ -24,6 +24,7 @@ import { envelopeOf } from '../messages/outgoing.ts';
 import { type Metadata, metadataOf } from '../messages/received.ts';
 import { policiesOf } from '../messages/retries.ts';
 import type { Query, Row } from '../messages/steps.ts';
+import { withoutUndefined } from '../runtime/options.ts';
 import { type TestClient, tryStore } from './try-store.ts';
 
 /** The fields of `Metadata`, such as `type` and `headers`, reach the handler as if the message had been received with them. */
@@ -112,19 +113,11 @@ export async function tryKind<Input, Result>(
   return { ...ending, logs, followUps: created.map(triedFollowUpOf) };
 }
 
-const triedFollowUpOf = ({
-  kind,
-  body,
-  messageId,
-  options: { key, delay },
-  placement: { at },
-}: FollowUp): TriedFollowUp => ({
+const triedFollowUpOf = ({ kind, body, messageId, options, placement }: FollowUp): TriedFollowUp => ({
   kind,
   data: fieldsOf(parseBody(body)).data,
   messageId,
-  ...(key !== undefined && { key }),
-  ...(delay !== undefined && { delay }),
-  ...(at && { at }),
+  ...withoutUndefined({ key: options.key, delay: options.delay, at: placement.at }),
 });
 
 /** There is no config, so every kind counts as known. If only its name is given, its data is not checked. */

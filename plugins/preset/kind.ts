@@ -83,17 +83,8 @@ export const kindsOf = <Given extends readonly AnyKind[]>(...kinds: Given): Kind
 const withData = (given: { data?: unknown; http?: Partial<HttpRoute> }) =>
   (isWebhook(given.http) ? { ...given, data: given.data ?? ANY_DATA } : given) as never;
 
-function requireReceiving({
-  name,
-  later,
-  from,
-  http,
-}: {
-  name: string;
-  later?: unknown;
-  from?: unknown;
-  http?: HttpRoute;
-}): void {
+function checkLater(definition: { name: string; later?: unknown; from?: unknown; http?: HttpRoute }): void {
+  const { name, later, from, http } = definition;
   if (later === undefined) return;
   if (!isSynchronous(later))
     throw new TypeError(`later of kind "${name}" must be a synchronous function, such as () => ({ delay: '1h' })`);
@@ -104,7 +95,7 @@ function requireReceiving({
 }
 
 export const defineKind = ((definition: never) => {
-  requireReceiving(definition);
+  checkLater(definition);
   return adaptKind(defineKindWithQueue(withData(definition)));
 }) as typeof defineCoreKind;
 

@@ -14,6 +14,7 @@ interface MigrateOptions {
   env: NodeJS.ProcessEnv;
   kinds: Kinds;
   logger: Logger;
+  onStep?: ((name: string) => void) | undefined;
 }
 
 export interface StoreSteps {
@@ -33,12 +34,7 @@ export const planMigrations = ({ env, kinds, logger }: MigrateOptions): Promise<
  * Runs the migrations of each store that `env` names: the destination with the tables of `kinds`, the attempt log if it is in PostgreSQL, and the
  * source that a plugin provides. Waits while another process migrates. Calls `onStep` before each step. Rejects like `planMigrations`.
  */
-export const runMigrations = ({
-  env,
-  kinds,
-  logger,
-  onStep,
-}: MigrateOptions & { onStep?: (name: string) => void }): Promise<StoreSteps[]> =>
+export const runMigrations = ({ env, kinds, logger, onStep }: MigrateOptions): Promise<StoreSteps[]> =>
   forEachStore({ env, kinds, logger, onStep, isDryRun: false }, async (url, store) => {
     for (;;) {
       try {

@@ -11,6 +11,7 @@ import {
 } from '../../../apis/http/errors.ts';
 import type { HttpServer } from '../../../apis/http/http-server.ts';
 import type { SourceServices } from '../../../apis/source/source.ts';
+import { withoutUndefined } from '../../../runtime/options.ts';
 import { describeUnderstood, DryRun, ImportProgress, ImportResult, ImportState, RefusedFile } from './answers.ts';
 import { encodingNamed } from './encoding.ts';
 import { UnreadableFileError } from './file.ts';
@@ -204,14 +205,8 @@ function hintsOf(query: Static<typeof Query>, announced: FormatHints['announced'
     quotes: quotes === undefined ? undefined : quotes === 'double',
     header: header === undefined ? undefined : header === 'none' ? ('none' as const) : Number(header),
   };
-  return { ...defined(hints), columns: defined({ product, price, security_check, created_at, key }) };
+  return { ...withoutUndefined(hints), columns: withoutUndefined({ product, price, security_check, created_at, key }) };
 }
-
-/** Drops the properties that are undefined. */
-const defined = <T extends object>(object: T) =>
-  Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as {
-    [K in keyof T]?: NonNullable<T[K]>;
-  };
 
 /** Content types that a table may have. This includes the generic types that `curl --data-binary` sends and that unknown files get. */
 const TABLES =

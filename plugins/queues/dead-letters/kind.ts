@@ -5,7 +5,7 @@ import type { AnyKind, Kind } from '../../../messages/message-kind.ts';
 import type { Plugin } from '../../../messages/plugin.ts';
 import { receivedOf } from '../../../messages/received.ts';
 import { parseDuration } from '../../../runtime/configuration.ts';
-import { faultOfOptions, optionsOf } from '../../../runtime/options.ts';
+import { faultOfOptions, optionsOf, withoutUndefined } from '../../../runtime/options.ts';
 import { queuesPlugin } from '../plugin.ts';
 import { foreignQueueOf } from '../queue.ts';
 import { keptLetterOf } from './kept.ts';
@@ -16,7 +16,7 @@ const OPTIONS = optionsOf<DeadLettersOptions>({
   ...{ errorHeader: 1, returnTo: 1, watch: 1, keep: 1, hide: 1 },
 });
 
-/** Also limits the number of channels, because each message in flight has its own. */
+/** How many dead letters a consumer sends back at once. Each of them needs its own channel. */
 const CONCURRENCY = 50;
 
 /**
@@ -26,13 +26,8 @@ const CONCURRENCY = 50;
 export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): Kind<unknown, unknown> {
   const fault = faultOf(queue, options);
   if (fault !== undefined) throw new TypeError(`deadLettersOf(${JSON.stringify(queue)}): ${fault}`);
-  const {
-    name = queue.replace(/[^\w.-]/g, '_').slice(0, 100),
-    aliases,
-    errorHeader,
-    returnTo,
-    watch = '10s',
-  } = options;
+  const defaultName = queue.replace(/[^\w.-]/g, '_').slice(0, 100);
+  const { name = defaultName, aliases, keep, hide, errorHeader, returnTo, watch = '10s' } = options;
   const title = (body: unknown) => {
     const { death, properties } = fieldsOf(receivedOf(body));
     const { messageId, correlationId } = fieldsOf(properties);
@@ -44,19 +39,14 @@ export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): 
     ...(aliases && { aliases }),
     lane: { name, concurrency: CONCURRENCY },
     retries: { attempts: 1 },
-    ...(options.keep !== undefined && { keep: options.keep }),
-    ...(options.hide !== undefined && { hide: options.hide }),
+    ...withoutUndefined({ keep, hide }),
     steps: ['send', 'watch'],
     plugins: [queuesPlugin, deadLettersPlugin],
     reads: {
       queue: foreignQueueOf({ ...options, queue }, name),
       store: async () => (await import('./store.ts')).storeLetters,
     },
-    sendsBack: {
-      ...(errorHeader !== undefined && { errorHeader }),
-      ...(returnTo !== undefined && { returnTo }),
-      watch: parseDuration(watch),
-    },
+    sendsBack: { ...withoutUndefined({ errorHeader, returnTo }), watch: parseDuration(watch) },
     read(body) {
       if (keptLetterOf(body)) return body;
       throw new BodyError(`kind ${name} only takes the dead letters that were read from a queue. Discard this message`);
