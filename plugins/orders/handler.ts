@@ -2,7 +2,7 @@
 import { InvalidMessageError, TransientError } from '../../messages/failure.ts';
 import type { AttemptContext, Row } from '../../messages/steps.ts';
 import { rememberingLast } from '../../runtime/remembering.ts';
-import { MAX_PRODUCT_LENGTH, type Order, type OrderMessage, quoted } from './message.ts';
+import { MAX_PRODUCT_LENGTH, type OrderMessage, quoted } from './message.ts';
 
 /** Zeros after the second decimal do not matter: databases return 24.9000 for exactly 24.90. */
 const POSITIVE_PRICE = /^(?=.*[1-9])\d{1,100}(\.\d{1,2}0{0,100})?$/;
@@ -31,7 +31,11 @@ export function orderRow({ order, origin }: OrderMessage): Row {
 }
 
 /** The first rule that a source row breaks. A source API checks it too, so that an import does not accept a row that would end up as a dead letter. */
-export function brokenRule(order: Pick<Order, 'product' | 'price'> & { created_at?: string }): string | undefined {
+export function brokenRule(order: {
+  product: string;
+  price: string;
+  created_at?: string | undefined;
+}): string | undefined {
   if (order.product.trim() === '') return 'product is empty';
   // Counts code points instead of UTF-16 units, like the limit in the source.
   if (order.product.length > MAX_PRODUCT_LENGTH && Array.from(order.product).length > MAX_PRODUCT_LENGTH) {

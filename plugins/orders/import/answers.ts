@@ -28,13 +28,8 @@ const UnderstoodFile = Type.Object(
   { title: 'UnderstoodFile', description: 'How the file was read. Query parameters of the same names overrule it.' },
 );
 
-export function describeUnderstood({
-  table,
-  quotes,
-  decimal,
-  dates,
-  examples,
-}: Understood): Static<typeof UnderstoodFile> {
+export function describeUnderstood(understood: Understood): Static<typeof UnderstoodFile> {
+  const { table, quotes, decimal, dates, examples } = understood;
   const { positions, key } = table.columns;
   return {
     format: table.format,

@@ -8,28 +8,9 @@ import { parseTime, toIsoTime } from './times.ts';
 import type { Understood } from './understand.ts';
 
 /** Spreadsheets translate these words into the user's language. */
-const BOOLEANS = new Map([
-  ...[
-    'true',
-    't',
-    'yes',
-    'y',
-    '1',
-    'wahr',
-    'ja',
-    'vrai',
-    'oui',
-    'verdadeiro',
-    'sim',
-    'verdadero',
-    'sí',
-    'vero',
-    'sì',
-  ].map((word) => [word, true] as const),
-  ...['false', 'f', 'no', 'n', '0', 'falsch', 'nein', 'faux', 'non', 'falso', 'não'].map(
-    (word) => [word, false] as const,
-  ),
-]);
+const TRUE = 'true t yes y 1 wahr ja vrai oui verdadeiro sim verdadero sí vero sì'.split(' ');
+const FALSE = 'false f no n 0 falsch nein faux non falso não'.split(' ');
+const BOOLEANS = new Map([...TRUE, ...FALSE].map((word) => [word, TRUE.includes(word)]));
 
 /**
  * Returns a function that converts a row to an order, or rejects it with a reason, for example if the destination would refuse it.
@@ -45,47 +26,39 @@ export function createRowCheck(understood: Understood, options: { importTotals?:
     count += 1;
     if ('reason' in row) return row;
     const { line } = row;
+    const reject = (reason: string): RejectedRow => ({ line, reason });
     const cells = fitCells(row.cells, names);
     if (cells === undefined)
-      return rejectedRow(line, `the row has ${row.cells.length} columns, but the header has ${names.length}`);
+      return reject(`the row has ${row.cells.length} columns, but the header has ${names.length}`);
     const price = readPrice(cells[priceAt], understood);
     const total = isTotal?.(count, cells, Number(price.value));
-    if (total !== undefined) return rejectedRow(line, total);
+    if (total !== undefined) return reject(total);
     const given = cells[productAt];
-    if (typeof given === 'object' && given !== null) return rejectedRow(line, `product ${shown(given)} is not text`);
+    if (typeof given === 'object' && given !== null) return reject(`product ${shown(given)} is not text`);
     const product = textOf(given);
-    if (product.includes('\0')) return rejectedRow(line, 'the product contains a NUL character');
+    if (product.includes('\0')) return reject('the product contains a NUL character');
     if (product.includes('\ufffd'))
-      return rejectedRow(line, `product ${shown(product)} has a character that was lost in a conversion`);
-    if (price.value === undefined) return rejectedRow(line, price.fault);
+      return reject(`product ${shown(product)} has a character that was lost in a conversion`);
+    if (price.value === undefined) return reject(price.fault);
     const securityCheck = checkAt === undefined ? true : BOOLEANS.get(textOf(cells[checkAt]).toLowerCase());
     if (securityCheck === undefined)
-      return rejectedRow(line, `security_check ${shown(cells[checkAt ?? 0])} is neither true nor false`);
+      return reject(`security_check ${shown(cells[checkAt ?? 0])} is neither true nor false`);
     const createdAt = timeAt === undefined ? undefined : readTime(textOf(cells[timeAt]), understood.dates);
     if (timeAt !== undefined && createdAt === undefined) {
       const time = shown(cells[timeAt]);
-      return rejectedRow(
-        line,
-        `created_at ${time} is not a date that exists, such as 2024-01-16 or 2024-01-16T17:51:41Z`,
-      );
+      return reject(`created_at ${time} is not a date that exists, such as 2024-01-16 or 2024-01-16T17:51:41Z`);
     }
-    const broken = brokenRule({
-      product,
-      price: price.value,
-      ...(createdAt !== undefined && { created_at: createdAt }),
-    });
-    if (broken !== undefined) return rejectedRow(line, broken);
+    const broken = brokenRule({ product, price: price.value, created_at: createdAt });
+    if (broken !== undefined) return reject(broken);
     const order = { row: count, line, product, price: price.value, securityCheck, createdAt };
     if (columns.key.length === 0) return order;
     const values = columns.key.map((index) => textOf(cells[index]));
     const text = columns.key.map((index, at) => `${names[index]} ${shown(values[at])}`).join(', ');
-    if (values.every((value) => value === '')) return rejectedRow(line, `${text} does not identify the row`);
+    if (values.every((value) => value === '')) return reject(`${text} does not identify the row`);
     const content = JSON.stringify([product, Number(price.value), securityCheck, createdAt]);
     return { ...order, key: { id: uuidOf(JSON.stringify(values)), content: uuidOf(content), text } };
   };
 }
-
-const rejectedRow = (line: number, reason: string): RejectedRow => ({ line, reason });
 
 /** A hash in the form of a UUID, which a database stores in 16 bytes. */
 export const uuidOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 32);

@@ -44,7 +44,7 @@ export async function detectEncoding(file: StoredFile, requested?: string, annou
   // A few broken lines of a UTF-8 file are rejected one by one.
   if (valid > broken) return { name: 'utf-8' };
   if (announced !== undefined && announced !== 'utf-8') return { name: announced };
-  if (words.filter(isNotWestern).length > words.length / 4) {
+  if (words.filter((word) => NOT_WESTERN.test(word)).length > words.length / 4) {
     throw new UnreadableFileError(
       'the file is not UTF-8, and its letters are not those of Windows-1252 either. Save it as UTF-8, or name its ' +
         'encoding, for example encoding=windows-1250 (Central European), windows-1251 (Cyrillic) or shift_jis (Japanese)',
@@ -84,13 +84,11 @@ async function inspectLines(file: StoredFile): Promise<{ valid: number; broken: 
 const SIGNS =
   '\\x80-\\x84\\x86-\\x89\\x8b\\x8d\\x8f-\\x91\\x95\\x98\\x9b\\x9d\\xa2-\\xa8\\xac\\xb1-\\xb3\\xb5-\\xb9\\xbc-\\xbe';
 const LETTER = '[a-z\\xc0-\\xff]';
+/** Matches a Latin-1 word with symbols between its letters, or with more accented letters in a row than Western languages use. */
 const NOT_WESTERN = new RegExp(
   `[\\xc0-\\xff]{4}|${LETTER}[${SIGNS}\\x85\\x93\\x94\\x99\\xa1\\xa9\\xab\\xae\\xaf\\xbb\\xbf]${LETTER}|[${SIGNS}]{2}|[${SIGNS}][\\xc0-\\xff]|[\\xc0-\\xff][${SIGNS}]`,
   'i',
 );
-
-/** Whether a Latin-1 word has symbols between its letters, or more accented letters in a row than Western languages use. */
-const isNotWestern = (word: string): boolean => NOT_WESTERN.test(word);
 
 /** The text of a file in pieces. Bytes that are not text in this encoding become U+FFFD. */
 export async function* decode(file: StoredFile, encoding: string): AsyncGenerator<string> {

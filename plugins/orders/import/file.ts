@@ -45,7 +45,7 @@ export async function receive(
     for await (const chunk of source) {
       arrived(chunk.length);
       hash.update(chunk);
-      await writeAll(handle, chunk);
+      await handle.appendFile(chunk);
       bytes += chunk.length;
     }
     const head = Buffer.alloc(Math.min(bytes, HEAD_BYTES));
@@ -73,8 +73,4 @@ async function* readAll(handle: FileHandle): AsyncGenerator<Buffer> {
     yield buffer.subarray(0, bytesRead);
     at += bytesRead;
   }
-}
-
-async function writeAll(handle: FileHandle, chunk: Buffer): Promise<void> {
-  for (let done = 0; done < chunk.length; done += (await handle.write(chunk, done)).bytesWritten);
 }

@@ -74,11 +74,7 @@ export function createImports(options: {
   /** Receives a file and detects its format. `use` can read it again, and has to close it. */
   async function withFile<T>(
     request: ImportRequest,
-    use: (
-      understood: Understood,
-      file: { sha256: string; bytes: number; close: () => Promise<void> },
-      progress: ImportProgress,
-    ) => Promise<T>,
+    use: (understood: Understood, file: Awaited<ReturnType<typeof receive>>, progress: ImportProgress) => Promise<T>,
   ): Promise<T> {
     const progress = newProgress(request);
     receiving.add(progress);
@@ -118,7 +114,7 @@ export function createImports(options: {
         await warnOfRepetition(understood, fingerprintOf(request, file.sha256));
         const tried = await tryOut(pool, understood, { importTotals: request.importTotals });
         await file.close();
-        return { ...tried, warnings: understood.warnings, understood: describeUnderstood(understood) };
+        return { ...tried, ...findingsOf(understood) };
       }),
 
     /**
@@ -155,24 +151,11 @@ export function createImports(options: {
           Object.assign(progress, { last_line, rows, rejected_count, already_imported, progress: done });
         };
         moved(record);
-        const { importTotals } = request;
-        const done = storeOrders(understood, record, {
-          pool,
-          metrics,
-          moved,
-          isStopping: () => isStopping,
-          importTotals,
-        })
+        const storing = { pool, metrics, moved, isStopping: () => isStopping, importTotals: request.importTotals };
+        const done = storeOrders(understood, record, storing)
           .then(async ({ rows, rejected_count, rejected, already_imported }) => {
-            const result: ImportResult = {
-              rows,
-              rejected_count,
-              rejected,
-              already_imported,
-              warnings: understood.warnings,
-              understood: describeUnderstood(understood),
-              import_id: importId,
-            };
+            const counts = { rows, rejected_count, rejected, already_imported };
+            const result: ImportResult = { ...counts, ...findingsOf(understood), import_id: importId };
             await finishImport(pool, importId, result);
             return result;
           })
@@ -208,6 +191,8 @@ export function createImports(options: {
   };
 }
 export type Imports = ReturnType<typeof createImports>;
+
+const findingsOf = (file: Understood) => ({ warnings: file.warnings, understood: describeUnderstood(file) });
 
 /** Identifies a file together with its import parameters. */
 const fingerprintOf = ({ hints, importTotals }: ImportRequest, sha256: string): string =>

@@ -1,6 +1,6 @@
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../../db/pool.ts';
 import { askSource, onSource } from '../../../tables/capture/server.ts';
-import { insertOrders, type NewOrder } from '../source/table.ts';
+import { columnsOf, insertOrders, type NewOrder } from '../source/table.ts';
 
 /** The progress of an import. The other counters cover the first `done_rows` rows of the file. */
 export interface ImportCounts {
@@ -159,14 +159,8 @@ async function insertNewOrders(client: PoolClient, orders: readonly KeyedOrder[]
       )
       insert into orders (id, product, price, security_check, created_at)
       select id, product, price, security_check, coalesce(created_at, now()) from fresh order by n`;
-    await rowsOf(client, text, [
-      fresh.map((row) => row.product),
-      fresh.map((row) => row.price),
-      fresh.map((row) => row.securityCheck),
-      fresh.map((row) => row.createdAt ?? null),
-      fresh.map((row) => row.key?.id),
-      fresh.map((row) => row.key?.content),
-    ]);
+    const keys = [fresh.map((row) => row.key?.id), fresh.map((row) => row.key?.content)];
+    await rowsOf(client, text, [...columnsOf(fresh), ...keys]);
   }
   return { inserted: fresh.length, ...repeated };
 }

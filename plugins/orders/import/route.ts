@@ -1,4 +1,3 @@
-import { STATUS_CODES } from 'node:http';
 import type { TypeBoxTypeProvider } from '@fastify/type-provider-typebox';
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
@@ -160,16 +159,9 @@ export function registerImportOrders(
       } catch (error) {
         if (!(error instanceof UnreadableFileError)) throw error;
         const message = `${error.message.charAt(0).toUpperCase()}${error.message.slice(1)}.`;
-        return reply
-          .code(400)
-          .send({
-            statusCode: 400,
-            code: error.code,
-            error: STATUS_CODES[400] ?? '',
-            message,
-            questions: error.questions,
-            understood: sofar ? describeUnderstood(sofar) : null,
-          });
+        const { code, questions } = error;
+        const understood = sofar ? describeUnderstood(sofar) : null;
+        return reply.code(400).send({ statusCode: 400, code, error: 'Bad Request', message, questions, understood });
       }
     });
     done();

@@ -21,7 +21,13 @@ import { readRows, type Understood } from './understand.ts';
 export const LISTED_REJECTIONS = 1_000;
 const PREVIEWED = 20;
 
-type RowCheckOptions = Parameters<typeof createRowCheck>[1];
+interface StoreOptions {
+  pool: Pool;
+  metrics: OrderMetrics;
+  importTotals: boolean;
+  isStopping: () => boolean;
+  moved: (counts: ImportCounts) => void;
+}
 
 const changedReason = ({ key }: KeyedOrder): string =>
   `${key?.text ?? 'the row'} was imported before with other content. If it is another row, add a column to the parameter key`;
@@ -33,18 +39,7 @@ const changedReason = ({ key }: KeyedOrder): string =>
 export async function storeOrders(
   understood: Understood,
   record: ImportRecord,
-  {
-    pool,
-    metrics,
-    isStopping,
-    moved,
-    ...options
-  }: {
-    pool: Pool;
-    metrics: OrderMetrics;
-    isStopping: () => boolean;
-    moved: (counts: ImportCounts) => void;
-  } & RowCheckOptions,
+  { pool, metrics, isStopping, moved, ...options }: StoreOptions,
 ): Promise<ImportCounts> {
   const importId = record.import_id;
   let counts: ImportCounts = record;
@@ -61,16 +56,14 @@ export async function storeOrders(
       const isSaved = await saveImported(pool, { importId, from }, orders.filter(isNext), (saved) => {
         const changed = saved.changed.map((order) => ({ ...order, reason: changedReason(order) }));
         const more = [...rejected.filter(isNext), ...changed].sort((one, other) => one.row - other.row);
+        const listed = [...counts.rejected, ...more.map(({ line, reason }) => ({ line, reason }))];
         after = {
           done_rows: row,
           last_line: line,
           rows: counts.rows + saved.inserted,
           already_imported: counts.already_imported + saved.alreadyImported,
           rejected_count: counts.rejected_count + more.length,
-          rejected: [...counts.rejected, ...more.map(({ line, reason }) => ({ line, reason }))].slice(
-            0,
-            LISTED_REJECTIONS,
-          ),
+          rejected: listed.slice(0, LISTED_REJECTIONS),
         };
         return after;
       });
@@ -142,7 +135,7 @@ export async function storeOrders(
 }
 
 /** Checks all rows like `storeOrders`, but stores nothing. The result includes the first rows. */
-export async function tryOut(pool: Pool, understood: Understood, options: RowCheckOptions) {
+export async function tryOut(pool: Pool, understood: Understood, options: Pick<StoreOptions, 'importTotals'>) {
   const result = { rows: 0, rejected_count: 0, rejected: [] as RejectedRow[], already_imported: 0 };
   const preview: DryRun['preview'] = [];
   const keys = new Map<string, string>();

@@ -42,11 +42,8 @@ export function parseTime(text: string): WrittenTime | undefined {
     // Dates with dots always start with the day.
     if (numbers.by === '.') return withClock(numbers, { year, month: then, day: first, order: 'none' });
     const order = first === then ? 'none' : first > 12 ? 'dmy' : then > 12 ? 'mdy' : 'either';
-    return withClock(numbers, {
-      year,
-      ...(order === 'dmy' ? { month: then, day: first } : { month: first, day: then }),
-      order,
-    });
+    const [month, day] = order === 'dmy' ? [then, first] : [first, then];
+    return withClock(numbers, { year, month, day, order });
   }
   const named = WITH_NAME.exec(text)?.groups;
   const month = MONTHS.indexOf((named?.name ?? named?.name2 ?? '').slice(0, 3).toLowerCase()) + 1;
@@ -74,24 +71,13 @@ function withClock(
 function parseNumber(text: string): WrittenTime | undefined {
   if (!/^\d{5}(?:\.\d+)?$|^\d{10}(?:\.\d+)?$|^\d{13}$/.test(text)) return undefined;
   const digits = text.split('.', 1).join().length;
-  const milliseconds =
-    digits === 13
-      ? Number(text)
-      : digits === 10
-        ? Number(text) * 1_000
-        : Math.round((Number(text) - 25_569) * 86_400) * 1_000;
+  const seconds = digits === 5 ? Math.round((Number(text) - 25_569) * 86_400) : Number(text);
+  const milliseconds = digits === 13 ? Number(text) : seconds * 1_000;
   // Only day numbers from 1954 to 2119 are plausible.
   if (digits === 5 && (Number(text) < 20_000 || Number(text) >= 80_000)) return undefined;
   const [date = '', clock = ''] = new Date(milliseconds).toISOString().slice(0, -1).split('T');
-  const [year, month, day] = date.split('-').map(Number);
-  return {
-    year: year ?? 0,
-    month: month ?? 0,
-    day: day ?? 0,
-    clock: clock.replace('.000', ''),
-    zone: 'Z',
-    order: 'none',
-  };
+  const [year = 0, month = 0, day = 0] = date.split('-').map(Number);
+  return { year, month, day, clock: clock.replace('.000', ''), zone: 'Z', order: 'none' };
 }
 
 /** ISO 8601, or undefined if this time does not exist. `order` decides how `01/02/2024` is read. */

@@ -20,16 +20,14 @@ const STATUS = {
   finished_imports: Type.Array(ImportProgress, { description: 'The latest imports that have finished.' }),
 };
 
-/** The routes and the page that only a source of orders has. */
-export const ordersApi = ({
-  imports,
-  redis,
-  metrics,
-}: {
+interface Parts {
   imports: Imports;
   redis: RunLease;
   metrics: OrderMetrics;
-}): OwnApi => ({
+}
+
+/** The routes and the page that only a source of orders has. */
+export const ordersApi = ({ imports, redis, metrics }: Parts): OwnApi => ({
   description:
     'Owns a table of orders and publishes its rows to RabbitMQ, whenever they are inserted, changed or deleted. ' +
     'The page at [/import](/import) imports files.',

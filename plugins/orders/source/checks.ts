@@ -11,19 +11,11 @@ import { SOURCE_STORE } from './store.ts';
 
 /** A source of orders needs its own database and Redis. */
 export const checksOfSource: SourceChecks = (env, database, logger) => {
-  const {
-    SYSTEM: system,
-    SOURCE_DATABASE_URL,
-    REDIS_URL,
-  } = readConfiguration({ ...sourceSettings, ...orderSourceSettings }, env);
-  const own = { ...database, setting: 'SOURCE_DATABASE_URL', url: SOURCE_DATABASE_URL, store: SOURCE_STORE };
+  const settings = readConfiguration({ ...sourceSettings, ...orderSourceSettings }, env);
+  const own = { ...database, setting: 'SOURCE_DATABASE_URL', url: settings.SOURCE_DATABASE_URL, store: SOURCE_STORE };
   return [
     { subject: 'source database', needs: ['SOURCE_DATABASE_URL'], run: (report) => checkPostgres(report, env, own) },
-    {
-      subject: 'Redis',
-      needs: ['REDIS_URL'],
-      run: (report) => checkRedis(report, env, { url: REDIS_URL, system, logger }),
-    },
+    { subject: 'Redis', needs: ['REDIS_URL'], run: (report) => checkRedis(report, env, settings, logger) },
   ];
 };
 
@@ -31,7 +23,8 @@ export const checksOfSource: SourceChecks = (env, database, logger) => {
 async function checkRedis(
   report: Report,
   env: NodeJS.ProcessEnv,
-  { url, system, logger }: { url: string; system: string; logger: Logger },
+  { REDIS_URL: url, SYSTEM: system }: { REDIS_URL: string; SYSTEM: string },
+  logger: Logger,
 ): Promise<void> {
   const redis = connectToRedis(url, system, logger);
   let failure: unknown;

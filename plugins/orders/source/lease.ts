@@ -5,6 +5,7 @@ import { Compile } from 'typebox/compile';
 import { ServerUnavailableError } from '../../../tables/read/inlet.ts';
 import { CodedError, type Logger, reasonOf } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
+import { parsedOf } from '../../../messages/body.ts';
 
 /** Stored in Redis under the name of the source: its cursor and the last run that moved it. */
 export const CursorDocument = Type.Object({
@@ -33,12 +34,8 @@ const validator = Compile(CursorDocument);
 /** Returns undefined if the document is missing or invalid. The next run then publishes everything again. */
 export function parseCursorDocument(text: string | null): CursorDocument | undefined {
   if (text === null) return undefined;
-  try {
-    const document: unknown = JSON.parse(text);
-    return validator.Check(document) ? document : undefined;
-  } catch {
-    return undefined;
-  }
+  const document = parsedOf(text, Infinity);
+  return validator.Check(document) ? document : undefined;
 }
 
 export class RedisUnavailableError extends ServerUnavailableError {

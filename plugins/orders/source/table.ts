@@ -27,15 +27,6 @@ export interface SourceOrder {
 /** Large inserts are committed in parts, so that publishing can start before they finish. */
 export const ROWS_PER_COMMIT = 5_000;
 
-/** The columns of a `SourceOrder`. A check constraint keeps ids small enough for a float. */
-const VALUES = {
-  id: 't.id::float8',
-  product: 't.product',
-  price: 't.price::text',
-  created_at: `to_char(t.created_at at time zone 'utc', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"')`,
-  security_check: 't.security_check',
-};
-
 export interface SourceIdentity {
   namespace: string;
   database_resource: string;
@@ -84,6 +75,14 @@ const isoTime = rememberingLast(
   (text: string) => `${text.slice(0, 10)}T${text.slice(11, 19)}.${text.slice(20, -3).padEnd(6, '0')}Z`,
 );
 
+/** One array for each column, as parameters for `unnest`. */
+export const columnsOf = (rows: readonly NewOrder[]): unknown[][] => [
+  rows.map((row) => row.product),
+  rows.map((row) => row.price),
+  rows.map((row) => row.securityCheck),
+  rows.map((row) => row.createdAt ?? null),
+];
+
 /** Inserts all rows in one statement. */
 export async function insertOrders(database: Pool | PoolClient, rows: readonly NewOrder[]): Promise<void> {
   await askSource(database, {
@@ -94,12 +93,7 @@ export async function insertOrders(database: Pool | PoolClient, rows: readonly N
         from unnest($1::text[], $2::numeric[], $3::boolean[], $4::timestamptz[]) with ordinality
              as row (product, price, security_check, created_at, n)
        order by n`,
-    values: [
-      rows.map((row) => row.product),
-      rows.map((row) => row.price),
-      rows.map((row) => row.securityCheck),
-      rows.map((row) => row.createdAt ?? null),
-    ],
+    values: columnsOf(rows),
   });
 }
 
@@ -125,13 +119,14 @@ export async function insertMadeUpOrders(
 
 type ListedOrder = SourceOrder & { published: boolean };
 
-/** Sorted by id. */
+/** Lists orders by ID. A check constraint keeps the IDs small enough for a float. */
 export const readOrders = async (pool: Pool, after: number, limit: number): Promise<ListedOrder[]> => {
   const changes = changesOf(await describeOrders(pool));
-  const values = Object.entries(VALUES).map(([name, value]) => `${value} as ${name}`);
   return askSource(pool, {
     text: `
-      select ${values.join(', ')}, not exists (select from ${changes} c where c.k1 = t.id and c.rows = 1) as published
+      select t.id::float8 as id, t.product, t.price::text as price,
+             to_char(t.created_at at time zone 'utc', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') as created_at, t.security_check,
+             not exists (select from ${changes} c where c.k1 = t.id and c.rows = 1) as published
         from orders t where t.id > $1 order by t.id limit $2`,
     values: [after, limit],
   });

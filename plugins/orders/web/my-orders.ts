@@ -3,8 +3,7 @@ import Type, { type Static } from 'typebox';
 import { type OwnMessage, readOwnMessage, readOwnMessages, readStoredRows } from '../db/own-messages.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { AttemptOutcome } from '../../../messages/attempt-record.ts';
-import { hasTable } from '../../../messages/message-kind.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
+import { hasTable, type Kinds } from '../../../messages/message-kind.ts';
 import { nextStep } from '../../../messages/steps.ts';
 import { ApiError, errorAnswers } from '../../../apis/http/errors.ts';
 import type { HttpServer } from '../../../apis/http/http-server.ts';
@@ -66,110 +65,86 @@ export function registerMyOrders(app: HttpServer, context: RouteContext): void {
     return own;
   }
 
-  app.get(
-    '/v0/my-orders',
-    {
-      onRequest,
-      schema: {
-        tags,
-        summary: 'List your orders, newest first',
-        querystring: PageQuery,
-        response: { 200: MyOrderPage },
-      },
-    },
-    async (request) => {
-      const { limit } = request.query;
-      const after = readCursor(request.query.after, ['id'], (id) => id);
-      return onDestination(async () => {
-        const found = await readOwnMessages(pool, guard.actorOf(request).name, limit + 1, after);
-        const { page, next } = pageOf(found, limit, ({ messageId }) => messageId);
-        return { as_of: new Date().toISOString(), orders: await withResults(pool, kinds, page), next };
-      });
-    },
-  );
+  const listSchema = {
+    tags,
+    summary: 'List your orders, newest first',
+    querystring: PageQuery,
+    response: { 200: MyOrderPage },
+  };
+  app.get('/v0/my-orders', { onRequest, schema: listSchema }, async (request) => {
+    const { limit } = request.query;
+    const after = readCursor(request.query.after, ['id'], (id) => id);
+    return onDestination(async () => {
+      const found = await readOwnMessages(pool, guard.actorOf(request).name, limit + 1, after);
+      const { page, next } = pageOf(found, limit, ({ messageId }) => messageId);
+      return { as_of: new Date().toISOString(), orders: await withResults(pool, kinds, page), next };
+    });
+  });
 
-  app.get(
-    '/v0/my-orders/:message_id',
-    {
-      onRequest,
-      schema: {
-        tags,
-        summary: 'Show one of your orders, with its attempts',
-        params: MessageParams,
-        response: { 200: MyOrderDetails, ...errorAnswers(UNKNOWN) },
-      },
-    },
-    async (request) => {
-      const own = await ownOrder(request);
-      const [[order], records] = await Promise.all([
-        onDestination(() => withResults(pool, kinds, [own])),
-        readHistory(attemptLog, own.messageId, logger),
-      ]);
-      const attempts = records?.map(({ step = null, outcome, processed_at: at }) => ({ step, outcome, at })) ?? null;
-      return { ...(order as MyOrder), attempts };
-    },
-  );
+  const detailsSchema = {
+    tags,
+    summary: 'Show one of your orders, with its attempts',
+    params: MessageParams,
+    response: { 200: MyOrderDetails, ...errorAnswers(UNKNOWN) },
+  };
+  app.get('/v0/my-orders/:message_id', { onRequest, schema: detailsSchema }, async (request) => {
+    const own = await ownOrder(request);
+    const [[order], records] = await Promise.all([
+      onDestination(() => withResults(pool, kinds, [own])),
+      readHistory(attemptLog, own.messageId, logger),
+    ]);
+    const attempts = records?.map(({ step = null, outcome, processed_at: at }) => ({ step, outcome, at })) ?? null;
+    return { ...(order as MyOrder), attempts };
+  });
 
-  app.get(
-    '/v0/my-orders/:message_id/document',
-    {
-      onRequest,
-      schema: {
-        tags,
-        summary: 'Download the document of an order, such as its invoice, as PDF',
-        params: MessageParams,
-        response: {
-          200: { description: 'The document.', content: { 'application/pdf': { schema: Binary } } },
-          ...errorAnswers({ 404: 'You have no such order, or it has no document.' }),
-        },
-      },
+  const documentSchema = {
+    tags,
+    summary: 'Download the document of an order, such as its invoice, as PDF',
+    params: MessageParams,
+    response: {
+      200: { description: 'The document.', content: { 'application/pdf': { schema: Binary } } },
+      ...errorAnswers({ 404: 'You have no such order, or it has no document.' }),
     },
-    async (request, reply) => {
-      const own = await ownOrder(request);
-      const http = kinds.get(own.kind)?.http;
-      const found = await query((run) => http?.document?.(own.messageId, run));
-      if (!found)
-        throw new ApiError(
-          404,
-          'NO_DOCUMENT',
-          'This order has no document yet. An invoice exists once the order is paid.',
-        );
-      const { name, pdf } = Buffer.isBuffer(found) ? { name: own.messageId, pdf: found } : found;
-      const ascii = name.replace(/[^\w .-]/g, '_');
-      const disposition = `inline; filename="${ascii}.pdf"; filename*=UTF-8''${encodeURIComponent(name)}.pdf`;
-      void reply.header('content-disposition', disposition);
-      return reply.type('application/pdf').send(pdf);
-    },
-  );
+  };
+  app.get('/v0/my-orders/:message_id/document', { onRequest, schema: documentSchema }, async (request, reply) => {
+    const own = await ownOrder(request);
+    const http = kinds.get(own.kind)?.http;
+    const found = await query((run) => http?.document?.(own.messageId, run));
+    if (!found)
+      throw new ApiError(
+        404,
+        'NO_DOCUMENT',
+        'This order has no document yet. An invoice exists once the order is paid.',
+      );
+    const { name, pdf } = Buffer.isBuffer(found) ? { name: own.messageId, pdf: found } : found;
+    const ascii = name.replace(/[^\w .-]/g, '_');
+    const disposition = `inline; filename="${ascii}.pdf"; filename*=UTF-8''${encodeURIComponent(name)}.pdf`;
+    void reply.header('content-disposition', disposition);
+    return reply.type('application/pdf').send(pdf);
+  });
 
-  app.post(
-    '/v0/my-orders/:message_id/cancel',
-    {
-      onRequest,
-      schema: {
-        tags,
-        summary: 'Cancel one of your orders',
-        description:
-          'The order ends as cancelled, unless a step that cannot be undone finishes first. `GET` shows the result.',
-        params: MessageParams,
-        response: {
-          202: Type.Object({ message: Type.String({ description: 'A sentence to show to the user.' }) }),
-          ...errorAnswers({ ...UNKNOWN, 409: 'The order can no longer be cancelled.' }),
-        },
-      },
+  const cancelSchema = {
+    tags,
+    summary: 'Cancel one of your orders',
+    description:
+      'The order ends as cancelled, unless a step that cannot be undone finishes first. `GET` shows the result.',
+    params: MessageParams,
+    response: {
+      202: Type.Object({ message: Type.String({ description: 'A sentence to show to the user.' }) }),
+      ...errorAnswers({ ...UNKNOWN, 409: 'The order can no longer be cancelled.' }),
     },
-    async (request, reply) => {
-      const own = await ownOrder(request);
-      const cancel = kinds.get(own.kind)?.http?.cancel;
-      const isDead = own.state === 'dead';
-      const isOpen = own.state === 'waiting' || isDead;
-      if (!isOpen || !(await query((run) => cancel?.(own.messageId, run))))
-        throw new ApiError(409, 'TOO_LATE', 'This order is finished or paid, so it can no longer be cancelled.');
-      void reply.code(202);
-      const when = isDead ? ' as soon as an operator has solved its problem' : '';
-      return { message: `The order will be cancelled${when}, unless it has already been paid.` };
-    },
-  );
+  };
+  app.post('/v0/my-orders/:message_id/cancel', { onRequest, schema: cancelSchema }, async (request, reply) => {
+    const own = await ownOrder(request);
+    const cancel = kinds.get(own.kind)?.http?.cancel;
+    const isDead = own.state === 'dead';
+    const isOpen = own.state === 'waiting' || isDead;
+    if (!isOpen || !(await query((run) => cancel?.(own.messageId, run))))
+      throw new ApiError(409, 'TOO_LATE', 'This order is finished or paid, so it can no longer be cancelled.');
+    void reply.code(202);
+    const when = isDead ? ' as soon as an operator has solved its problem' : '';
+    return { message: `The order will be cancelled${when}, unless it has already been paid.` };
+  });
 }
 
 async function withResults(pool: Pool, kinds: Kinds, messages: readonly OwnMessage[]): Promise<MyOrder[]> {

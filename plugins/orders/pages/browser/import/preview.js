@@ -116,7 +116,7 @@ export function outcome({ text: { text, count } }, { rejected_count, rejected, a
 export function previewPanel(page, preview, submit) {
   const { text, count } = page.text;
   const uses = new Set(preview.understood.columns.flatMap(({ used_as }) => used_as));
-  const isShown = (/** @type {string} */ use) => uses.has(use);
+  const isShown = (/** @type {(typeof USES)[number]} */ use) => uses.has(use);
   const head = [
     text('preview.line'),
     text('columns.product'),
@@ -133,7 +133,7 @@ export function previewPanel(page, preview, submit) {
           ${isShown('security_check') ? html`<td>${String(order.security_check)}</td>` : nothing}
         `
       : html`
-          <td>${foreignText(given.product ?? '')}</td>
+          <td>${foreignText(/** @type {string} */ (given.product ?? ''))}</td>
           <td class="fault" colspan=${head.length - 2}>${reason}</td>
         `;
     return html`<tr>

@@ -1,19 +1,13 @@
 import { RequestFailed } from '../../../../../apis/pages/browser/view/request.js';
 
 /**
- * One column of the file: its name, the value that selects it in a query parameter, and what it is used as.
- * @typedef {{ name: string, parameter: string, used_as: string[], examples: string[] }} Column
- * @typedef {{ format: string, encoding: string | null, delimiter: string | null, quotes: string | null, decimal: string | null,
- *   dates: string | null, columns: Column[] }} Understood
- * @typedef {{ product: string, price: string, security_check: boolean, created_at: string | null }} NewOrder
- * @typedef {{ line: number, given: { product?: string | null }, order: NewOrder | null, reason: string | null }} PreviewRow
- * @typedef {{ rows: number, rejected_count: number, rejected: { line: number, reason: string }[], already_imported: number,
- *   warnings: string[], understood: Understood }} Result
- * @typedef {Result & { preview: PreviewRow[] }} Preview
+ * @import { DryRun, ImportProgress, ImportResult } from '../../../import/answers.ts'
+ * @typedef {ImportResult['understood']} Understood
+ * @typedef {Omit<ImportResult, 'import_id'>} Result
+ * @typedef {DryRun} Preview
  * @typedef {{ parameter: string, choices: string[] }} Question
  * @typedef {{ message: string, questions: Question[], understood: Understood | null }} Refusal
- * @typedef {{ import_id: string, state: 'receiving' | 'running' | 'finished' | 'interrupted', rows: number, progress: number,
- *   result: Result | null }} Progress
+ * @typedef {ImportProgress & { result: Result | null }} Progress
  */
 
 export const IMPORTS = '/v0/orders/import';

@@ -127,14 +127,8 @@ export function createRun(page) {
     /** Whether there is an import to show instead of the preview. */
     isActive: () => again !== undefined,
     reset() {
-      [again, progress, result, publishing, failure, publishFailure] = [
-        undefined,
-        undefined,
-        undefined,
-        undefined,
-        '',
-        '',
-      ];
+      again = progress = result = publishing = undefined;
+      failure = publishFailure = '';
     },
     /** @param {File} file @param {Record<string, string>} parameters */
     start(file, parameters) {

@@ -1,6 +1,6 @@
 /**
- * Overrides the generic texts, so that the pages say "order" instead of "message". @satisfies
- * {import('../../../../../apis/pages/browser/text/texts.js').Texts}
+ * Overrides the generic texts, so that the pages say "order" instead of "message".
+ * @satisfies {import('../../../../../apis/pages/browser/text/texts.js').Texts}
  */
 export const replacedTexts = {
   'source.storefront': ['storefront', 'storefront'],
