@@ -23,7 +23,7 @@ import { redriveExchangeOf } from './dead-letters/redrive-exchange.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
 import { connectTo, NO_COUNTS, refuseStream, StreamError, unlessRefused } from './reader.ts';
 
-/** Milliseconds. During an alarm, the broker does not answer a connection that has published. */
+/** The timeout of a test message, in milliseconds. During an alarm, the broker does not answer a connection that has published. */
 const PUBLISH_TIMEOUT = 3_000;
 
 export const checksOfQueues: PluginChecks = (env, kinds) =>
@@ -121,12 +121,9 @@ async function checkExchange(
   else report.problem('exchange', `exchange ${name} ${isMissing(target)}`);
 }
 
-/** Each of our consumers that reads a queue also consumes its lane. */
+/** Counts the consumers of a lane, which are the ones that also read the queues of its kinds. */
 async function countOwnConsumers(rabbitmq: BrokerAccess, lane: string): Promise<number> {
   const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'doctor' });
-  try {
-    return (await readQueue(connection, laneQueue(lane)).catch(unlessMissing))?.consumers ?? 0;
-  } finally {
-    await connection.close();
-  }
+  const reading = readQueue(connection, laneQueue(lane)).finally(() => connection.close());
+  return (await reading.catch(unlessMissing))?.consumers ?? 0;
 }

@@ -106,7 +106,7 @@ async function consumeQueue(
     logger.info(`queue ${queueName}: ${step} works again`);
     report();
   };
-  /** Holds the deliveries for as long as it takes, because each return to a quorum queue counts toward its delivery limit. */
+  /** Retries a step without returning its deliveries, because each return to a quorum queue counts toward its delivery limit. */
   const keepTrying = async <T>(step: Step, work: () => Promise<T>, failure?: () => unknown): Promise<T> => {
     const onFailure = (error: unknown) => {
       if (error === failure?.()) {
@@ -146,7 +146,7 @@ async function consumeQueue(
   }
 
   async function pass(batch: Batch<ConsumeMessage>): Promise<void> {
-    const options = {
+    const { due, isRepeatable } = await store(batch.messages(), {
       kind,
       source,
       queueName,
@@ -156,9 +156,6 @@ async function consumeQueue(
       publish: lane.publish,
       attemptLogTtl,
       logIgnored,
-    };
-    const { due, isRepeatable } = await store(batch.messages(), {
-      ...options,
       retry: (work) => keepTrying('storing', work, batch.failure),
       // Only check just before the commit whether the broker took the deliveries back. An earlier check would refetch them throughout an outage.
       beforeCommit: () => {
@@ -178,7 +175,7 @@ async function consumeQueue(
     }
   }
 
-  /** Ends without unacknowledged deliveries if the lane closes or stays full, or if an ordered queue gets another reader. */
+  /** Reads until the lane closes or stays full, or until an ordered queue gets another reader. It leaves no delivery unacknowledged. */
   async function readWhileOpen(connection: BrokerConnection, works: () => void): Promise<void> {
     const enough = new AbortController();
     const { signal, release } = follow(stop, enough.signal);

@@ -96,11 +96,8 @@ export function foreignQueueOf(options: object, kindName: string, firstName = ki
 export function topologyOf({ name, binding }: ForeignQueue, broker: { major: number; prefix: string }): Topology {
   if (!binding || typeof name === 'string') return { exchanges: [], queues: [], bindings: [] };
   const queue = quorumQueue(broker, name);
-  const bindings = binding.routingKeys.map((routingKey) => ({
-    exchange: binding.exchange,
-    queue: queue.name,
-    routingKey,
-  }));
+  const { exchange, routingKeys } = binding;
+  const bindings = routingKeys.map((routingKey) => ({ exchange, queue: queue.name, routingKey }));
   return { exchanges: [], queues: [queue], bindings };
 }
 
@@ -162,6 +159,6 @@ export function faultOfQueue(queue: ForeignQueue, rabbitmq: OwnBroker, kinds: Ki
   return `${queue.source}: ${name} is one of our own ${queue.binding ? 'exchanges' : 'queues'}. ${advice}`;
 }
 
-/** A missing URL is left out, because only the consumers of its queue need it. */
+/** Finds queues and exchanges that have one of our names. It ignores a missing URL, because only the consumers of that queue need it. */
 export const collisionsOf = (kinds: Kinds, rabbitmq: OwnBroker): string[] =>
   queuesOf(kinds).flatMap(({ queue }) => (queue.url === '' ? [] : (faultOfQueue(queue, rabbitmq, kinds) ?? [])));

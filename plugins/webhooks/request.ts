@@ -94,7 +94,7 @@ function checkEvent(event: unknown, raw: Buffer): void {
   if ([type, action].some((text) => typeof (text ?? '') !== 'string')) throw wrong('type and action must be strings');
 }
 
-/** Senders name these headers as they like, so this errs on the side of leaving one out. */
+/** Matches the names of headers that may hold a credential. Senders choose these names, so it errs on the side of matching. */
 const CREDENTIAL =
   /auth|cookie|sig|hmac|hash|digest|checksum|verif|token|secret|passw|credential|jwt|oidc|(?<!idempotency-)key/;
 

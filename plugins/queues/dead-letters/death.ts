@@ -43,14 +43,8 @@ function spring(headers: Headers): Report {
   const root = stack && ([...stack.matchAll(/^Caused by: (.+)/gm)].at(-1)?.[1] ?? stack.split('\n', 1)[0]);
   const queue = headers['x-original-exchange'] === '' ? textOf(routingKey) : undefined;
   const exchange = textOf(headers['x-original-exchange']);
-  return {
-    message: textOf(headers['x-exception-message']) ?? root,
-    stack,
-    queue,
-    basis: 'routingKey',
-    exchange,
-    routingKey,
-  };
+  const message = textOf(headers['x-exception-message']) ?? root;
+  return { message, stack, queue, basis: 'routingKey', exchange, routingKey };
 }
 
 /** MassTransit moves a message from `name` to `name_error`, or to `name_skipped` if no consumer wants its type. */

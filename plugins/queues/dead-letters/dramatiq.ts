@@ -13,7 +13,7 @@ export function taskOf(body: Buffer | undefined): { identity: Buffer; options: R
   return { identity: Buffer.from(JSON.stringify([id, actor, args, kwargs])), options: fieldsOf(options) };
 }
 
-/** Edits the text, because writing the JSON again would turn Python's 1.0 into 1. */
+/** Sets the retry counter of a task to zero. It edits the text, because writing the JSON again would turn Python's 1.0 into 1. */
 export function resetRetries(body: Buffer): Buffer {
   if (!taskOf(body)?.options.retries) return body;
   const text = body.toString('latin1');

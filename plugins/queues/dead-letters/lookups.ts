@@ -34,7 +34,7 @@ export interface Lookups {
   missingPermissions: (through: RedriveExchange | undefined) => Promise<string[]>;
 }
 
-/** The API of another broker is expected at its usual port. */
+/** Returns the management API for a queue. On another broker than ours, it is expected at its usual port. */
 export function managementOfQueue({ url }: ForeignQueue, rabbitmq: BrokerSettings): Management {
   const { management } = rabbitmq.replication;
   if (url === undefined) return management;

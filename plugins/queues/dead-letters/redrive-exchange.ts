@@ -37,7 +37,7 @@ export const patternOf = (routingKey: string): string =>
     .map((word) => (/\d/.test(word) ? '*' : word))
     .join('.');
 
-/** The broker deletes the exchange together with its queue. */
+/** Declares the exchange and binds its queue. The broker deletes the exchange together with that queue. */
 export async function bindRedriveExchange(
   channel: Channel,
   { name, queue, original }: RedriveExchange,
