@@ -108,7 +108,7 @@ function reasonIn(text: string): string {
  * Reads how many messages of a queue are unacknowledged. The value lags by some seconds. Undefined if the API does not
  * respond.
  */
-export async function readInHand(
+export async function readInFlight(
   { get, vhost }: Pick<Management, 'get' | 'vhost'>,
   queue: string,
 ): Promise<number | undefined> {

@@ -116,7 +116,7 @@ test.each(INLETS)('the inlet of $name yields each message until it is confirmed'
 
   const unconfirmed = await read(() => Promise.resolve('crash'));
   expect(unconfirmed).toHaveLength(2);
-  expect(await inlet.books()).toMatchObject({ rows: 5, unpublished: 5 });
+  expect(await inlet.counts()).toMatchObject({ rows: 5, unpublished: 5 });
 
   // Confirming twice does no harm, and messages that keep arriving do not keep it from ending.
   const first = await read(async ({ confirm }) => {
@@ -126,11 +126,11 @@ test.each(INLETS)('the inlet of $name yields each message until it is confirmed'
   });
   expect(first).toHaveLength(5);
   expect(first).toEqual(expect.arrayContaining(unconfirmed));
-  expect(await inlet.books()).toMatchObject({ rows: 20, unpublished: 15 });
+  expect(await inlet.counts()).toMatchObject({ rows: 20, unpublished: 15 });
 
   const all = [...first, ...(await read())].sort();
   expect(new Set(all).size).toBe(20);
-  expect(await inlet.books()).toMatchObject({ rows: 20, unpublished: 0 });
+  expect(await inlet.counts()).toMatchObject({ rows: 20, unpublished: 0 });
   expect(await inlet.hasWork()).toBe(false);
 
   await inlet.resync?.();

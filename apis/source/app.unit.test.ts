@@ -25,7 +25,7 @@ test('the API document of a source of attached tables has no words of the demons
 
 test('a source of attached tables answers with the fields that released clients expect', async () => {
   const app = await appWith({
-    inlet: { books: () => Promise.resolve({ rows: 3, unpublished: 1 }) },
+    inlet: { counts: () => Promise.resolve({ rows: 3, unpublished: 1 }) },
     publishing: {
       isRunning: () => true,
       isStopping: () => false,

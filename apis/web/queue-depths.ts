@@ -2,7 +2,7 @@ import { readLanes } from '../../db/destination/lanes.ts';
 import type { Pool } from '../../db/pool.ts';
 import { type BrokerConnection, BrokerUnavailableError } from '../../rabbitmq/connection.ts';
 import type { BrokerSettings } from '../../rabbitmq/declare.ts';
-import { readInHand, readQueue, readQueueDepth } from '../../rabbitmq/management.ts';
+import { readInFlight, readQueue, readQueueDepth } from '../../rabbitmq/management.ts';
 import {
   intakeQueue,
   laneQueue,
@@ -38,7 +38,7 @@ export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
   };
   const readyIn = async (queue: Name) =>
     connection && inTime(readQueueDepth(connection, queue), responseTimeout(TIMEOUT));
-  const inHandOf = (queue: Name) => readInHand(rabbitmq.replication.management, realName(rabbitmq, queue));
+  const inFlightOf = (queue: Name) => readInFlight(rabbitmq.replication.management, realName(rabbitmq, queue));
   const sumOf = async (read: (queue: Name) => Promise<number | undefined>): Promise<number | undefined> => {
     const depths = await Promise.all((await findConsumed()).map(read));
     return depths.reduce((sum, depth) => (sum === undefined || depth === undefined ? undefined : sum + depth), 0);
@@ -56,11 +56,11 @@ export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
       return state;
     },
     /** Unacknowledged messages of a queue. */
-    inHandOf,
+    inFlightOf,
     /** Messages that are ready in all lanes, their intake queues and their quarantines. */
     readReady: () => sumOf(readyIn),
     /** Unacknowledged messages of all lanes, their intake queues and their quarantines. */
-    readInHand: () => sumOf(inHandOf),
+    readInFlight: () => sumOf(inFlightOf),
   };
 }
 export type QueueDepths = ReturnType<typeof createQueueDepths>;

@@ -17,7 +17,7 @@ export interface SourceInlet extends Inlet<Outgoing> {
   read(reading: Reading): Batches;
   /** A cheap check of whether `read` has something to do. */
   hasWork(): Promise<boolean>;
-  books(): Promise<SourceCounts>;
+  counts(): Promise<SourceCounts>;
   /** Called before `read`. If it rejects, publishing does not start. */
   begin?(reading: Pick<Reading, 'isRequested'>): Promise<void>;
   /** Makes `read` yield everything again. An inlet that deletes what it has published cannot do that. */

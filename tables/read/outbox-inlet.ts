@@ -24,5 +24,5 @@ export const outboxInlet = ({
     }
   },
   hasWork: async () => (await lastSent(pool)) !== undefined,
-  books: () => countOutbox(pool, system),
+  counts: () => countOutbox(pool, system),
 });

@@ -49,7 +49,7 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
       return undefined;
     };
     const [sent, ...counted] = await Promise.all([
-      outbox?.books().catch(unlessStopped(OUTBOX)),
+      outbox?.counts().catch(unlessStopped(OUTBOX)),
       ...attachedOf(opened).map((table) => countsOf(table).catch(unlessStopped(table.shape.name))),
     ]);
     const tables = counted.flatMap((table) => table ?? []);
@@ -89,7 +89,7 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
       found = hasWork ? work : undefined;
       return hasWork;
     },
-    books: () =>
+    counts: () =>
       readCounts().catch((error: unknown) => {
         if (!concernsTable(error) || isLocked(error)) throw error;
         // A table may have been dropped or detached since it was opened.

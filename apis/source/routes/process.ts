@@ -99,7 +99,7 @@ export function registerProcess(
     database.requirePrepared();
     const state = publishing.isRunning() ? ('running' as const) : ('idle' as const);
     const [own, { rows, unpublished, tables = [], stopped = [], dropped = [], added = [], outdated }] =
-      await Promise.all([api.status?.read(), inlet.books()]);
+      await Promise.all([api.status?.read(), inlet.counts()]);
     const run = publishing.latest();
     return {
       system,

@@ -15,7 +15,7 @@ async function createGuarded() {
   const desk = await createDesk({}, (app, services) => {
     registerCommands(app, services);
     registerOperations(app, services);
-    const queues = { readyIn: () => Promise.resolve(0), inHandOf: () => Promise.resolve(0) };
+    const queues = { readyIn: () => Promise.resolve(0), inFlightOf: () => Promise.resolve(0) };
     registerLanes(app, {
       ...services,
       lanes: lanesOf(services.kinds),

@@ -55,7 +55,7 @@ export function registerBalance(app: HttpServer, services: Services, receiving: 
       );
       const [ready, inHand, deadLetters] = await Promise.all([
         queues.readReady(),
-        queues.readInHand(),
+        queues.readInFlight(),
         queues.readyIn(DEAD_LETTER_QUEUE),
       ]);
       const sources: [string, SourceState | undefined][] = await Promise.all(

@@ -12,7 +12,7 @@ async function setUp() {
   const depths: Record<string, number | undefined> = { primary_queue: 7, lane_purchase: 0 };
   const queues = {
     readyIn: (queue: Name) => Promise.resolve(depths[realName({ prefix: '' }, queue)]),
-    inHandOf: (queue: Name) => Promise.resolve(depths[realName({ prefix: '' }, queue)]),
+    inFlightOf: (queue: Name) => Promise.resolve(depths[realName({ prefix: '' }, queue)]),
   };
   const desk = await createDesk({}, (app, services) =>
     registerLanes(app, {

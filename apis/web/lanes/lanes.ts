@@ -83,7 +83,7 @@ const params = Type.Object({ name: Type.String({ description: 'Name of the lane,
 const SHARED_FOR = 500;
 
 type LaneServices = Pick<Services, 'pool' | 'guard' | 'kinds' | 'lanes' | 'readLines'> & {
-  queues: Pick<Services['queues'], 'readyIn' | 'inHandOf'>;
+  queues: Pick<Services['queues'], 'readyIn' | 'inFlightOf'>;
 };
 
 /** `GET /v0/lanes`; `POST /v0/lanes/{name}/pause` and `resume`. */
@@ -98,7 +98,7 @@ export function registerLanes(app: HttpServer, services: LaneServices): void {
             (sum, depth) => (sum === null || depth === undefined ? null : sum + depth),
             0,
           );
-        const [ready, unacknowledged] = await Promise.all([sumOf(queues.readyIn), sumOf(queues.inHandOf)]);
+        const [ready, unacknowledged] = await Promise.all([sumOf(queues.readyIn), sumOf(queues.inFlightOf)]);
         return [name, { ready, unacknowledged }] as const;
       });
       return new Map(await Promise.all(depths));

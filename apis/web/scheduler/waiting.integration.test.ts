@@ -58,7 +58,7 @@ async function setUp() {
     ...{ kinds, lanes, logger: silent, maxAttempts: 5, attemptLogTtl: 600_000, record: done },
     metrics: createWebMetrics(registry, kinds),
     attemptLog: { attemptsOf: () => Promise.resolve([]) },
-    queues: { readyIn: () => Promise.resolve(0), inHandOf: () => Promise.resolve(0) },
+    queues: { readyIn: () => Promise.resolve(0), inFlightOf: () => Promise.resolve(0) },
   };
   const desk = await createDesk({}, (app, given) => {
     const services = { ...given, ...shared, readLines: createSchedulerCounter(given.pool) };
