@@ -1,6 +1,15 @@
 import { ignoredOptions, optionsOf, withoutUndefined } from '../runtime/options.ts';
 import { BodyError, fieldsOf } from './body.ts';
-import type { AnyKind, AttachedTable, Copying, LaneOptions, RetryOptions, Row, TableKind } from './message-kind.ts';
+import type {
+  AnyKind,
+  AttachedTable,
+  Copying,
+  LaneOptions,
+  RetryOptions,
+  Row,
+  TableKind,
+  TextRow,
+} from './message-kind.ts';
 import { filledIn, isPattern, plainNameOf } from './table-names.ts';
 
 export type { AttachedTable };
@@ -69,7 +78,9 @@ interface RowMessage {
   data: Readonly<Record<string, string | null>>;
 }
 
-interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns'>> {
+interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns' | 'map'>> {
+  /** Changes the values of a row before it leaves the source. It must always give the same result, and cannot change the key. */
+  map?: ((row: TextRow) => Readonly<Record<string, string | number | bigint | boolean | null>>) | undefined;
   /** The columns to copy. By default all, including those that are added later. Key columns are always copied. */
   columns?: readonly string[];
   /** The table in the destination. By default, it has the same name. `*` stands for the name of the source table, as in `replica.*`. */
@@ -116,7 +127,9 @@ export const copyOf =
   (options: CopyOptions = {}) =>
   (source: string): TableKind => {
     const { columns, aliases, primary, lane = 'copies', retries, schema, table = source } = options;
-    const { create = false, record = 'all', except, where, map } = options;
+    const { create = false, record = 'all', except, where } = options;
+    // `Copying` keeps its released type, and the source converts the values. A wrapper would hide the function's text, which the source hashes.
+    const map = options.map as Copying['map'];
     const name = (options.name ?? '*').replace('*', () => nameOf(source, columns === undefined));
     const listed = columns ?? [];
     const kind: TableKind<RowMessage> = {

@@ -28,18 +28,28 @@ export function mapRow(
       if (!Object.hasOwn(data, name) && !keyNames.includes(name))
         return refused(`returned a column that is not published. It gets only ${Object.keys(data).join(', ')}`);
     for (const [n, name] of keyNames.entries())
-      if (row[name] !== (data[name] ?? key[n])) return refused(`changed or left out column ${name} of the key`);
+      if (asText(row[name]) !== (data[name] ?? key[n])) return refused(`changed or left out column ${name} of the key`);
     for (const name in data) {
-      const value = row[name];
+      const value = asText(row[name]);
       if (value === undefined) return refused(`left out column ${name}. Return null for it, or name it in except`);
+      if (typeof value === 'number')
+        return refused(`returned NaN or an unsafe integer for column ${name}. Return a string or a bigint`);
       if (value !== null && typeof value !== 'string')
-        return refused(`returned a value of type ${typeof value} for column ${name}. Return a string or null`);
+        return refused(
+          `returned a value of type ${typeof value} for column ${name}. Return a string, a number, a boolean or null`,
+        );
       data[name] = value;
     }
     return { json: JSON.stringify(data) };
   } catch (error) {
     return refused(`threw ${describeThrown(error)}. The text of the error is not shown, because it may quote a value`);
   }
+}
+
+/** Converts a boolean, a bigint or a number to a string. Other values stay as they are, including NaN and numbers that may have lost digits. */
+export function asText(value: unknown): unknown {
+  const isSafeNumber = typeof value === 'number' && Math.abs(value) <= Number.MAX_SAFE_INTEGER;
+  return isSafeNumber || typeof value === 'boolean' || typeof value === 'bigint' ? String(value) : value;
 }
 
 const refused = (what: string): Mapped => ({ fault: `was not published, because map ${what}` });

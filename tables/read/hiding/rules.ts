@@ -5,6 +5,7 @@ import { fieldsOf } from '../../../messages/body.ts';
 import type { AttachedTable, ConfiguredTables } from '../../../messages/source-table.ts';
 import { identityOf, plainNameOf } from '../../../messages/table-names.ts';
 import { patternOf, targetOf } from '../../../messages/table-patterns.ts';
+import { asText } from '../map.ts';
 
 interface Rule {
   /** Empty if the table is left out, or if the config does not cover it. */
@@ -96,7 +97,7 @@ function maskedBy(map: (row: Record<string, string>) => unknown, names: readonly
       const result = map(Object.fromEntries(names.map((name) => [name, value])));
       if (result instanceof Promise) result.catch(() => undefined);
       const row = fieldsOf(result);
-      return names.filter((name) => name in row && row[name] !== value);
+      return names.filter((name) => name in row && asText(row[name]) !== value);
     } catch {
       return [];
     }
