@@ -8,6 +8,7 @@ import type { OwnApi, Source } from './source.ts';
 import { tablesInlet } from '../../tables/read/tables-inlet.ts';
 import { openTables } from '../../tables/read/tables.ts';
 import { watchTables } from '../../tables/read/watch.ts';
+import { createUnusedCheck } from '../../tables/read/hiding/unused.ts';
 
 export const ATTACHED_API: OwnApi = {
   description: 'Publishes the rows of attached tables to RabbitMQ, whenever they are inserted, changed or deleted.',
@@ -20,11 +21,14 @@ export function attachedSource(context: SourceContext, configured: ConfiguredTab
   const { system, pool, lanes, migrates, logger } = context;
   const given = { ...configured, system, kinds, claims: true, attaching: migrates ? { pool, logger } : undefined };
   const update = createUpdater(context);
+  const checkUnused = createUnusedCheck(logger);
   const watch = watchTables({
     ...context,
     async open(unchanged) {
       const outdated = (await update(unchanged.map(({ shape }) => shape.name))) ? OUTDATED : undefined;
-      return { ...(await openTables(pool, { ...given, unchanged })), outdated };
+      const opened = await openTables(pool, { ...given, unchanged });
+      checkUnused(opened);
+      return { ...opened, outdated };
     },
   });
   return {
