@@ -1,9 +1,9 @@
 import type pg from 'pg';
 import { isDatabaseError } from './errors.ts';
-import { rowsOf } from './pool.ts';
+import { type Database, rowsOf } from './pool.ts';
 
 /** If row-level security restricts the user on a table, returns advice on how to bypass it. */
-export async function bypassFor(client: pg.Pool | pg.ClientBase, table: string): Promise<string | undefined> {
+export async function bypassFor(client: Database, table: string): Promise<string | undefined> {
   const [found] = await rowsOf<{ user: string; isForced: boolean }>(
     client,
     `select quote_ident(current_user) as user, relforcerowsecurity as "isForced" from pg_class where oid = to_regclass($1) and row_security_active(oid)`,

@@ -9,7 +9,7 @@ import { responseTimeout } from '../runtime/response-timeout.ts';
 import { Client } from './client.ts';
 import { buildIndex, concurrentIndexOf } from './concurrent-index.ts';
 import { dependentsOf, isDatabaseError } from './errors.ts';
-import { hasRow, rowsOf, transactionOn, TIMEOUTS } from './pool.ts';
+import { hasRow, relationExists, rowsOf, TIMEOUTS, transactionOn } from './pool.ts';
 import { closeClient, requireSession } from './pooler.ts';
 
 /** @internal */
@@ -267,7 +267,7 @@ export async function listRun(client: pg.Client, schema: string): Promise<Set<st
 
 /** Rejects with a `CodedError` if only newer releases can open the database. `table` is its `store_format`. */
 export async function requireFormat(client: pg.Client, table: string): Promise<void> {
-  if (!(await hasRow(client, `select where to_regclass($1) is not null`, [table]))) return;
+  if (!(await relationExists(client, table))) return;
   const text = `select format, opens_from, release, current_database() as name from ${table}`;
   const [found] = await rowsOf<StoreFormat & { name: string }>(client, text);
   requireKnownFormat(`database ${found?.name ?? ''}`, found);

@@ -1,6 +1,6 @@
 import pg from 'pg';
 import { findFiles, listRun, type Migrations, noteRun, requireFormat, type Step } from './migrate.ts';
-import { hasRow, rowsOf } from './pool.ts';
+import { hasRow, relationExists, rowsOf } from './pool.ts';
 import { KEEP_PUBLIC_FIRST } from './search-path.ts';
 
 /** Our tables in a database that belongs to the user. They live in a separate schema, which our statements name explicitly. */
@@ -80,16 +80,13 @@ async function findSchema(client: pg.Client, table: string): Promise<string> {
   return (await rowsOf<{ schema: string }>(client, text, [table]))[0]?.schema ?? 'public';
 }
 
-const tableExists = (client: pg.Client, table: string) =>
-  hasRow(client, 'select where to_regclass($1) is not null', [table]);
-
 /**
  * Moves our tables and functions to `schema`, with their rows, indexes, triggers and permissions. Waits for transactions that use the tables. Skips
  * missing tables, because release 0.1.0 had fewer.
  */
 async function move(client: pg.Client, schema: string, previous: string, released: Released): Promise<void> {
   for (const table of released.tables)
-    if (await tableExists(client, `${previous}.${table}`))
+    if (await relationExists(client, `${previous}.${table}`))
       await client.query(`alter table ${previous}.${table} set schema ${schema}`);
   for (const signature of released.functions ?? [])
     await client.query(`alter function ${previous}.${signature} set schema ${schema}`);

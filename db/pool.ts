@@ -6,6 +6,9 @@ import { requireSession } from './pooler.ts';
 
 export type { Pool, PoolClient } from 'pg';
 
+/** A pool or a single connection. */
+export type Database = pg.Pool | pg.ClientBase;
+
 export interface PoolOptions {
   /** Shown in `pg_stat_activity`. */
   name: string;
@@ -63,14 +66,17 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
 export const LAST_ID = 'ffffffff-ffff-ffff-ffff-ffffffffffff';
 
 export const rowsOf = async <Row extends pg.QueryResultRow>(
-  client: pg.Pool | pg.ClientBase,
+  client: Database,
   query: string | pg.QueryConfig | pg.QueryArrayConfig,
   values?: unknown[],
 ): Promise<Row[]> => (await client.query<Row>(query, values)).rows;
 
 /** True if the statement returned or changed a row. */
-export const hasRow = async (client: pg.Pool | pg.ClientBase, text: string, values?: unknown[]): Promise<boolean> =>
+export const hasRow = async (client: Database, text: string, values?: unknown[]): Promise<boolean> =>
   (await client.query(text, values)).rowCount !== 0;
+
+export const relationExists = (client: Database, name: string): Promise<boolean> =>
+  hasRow(client, 'select where to_regclass($1) is not null', [name]);
 
 /** Runs `use` on a dedicated connection. If it rejects, the connection may be busy, so it is closed unless `keep` was called. */
 export async function withClient<T>(
@@ -114,10 +120,8 @@ export async function commitAfter<T>(
 }
 
 /** Takes a lock that lasts until the transaction of `client` ends. Returns false if another process holds it. */
-export const takesLock = async (client: pg.ClientBase, name: string): Promise<boolean> => {
-  const text = 'select pg_try_advisory_xact_lock(hashtextextended($1, 0)) as locked';
-  return (await rowsOf<{ locked: boolean }>(client, text, [name]))[0]?.locked === true;
-};
+export const takesLock = (client: pg.ClientBase, name: string): Promise<boolean> =>
+  hasRow(client, 'select where pg_try_advisory_xact_lock(hashtextextended($1, 0))', [name]);
 
 /**
  * Writes `items` in order. If the database refuses one, the batch is split in half until that item stands alone. `refusalOf`

@@ -1,12 +1,10 @@
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
-import type { Pool } from '../../db/pool.ts';
+import { type Database, relationExists } from '../../db/pool.ts';
 import { isRecordedKey, type KeyShape, type RecordedKey } from './keys.ts';
-import { askSource } from './server.ts';
+import { askSource, onSource, sourceHas } from './server.ts';
 import { changesOf, describeTable, OWN_TRIGGERS, stemOf, type TableShape } from './table.ts';
 import type { Holder } from './triggers.ts';
-
-export type Database = Pool | pg.ClientBase;
 
 /** A row of `ingestion.attached_tables`. It remains after its table is detached. */
 export interface Attachment extends RecordedKey {
@@ -26,8 +24,14 @@ export interface Attachment extends RecordedKey {
   formerNamespaces?: readonly string[];
 }
 
-export const exists = async (client: Database, table: string): Promise<boolean> =>
-  (await askSource(client, { text: 'select where to_regclass($1) is not null', values: [table] })).length > 0;
+export const exists = (client: Database, table: string): Promise<boolean> =>
+  onSource(() => relationExists(client, table));
+
+/** Whether `ingestion.attached_tables` has a column. It lacks several if release 1.2.0 attached the database. */
+export function attachmentsHave(client: Database, column: string): Promise<boolean> {
+  const text = `select from pg_attribute where attrelid = 'ingestion.attached_tables'::regclass and attname = $1`;
+  return sourceHas(client, text, [column]);
+}
 
 export async function readAttachments(client: Database): Promise<Attachment[]> {
   if (!(await exists(client, 'ingestion.attached_tables'))) return [];
@@ -96,7 +100,7 @@ export async function requireSameKey(client: Database, table: TableShape, attach
 /** Counts the key columns of a change list, which precede the column `n`. This includes columns that were dropped along with their type. */
 async function countKeyColumns(client: Database, table: TableShape): Promise<number> {
   const text = `select attnum - 1 as count from pg_attribute where attrelid = to_regclass($1) and attname = 'n'`;
-  return (await askSource<{ count: number }>(client, { text, values: [changesOf(table)] }))[0]?.count ?? 0;
+  return (await askSource<{ count: number }>(client, text, [changesOf(table)]))[0]?.count ?? 0;
 }
 
 export const lostKey = ({ name }: Pick<TableShape, 'name'>, { key }: RecordedKey): string =>

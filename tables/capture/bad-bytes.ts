@@ -57,7 +57,7 @@ async function convert(pool: Pool, values: readonly Buffer[]): Promise<Map<unkno
   const refused = await isolateRefused(
     values,
     async (some) => {
-      const rows = await askSource<{ text: string }>(pool, { text, values: [some, encoding] });
+      const rows = await askSource<{ text: string }>(pool, text, [some, encoding]);
       rows.forEach((row, n) => texts.set(some[n], row.text));
     },
     (error) => isUnconvertible(error) || undefined,

@@ -2,12 +2,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
-import { hasRow, type Pool, type PoolClient, withClient } from '../../db/pool.ts';
+import { type Database, type Pool, type PoolClient, withClient } from '../../db/pool.ts';
 import { planTables } from './attach.ts';
-import { type Attachment, type Database, findHolder, readAttachments } from './attachments.ts';
+import { type Attachment, findHolder, readAttachments } from './attachments.ts';
 import { detachStep } from './detach.ts';
 import { startOverSql } from './key-shape.ts';
-import { onSource } from './server.ts';
+import { onSource, sourceHas } from './server.ts';
 import { asScript, type Step } from './steps.ts';
 import { describeTable } from './table.ts';
 import { warnOfPublications } from './warnings.ts';
@@ -81,9 +81,7 @@ export const detachBriefly = (pool: Pool, attachment: Attachment, expected: stri
   });
 
 /** True if no row of the table can be in the destination. False means that some may be. */
-export const hasPublishedNothing = (client: Database, { namespace }: Attachment): Promise<boolean> =>
-  onSource(() =>
-    hasRow(client, 'select from ingestion.attached_tables where namespace = $1 and published = 0 and walk is null', [
-      namespace,
-    ]),
-  );
+export function hasPublishedNothing(client: Database, { namespace }: Attachment): Promise<boolean> {
+  const text = 'select from ingestion.attached_tables where namespace = $1 and published = 0 and walk is null';
+  return sourceHas(client, text, [namespace]);
+}

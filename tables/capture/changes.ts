@@ -1,6 +1,6 @@
 import pg from 'pg';
-import type { Pool } from '../../db/pool.ts';
-import { askSource, askTogether } from './server.ts';
+import type { Database, Pool } from '../../db/pool.ts';
+import { askSource, askTogether, sourceHas } from './server.ts';
 import { unmarked } from './bad-bytes.ts';
 import { asListed, lastEntryOf } from './list.ts';
 import {
@@ -19,7 +19,7 @@ import { type KeptTarget, snapshotsOf } from './targets.ts';
 type Attached = Pick<Publishable, 'shape'>;
 
 /** Rejects with the error that publishing the table would cause, without reading or changing a row. */
-export async function probeTable(client: Pool | pg.ClientBase, table: Publishable): Promise<void> {
+export async function probeTable(client: Database, table: Publishable): Promise<void> {
   const changes = changesOf(table.shape);
   await askBriefly(
     client,
@@ -89,7 +89,7 @@ export async function lastChange(pool: Pool, { shape }: Publishable): Promise<st
 
 export async function hasPublished(pool: Pool, { shape }: Publishable): Promise<boolean> {
   const text = 'select from ingestion.attached_tables where name = $1 and published <> 0';
-  return (await askSource(pool, { text, values: [shape.name] })).length > 0;
+  return sourceHas(pool, text, [shape.name]);
 }
 
 /** SQL for whether a snapshot of a table is running or due. `name` is an SQL expression for the table's name. */

@@ -1,10 +1,9 @@
 import { ConfigurationError } from '../../runtime/configuration.ts';
-import { askSource } from './server.ts';
+import { askSource, sourceHas } from './server.ts';
 import {
   asArgument,
   type Attachment,
   attachmentOf,
-  type Database,
   exists,
   readAttachments,
   renameSql,
@@ -12,6 +11,7 @@ import {
 } from './attachments.ts';
 import { changesOf, type TableShape } from './table.ts';
 import { adapterOf, keyNumbersOf } from './triggers.ts';
+import type { Database } from '../../db/pool.ts';
 
 /**
  * A source removes the entries that it has published, so two sources would each get a part of them. Each table and the outbox therefore
@@ -44,12 +44,10 @@ export async function claimTable(client: Database, table: TableShape, source: st
   const attachment = await checkAttachment(client, table, source);
   await catchUp(client, table, attachment);
   if (!attachment.hasColumns || attachment.source === source) return attachment;
-  const claimed = await askSource(client, {
-    text: 'update ingestion.attached_tables set source = $2 where namespace = $1 and coalesce(source, $2) = $2 returning name',
-    values: [attachment.namespace, source],
-  });
+  const claim = 'update ingestion.attached_tables set source = $2 where namespace = $1 and coalesce(source, $2) = $2';
+  const isClaimed = await sourceHas(client, claim, [attachment.namespace, source]);
   // Another source may have been faster.
-  return claimed.length > 0 ? attachment : checkAttachment(client, table, source);
+  return isClaimed ? attachment : checkAttachment(client, table, source);
 }
 
 /**
@@ -73,7 +71,7 @@ export async function catchUp(client: Database, table: TableShape, attachment: A
 export async function releaseTable(client: Database, { namespace, hasColumns, keyShape }: Attachment): Promise<void> {
   const ofKey = keyShape ? `, key_shape = key_shape || '{"isReleased": true}'` : '';
   const text = `update ingestion.attached_tables set walk_requested = true${hasColumns ? ', source = null' : ''}${ofKey} where namespace = $1`;
-  await askSource(client, { text, values: [namespace] });
+  await askSource(client, text, [namespace]);
 }
 
 /** The source that publishes the outbox. Null if none has claimed it, and undefined if the database cannot record that. */
@@ -95,15 +93,12 @@ export async function ownsOutbox(
 ): Promise<boolean> {
   let owner = await readOutboxSource(client);
   if (owner === null && claims) {
-    await askSource(client, {
-      text: 'update ingestion.outbox_sent set source = $1 where source is null',
-      values: [source],
-    });
+    await askSource(client, 'update ingestion.outbox_sent set source = $1 where source is null', [source]);
     owner = await readOutboxSource(client);
   }
   if (owner === undefined || owner === null || owner === source) return true;
   const text = 'select from ingestion.attached_tables where source = $1 and stem is not null';
-  if (hasTables && (await askSource(client, { text, values: [owner] })).length > 0) return false;
+  if (hasTables && (await sourceHas(client, text, [owner]))) return false;
   throw new ConfigurationError(
     `The outbox belongs to source ${owner}, and two sources would each get only a part of its messages. Use one source for this ` +
       `database. To hand the outbox over, stop the other source and run: order-ingestion attach DATABASE_URL --source ${source}`,

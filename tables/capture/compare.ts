@@ -2,7 +2,7 @@
 import pg from 'pg';
 import { refusalOf } from '../../db/errors.ts';
 import { baseTypeOf, textOf } from '../../db/exact-text.ts';
-import { isolateRefused, rowsOf } from '../../db/pool.ts';
+import { type Database, isolateRefused, rowsOf } from '../../db/pool.ts';
 
 export interface ColumnType {
   /** The unquoted name. */
@@ -49,7 +49,7 @@ interface RowDigest {
 }
 
 /** Resolves with the columns of a table or view, or with an empty list if it does not exist. */
-export const describeColumns = (client: pg.Pool | pg.ClientBase, table: string): Promise<ColumnType[]> =>
+export const describeColumns = (client: Database, table: string): Promise<ColumnType[]> =>
   rowsOf(
     client,
     `select name, declared, type,

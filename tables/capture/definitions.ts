@@ -1,8 +1,9 @@
 import pg from 'pg';
 import { isDatabaseError } from '../../db/errors.ts';
-import type { Pool } from '../../db/pool.ts';
+import type { Database, Pool } from '../../db/pool.ts';
 import { askSource } from './server.ts';
 import { FIRST_CUSTOM_ID, TRIGGERS } from './table.ts';
+import { attachmentsHave } from './attachments.ts';
 
 type ByName<Value> = Readonly<Record<string, Value>>;
 
@@ -72,7 +73,7 @@ const DEFINITIONS = `
     from roots order by place`;
 
 /** Reads one definition for each name, without locking the tables. A missing table has an empty definition. */
-export const readDefinitions = (client: Pool | pg.ClientBase, names: readonly string[]): Promise<Definition[]> =>
+export const readDefinitions = (client: Database, names: readonly string[]): Promise<Definition[]> =>
   askSource<Definition>(client, { name: 'read_definitions', text: DEFINITIONS, values: [names] });
 
 export const missingTriggers = ({ triggers }: Definition): string[] =>
@@ -113,12 +114,8 @@ export function unlistedChange(before: Definition, now: Definition, published: r
 }
 
 /** Reads the stored definitions, by table name. Resolves with undefined if release 1.2.0 attached the database. */
-export async function readKeptDefinitions(client: Pool | pg.ClientBase): Promise<Map<string, Definition> | undefined> {
-  const found = await askSource(
-    client,
-    `select from pg_attribute where attrelid = 'ingestion.attached_tables'::regclass and attname = 'definition'`,
-  );
-  if (found.length === 0) return undefined;
+export async function readKeptDefinitions(client: Database): Promise<Map<string, Definition> | undefined> {
+  if (!(await attachmentsHave(client, 'definition'))) return undefined;
   const text = `select name, definition - 'outdatedAt' as definition from ingestion.attached_tables where definition is not null`;
   const rows = await askSource<{ name: string; definition: Definition }>(client, text);
   return new Map(rows.map(({ name, definition }) => [name, definition]));
@@ -144,7 +141,7 @@ export async function saveDefinition(
 
 /** The permissions that the user of the connection has on a table. */
 export async function readAccess(
-  client: Pool | pg.ClientBase,
+  client: Database,
   table: string,
 ): Promise<{ user: string; mayRead: boolean; hasPolicy: boolean }> {
   const [{ user } = { user: '' }] = await askSource<{ user: string }>(

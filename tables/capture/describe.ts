@@ -1,9 +1,6 @@
 // Reads columns and their types from the catalog of a source or of the destination. It locks no table.
-import type pg from 'pg';
 import type { Collation, DataType, DescribedColumn, Description, Named } from '../../messages/description.ts';
-import { rowsOf } from '../../db/pool.ts';
-
-type Client = pg.Pool | pg.ClientBase;
+import { type Database, rowsOf } from '../../db/pool.ts';
 
 /** A type as a column, a field or a domain uses it. */
 interface Use {
@@ -50,7 +47,7 @@ const TYPES = `
 export const TEXT: DataType = { is: 'base', schema: 'pg_catalog', name: 'text', modifiers: [] };
 
 /** Reads some types, and resolves with a function that describes each of them. A type that cannot be described counts as text. */
-async function readTypes(client: Client, uses: readonly Use[]): Promise<(use: Use) => DataType> {
+async function readTypes(client: Database, uses: readonly Use[]): Promise<(use: Use) => DataType> {
   const rows = await rowsOf<CatalogType>(client, TYPES, [uses.map(({ id }) => id)]);
   const types = new Map(rows.map((type) => [type.id, type]));
   return function typeOf({ id, modified }: Use): DataType {
@@ -84,7 +81,7 @@ const COLLATION = `(
     from pg_collation c join pg_namespace n on n.oid = collnamespace, to_jsonb(c) j where c.oid = attcollation and collprovider <> 'd')`;
 
 /** Resolves with all columns of a table, each with its collation and an ID that survives renaming, or with none if the table does not exist. */
-export async function readColumns(client: Client, table: string): Promise<(DescribedColumn & { id: string })[]> {
+export async function readColumns(client: Database, table: string): Promise<(DescribedColumn & { id: string })[]> {
   const columns = await rowsOf<{ id: string; name: string; use: Use; collation: Collation | null }>(
     client,
     `select attrelid || '.' || attnum as id, attname as name, json_build_object(${useOf('atttypid', 'atttypmod')}) as use, ${COLLATION} as collation
@@ -104,7 +101,7 @@ export async function readColumns(client: Client, table: string): Promise<(Descr
 }
 
 /** Resolves with the types that have these names. One that does not exist is left out. */
-export async function findTypes(client: Client, names: readonly Named[]): Promise<(Named & { type: DataType })[]> {
+export async function findTypes(client: Database, names: readonly Named[]): Promise<(Named & { type: DataType })[]> {
   const found = await rowsOf<Named & Use>(
     client,
     `select nspname as schema, typname as name, t.oid::text as id, null as modified
@@ -124,7 +121,7 @@ interface Selection {
 
 /** Describes the published columns of a table. */
 export async function readDescription(
-  client: Client,
+  client: Database,
   table: string,
   { key, published, except = [] }: Selection,
 ): Promise<Description> {

@@ -1,6 +1,6 @@
 // Queries with which `init --from` inspects the source and the destination. Tables are listed in `listing.ts`.
 import pg from 'pg';
-import { hasRow, rowsOf } from '../../db/pool.ts';
+import { relationExists, rowsOf } from '../../db/pool.ts';
 import type { Step } from './steps.ts';
 
 interface DatabaseFacts {
@@ -47,7 +47,7 @@ export async function findExisting(client: pg.ClientBase, tables: readonly strin
 
 /** Returns the `tables` that a source has published, or has begun to publish. */
 export async function findPublished(client: pg.ClientBase, tables: readonly string[]): Promise<string[]> {
-  if (!(await hasRow(client, `select where to_regclass('ingestion.attached_tables') is not null`))) return [];
+  if (!(await relationExists(client, 'ingestion.attached_tables'))) return [];
   const text = `select name from ingestion.attached_tables
                  where name = any ($1) and (last_walk is not null or walk is not null or to_jsonb(attached_tables) ->> 'source' is not null)`;
   return (await rowsOf<{ name: string }>(client, text, [tables])).map(({ name }) => name);

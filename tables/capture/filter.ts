@@ -1,8 +1,8 @@
 // Checks the option `where`. A row is only read again when it changes, so its filter must depend on nothing else.
 import { isDatabaseError } from '../../db/errors.ts';
-import type { Database } from './attachments.ts';
 import { askBriefly, FilterError } from './pages.ts';
 import { askSource } from './server.ts';
+import type { Database } from '../../db/pool.ts';
 
 /** Comments, constants, names and single characters. */
 const TOKENS =
@@ -54,8 +54,7 @@ export async function checkFilter(client: Database, table: string, kind: string,
     select proname::text as name from pg_proc where proname = any ($1::name[]) group by proname
     having bool_and(provolatile = 'v' or (provolatile = 's' and pronamespace <> 'pg_catalog'::regnamespace))
         or proname = any ($2::name[])`;
-  const [unsteady] =
-    calls.length > 0 ? await askSource<{ name: string }>(client, { text, values: [calls, UNSTEADY] }) : [];
+  const [unsteady] = calls.length > 0 ? await askSource<{ name: string }>(client, text, [calls, UNSTEADY]) : [];
   if (unsteady)
     throw refusal(
       `calls ${unsteady.name}(). ${ONLY_ROW}. If a function of your own depends only on its arguments, declare it immutable`,

@@ -70,7 +70,7 @@ export async function readFormerKeys(
   return {
     page,
     confirm: async () => {
-      await askSource(pool, { text, values });
+      await askSource(pool, text, values);
     },
   };
 }

@@ -31,7 +31,7 @@ export async function snapshotProgress(pool: Pool, { shape }: Publishable): Prom
   const text = `
     select case when walk is null or walk_requested then 0 else walked_rows::float8 end as rows
       from ingestion.attached_tables where name = $1 and ${isInSnapshot('$1')}`;
-  return (await askSource<{ rows: number }>(pool, { text, values: [shape.name] }))[0]?.rows ?? null;
+  return (await askSource<{ rows: number }>(pool, text, [shape.name]))[0]?.rows ?? null;
 }
 
 /**
@@ -87,5 +87,5 @@ export const rowsThatFit = (shape: TableShape, side: Compared, range: KeyRange, 
 export async function countEntries(pool: Pool, { shape }: Publishable, last: string): Promise<number> {
   const former = shape.isSchemaCurrent ? `(select count(*) from ${formerKeysOf(shape)})` : '0';
   const text = `select (count(*) + ${former})::int as entries from ${changesOf(shape)} where n <= $1`;
-  return (await askSource<{ entries: number }>(pool, { text, values: [last] }))[0]?.entries ?? 0;
+  return (await askSource<{ entries: number }>(pool, text, [last]))[0]?.entries ?? 0;
 }

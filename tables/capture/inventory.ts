@@ -1,10 +1,11 @@
 // A source keeps an inventory of the tables and columns of its database, so that it recognizes what a migration has renamed or added.
 import pg from 'pg';
-import { type Database, exists } from './attachments.ts';
+import { exists } from './attachments.ts';
 import type { Definition } from './definitions.ts';
 import { chooseKey, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
-import { askSource } from './server.ts';
+import { askSource, sourceHas } from './server.ts';
 import { OWN_TRIGGERS } from './table.ts';
+import type { Database } from '../../db/pool.ts';
 
 /** Another column of the same table from which a column may have its values. For `key` and `filter`, it is the column itself. */
 export interface ColumnOrigin {
@@ -119,10 +120,7 @@ export async function readCatalog(client: Database, before: Inventory | undefine
   const [{ epoch } = { epoch: null }] = await askSource<Pick<Catalog, 'epoch'>>(client, EPOCH);
   const recordedOf = await readRecordedKeys(client);
   const values = [before?.tables.flatMap(({ id, ancestors }) => (ancestors?.length ? [] : id)) ?? []];
-  const rows = await askSource<CatalogTable & { stem: string | null; keys: UniqueKey[] }>(client, {
-    text: CATALOG,
-    values,
-  });
+  const rows = await askSource<CatalogTable & { stem: string | null; keys: UniqueKey[] }>(client, CATALOG, values);
   const tables = rows.map(({ keys, ...table }) => {
     const key = chooseKey(
       table.columns.map(({ number, name }) => ({ number, plainName: name })),
@@ -158,9 +156,7 @@ interface KeptInventories {
 export async function readInventories(client: Database, source: string): Promise<KeptInventories> {
   const canKeep = await exists(client, TABLE);
   const text = `select source, inventory from ${TABLE} where source in ($1, '')`;
-  const rows = canKeep
-    ? await askSource<{ source: string; inventory: Inventory }>(client, { text, values: [source] })
-    : [];
+  const rows = canKeep ? await askSource<{ source: string; inventory: Inventory }>(client, text, [source]) : [];
   const of = (name: string) => rows.find((one) => one.source === name)?.inventory;
   return { canKeep, own: of(source), attached: of('') };
 }
@@ -173,7 +169,7 @@ export async function saveInventory(
   now: Inventory,
 ): Promise<boolean> {
   const text = `insert into ${TABLE} as i values ($1, $2) on conflict (source) do update set inventory = $2 where i.inventory = $3 returning source`;
-  return (await askSource(client, { text, values: [source, JSON.stringify(now), JSON.stringify(before)] })).length > 0;
+  return sourceHas(client, text, [source, JSON.stringify(now), JSON.stringify(before)]);
 }
 
 /** Makes an inventory of what release 1.3.0 has recorded. Resolves with undefined if the source has not opened any table. */
@@ -184,7 +180,7 @@ export async function readReleasedInventory(
 ): Promise<Inventory | undefined> {
   const rowsOf = async <Row>(table: string) => {
     const text = `select to_jsonb(t) as row from ${table} t where to_jsonb(t) ->> 'source' = $1`;
-    const rows = (await exists(client, table)) ? await askSource<{ row: Row }>(client, { text, values: [source] }) : [];
+    const rows = (await exists(client, table)) ? await askSource<{ row: Row }>(client, text, [source]) : [];
     return rows.map(({ row }) => row);
   };
   const attached = await rowsOf<{
@@ -226,5 +222,5 @@ export async function readPublishedNames(client: Database, source: string): Prom
   // Release 1.2.0 did not record the source.
   const text = `select name from ingestion.attached_tables t
                  where coalesce(walk, last_walk) is not null and coalesce(to_jsonb(t) ->> 'source', $1) = $1`;
-  return new Set((await askSource<{ name: string }>(client, { text, values: [source] })).map(({ name }) => name));
+  return new Set((await askSource<{ name: string }>(client, text, [source])).map(({ name }) => name));
 }

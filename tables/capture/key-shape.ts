@@ -2,10 +2,11 @@
 // snapshot.
 import pg from 'pg';
 import { readColumns } from './describe.ts';
-import type { Attachment, Database } from './attachments.ts';
+import type { Attachment } from './attachments.ts';
 import type { KeyShape } from './keys.ts';
 import { askSource, onSource } from './server.ts';
 import type { TableShape } from './table.ts';
+import type { Database } from '../../db/pool.ts';
 
 export async function readKeyColumns(client: Database, { name, key }: TableShape) {
   const all = await onSource(() => readColumns(client, name));

@@ -1,7 +1,7 @@
 // The key of a source table is its primary key, or a unique index that can stand in for one.
-import type pg from 'pg';
 import type { Field } from '../../messages/description.ts';
-import { askSource } from './server.ts';
+import { askSource, sourceHas } from './server.ts';
+import type { Database } from '../../db/pool.ts';
 
 /** A column by its number in the catalog, and its name without quotes. */
 export interface NumberedColumn {
@@ -53,8 +53,8 @@ export interface KeyShape {
 }
 
 /** Returns a function that finds the key on record for a table, by the stem of its triggers or else by its name. */
-export async function readRecordedKeys(client: pg.Pool | pg.ClientBase) {
-  const readable = await askSource(
+export async function readRecordedKeys(client: Database) {
+  const isReadable = await sourceHas(
     client,
     `select from pg_class c join pg_namespace n on n.oid = relnamespace join pg_attribute on attrelid = c.oid
       where nspname = 'ingestion' and relname = 'attached_tables' and attname = 'key_numbers'
@@ -62,8 +62,7 @@ export async function readRecordedKeys(client: pg.Pool | pg.ClientBase) {
   );
   const text =
     'select name, stem, key, key_numbers as "keyNumbers" from ingestion.attached_tables where key is not null';
-  const all =
-    readable.length > 0 ? await askSource<RecordedKey & { name: string; stem: string | null }>(client, text) : [];
+  const all = isReadable ? await askSource<RecordedKey & { name: string; stem: string | null }>(client, text) : [];
   return ({ name, stem }: { name: string; stem: string | null }): RecordedKey | undefined => {
     if (stem !== null) return all.find((one) => one.stem === stem);
     // The recorded column numbers belong to an earlier table with this name, so only the names apply.

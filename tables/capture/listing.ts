@@ -1,7 +1,7 @@
-import type pg from 'pg';
 import { chooseKey, lacksKey, type NumberedColumn, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
 import { askSource } from './server.ts';
 import { OWN_TRIGGERS } from './table.ts';
+import type { Database } from '../../db/pool.ts';
 
 /** A table that a pattern can match. */
 export interface ListedTable {
@@ -66,7 +66,7 @@ const FACTS = `
    order by nspname, relname`;
 
 /** Lists the tables of a database, without partitions and without ours. It only reads the catalog, and waits for no lock. */
-export async function listTables(client: pg.Pool | pg.ClientBase): Promise<ListedTable[]> {
+export async function listTables(client: Database): Promise<ListedTable[]> {
   const recordedOf = await readRecordedKeys(client);
   return (await askSource<Facts>(client, FACTS)).map((facts) => {
     const recorded = recordedOf(facts);

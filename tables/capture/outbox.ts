@@ -1,5 +1,4 @@
-import type pg from 'pg';
-import { hasRow, type Pool } from '../../db/pool.ts';
+import { type Database, type Pool, relationExists } from '../../db/pool.ts';
 import { onSource } from './server.ts';
 import { type BadBytes, readTexts } from './bad-bytes.ts';
 import { type Backlog, NO_BACKLOG } from './changes.ts';
@@ -21,11 +20,10 @@ export interface Sent {
 /** Defaults for the columns that an outbox of release 1.2.0 lacks. In a subquery, the name of a missing column resolves to this row. */
 const ADDED_COLUMNS = '(select null::timestamptz as send_at, false as cancels) added';
 
-export const hasOutbox = (client: Pool | pg.ClientBase): Promise<boolean> =>
-  onSource(() => hasRow(client, 'select where to_regclass($1) is not null', [OUTBOX]));
+export const hasOutbox = (client: Database): Promise<boolean> => onSource(() => relationExists(client, OUTBOX));
 
 /** Rejects with the error that publishing the outbox would cause, without reading or changing a row. */
-export async function probeOutbox(client: Pool | pg.ClientBase): Promise<void> {
+export async function probeOutbox(client: Database): Promise<void> {
   await askBriefly(
     client,
     `select * from ingestion.outbox limit 0; delete from ingestion.outbox where false;

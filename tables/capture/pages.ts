@@ -3,7 +3,7 @@ import { ConfigurationError } from '../../runtime/configuration.ts';
 import type { Key } from './compare.ts';
 import { isDatabaseError, isTableError } from '../../db/errors.ts';
 import { ONE_SPELLING, TEXT_SETTINGS } from '../../db/exact-text.ts';
-import { inTransaction, type Pool, type PoolClient } from '../../db/pool.ts';
+import type { Database, Pool, PoolClient } from '../../db/pool.ts';
 import { copyIn } from './copied-values.ts';
 import {
   dropUnread,
@@ -19,7 +19,7 @@ import {
   textOf,
 } from './row-texts.ts';
 import { FINDS_OPERATORS } from '../../db/search-path.ts';
-import { onSource } from './server.ts';
+import { inSourceTransaction, onSource } from './server.ts';
 import { type BadBytes, isMarked, keyText, readTexts, unmarked } from './bad-bytes.ts';
 import { asListed, isEntryOf, keyOfEntry } from './list.ts';
 import { changesOf, keyNames, type TableShape } from './table.ts';
@@ -245,12 +245,10 @@ const PAGE_SETTINGS = `${FINDS_OPERATORS}, ${setLocally({
 })}`;
 
 export const withSettings = <T>(pool: Pool, work: (client: PoolClient) => Promise<T>): Promise<T> =>
-  onSource(() =>
-    inTransaction(pool, async (client) => {
-      await client.query(`select ${PAGE_SETTINGS}`);
-      return work(client);
-    }),
-  );
+  inSourceTransaction(pool, async (client) => {
+    await client.query(`select ${PAGE_SETTINGS}`);
+    return work(client);
+  });
 
 /** Identifies a server and the file of a list. After a failover or a rewrite, another entry may have the same number and ctid. */
 export const serverOf = (shape: TableShape): string =>
@@ -267,7 +265,7 @@ export const isLocked = (error: unknown): boolean =>
  * Runs statements without parameters in one transaction and one round trip, and resolves with the rows of the last one. It waits only briefly for a
  * locked table, and then rejects with an error that `isLocked` recognizes.
  */
-export const askBriefly = <Row extends pg.QueryResultRow>(client: Pool | pg.ClientBase, text: string): Promise<Row[]> =>
+export const askBriefly = <Row extends pg.QueryResultRow>(client: Database, text: string): Promise<Row[]> =>
   onSource(async () => {
     const settings = setLocally({ lock_timeout: '200ms', row_security: 'off' });
     // The driver's types do not say that several statements have a list of results.

@@ -1,13 +1,13 @@
-import type pg from 'pg';
 import { askSource } from './server.ts';
 import type { Publishable } from './pages.ts';
+import type { Database } from '../../db/pool.ts';
 
 /**
  * Sorts tables so that each comes after those that its foreign keys refer to, as far as cycles allow. A destination with the same foreign keys
  * would otherwise reject every row of a table that comes too early.
  */
 export async function referencedFirst<Table extends Publishable>(
-  client: pg.Pool | pg.ClientBase,
+  client: Database,
   tables: readonly Table[],
 ): Promise<Table[]> {
   const references = await askSource<{ child: string; parent: string }>(client, {

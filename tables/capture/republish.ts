@@ -3,13 +3,14 @@
 // A rerun also has to make consumers process rows that they have already processed. The source keeps the version at which it was requested, and every
 // later version of those rows carries that number. So it does not matter which of them reaches a consumer first, or how often.
 import { castOf, type Key } from './compare.ts';
-import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
+import { hasRow, type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
 import { FINDS_OPERATORS } from '../../db/search-path.ts';
 import { unmarked } from './bad-bytes.ts';
 import { type Page, type Publishable, type Rerun, WAITS_BRIEFLY } from './pages.ts';
-import { onSource } from './server.ts';
+import { inSourceTransaction } from './server.ts';
 import { requestSnapshot } from './snapshots.ts';
 import { changesOf, keyNames, type TableShape } from './table.ts';
+import { attachmentsHave } from './attachments.ts';
 
 type Attached = Pick<Publishable, 'shape'>;
 
@@ -36,12 +37,7 @@ function isWithin(shape: TableShape, columns: readonly string[], { from, to }: B
 }
 
 /** Whether the database can store reruns, which it cannot if release 1.2.0 attached it. */
-export const keepsReruns = (pool: Pool): Promise<boolean> =>
-  onSource(() =>
-    hasRow(pool, `select from pg_attribute where attrelid = 'ingestion.attached_tables'::regclass and attname = $1`, [
-      'reruns',
-    ]),
-  );
+export const keepsReruns = (pool: Pool): Promise<boolean> => attachmentsHave(pool, 'reruns');
 
 /**
  * Requests that the rows within the bounds are published again, and that the kind `rerun` processes them even if they are unchanged. Resolves
@@ -53,17 +49,15 @@ export const requestRepublish = (
   given: Bounds,
   rerun: string | undefined,
 ): Promise<number | undefined> =>
-  onSource(() =>
-    inTransaction(pool, async (client) => {
-      await client.query(`select ${FINDS_OPERATORS}`);
-      const bounds = { from: await normalize(client, shape, given.from), to: await normalize(client, shape, given.to) };
-      const isIdle = !(await hasRow(client, `select from ${changesOf(shape)} limit 1`, []));
-      const rows = isWhole(bounds) ? undefined : await listRange(client, shape, bounds);
-      if (rerun !== undefined && rows !== 0) await addRerun(client, shape, { kind: rerun, ...bounds }, isIdle);
-      if (isWhole(bounds)) await requestSnapshot(client, { shape });
-      return rows;
-    }),
-  );
+  inSourceTransaction(pool, async (client) => {
+    await client.query(`select ${FINDS_OPERATORS}`);
+    const bounds = { from: await normalize(client, shape, given.from), to: await normalize(client, shape, given.to) };
+    const isIdle = !(await hasRow(client, `select from ${changesOf(shape)} limit 1`, []));
+    const rows = isWhole(bounds) ? undefined : await listRange(client, shape, bounds);
+    if (rerun !== undefined && rows !== 0) await addRerun(client, shape, { kind: rerun, ...bounds }, isIdle);
+    if (isWhole(bounds)) await requestSnapshot(client, { shape });
+    return rows;
+  });
 
 /** Normalizes a bound, so that a relative value such as `today` keeps its current meaning. */
 async function normalize(client: PoolClient, shape: TableShape, bound: Key): Promise<Key> {
@@ -154,11 +148,9 @@ async function findWithin(
        union all select ${typed.join(', ')}, n - 1
         from unnest(${names.map((_, n) => `$${n + 1}::text[]`).join(', ')}) with ordinality k (${names.join(', ')}, n))
     select array[${lists.join(', ')}] as lists`;
-  const [row] = await onSource(() =>
-    inTransaction(pool, async (client) => {
-      await client.query(`select ${WAITS_BRIEFLY}, ${FINDS_OPERATORS}`);
-      return rowsOf<{ lists: number[][] }>(client, text, values);
-    }),
-  );
+  const [row] = await inSourceTransaction(pool, async (client) => {
+    await client.query(`select ${WAITS_BRIEFLY}, ${FINDS_OPERATORS}`);
+    return rowsOf<{ lists: number[][] }>(client, text, values);
+  });
   return row?.lists ?? [];
 }

@@ -1,12 +1,13 @@
 import type pg from 'pg';
 import { CodedError, reasonOf } from '../../runtime/logger.ts';
 import { isDatabaseError, isTemporary } from '../../db/errors.ts';
-import { rowsOf, withClient } from '../../db/pool.ts';
+import { type Database, hasRow, inTransaction, rowsOf, withClient } from '../../db/pool.ts';
 import { runTogether, type Statement } from '../../db/together.ts';
 
-export async function refuseStandby(pool: pg.Pool | pg.ClientBase): Promise<void> {
-  const [row] = await askSource<{ standby: boolean }>(pool, 'select pg_is_in_recovery() as standby');
-  if (row?.standby === false) return;
+export const isStandby = (client: Database): Promise<boolean> => sourceHas(client, 'select where pg_is_in_recovery()');
+
+export async function refuseStandby(pool: Database): Promise<void> {
+  if (!(await isStandby(pool))) return;
   const message =
     'the source database is a standby (in recovery) and does not accept writes: set SOURCE_DATABASE_URL to the primary';
   throw new CodedError('DATABASE_IS_STANDBY', message);
@@ -32,9 +33,17 @@ export async function onSource<T>(work: () => Promise<T>): Promise<T> {
 }
 
 export const askSource = <Row extends pg.QueryResultRow>(
-  database: pg.Pool | pg.ClientBase,
+  database: Database,
   query: string | pg.QueryConfig,
-): Promise<Row[]> => onSource(() => rowsOf<Row>(database, query));
+  values?: unknown[],
+): Promise<Row[]> => onSource(() => rowsOf<Row>(database, query, values));
+
+/** True if the statement returned or changed a row. */
+export const sourceHas = (database: Database, text: string, values?: unknown[]): Promise<boolean> =>
+  onSource(() => hasRow(database, text, values));
+
+export const inSourceTransaction = <T>(pool: pg.Pool, work: (client: pg.PoolClient) => Promise<T>): Promise<T> =>
+  onSource(() => inTransaction(pool, work));
 
 /** Runs statements in one transaction and one round trip. See `runTogether`. */
 export const askTogether = (pool: pg.Pool, statements: readonly Statement[]): Promise<number[]> =>

@@ -1,5 +1,5 @@
-import { hasRow, inTransaction, type Pool, type PoolClient } from '../../db/pool.ts';
-import { askSource, onSource } from './server.ts';
+import { hasRow, type Pool, type PoolClient } from '../../db/pool.ts';
+import { askSource, inSourceTransaction, sourceHas } from './server.ts';
 import { type Publishable, WAITS_BRIEFLY } from './pages.ts';
 import type { PublishableRow } from './row-texts.ts';
 import { changesOf } from './table.ts';
@@ -46,31 +46,26 @@ export async function advanceSnapshot(
   { version }: Snapshot,
   rows: readonly PublishableRow[],
 ): Promise<boolean> {
-  const advanced = await askSource(pool, {
-    text: `update ingestion.attached_tables set walked = $2::text[], walked_rows = walked_rows + $3 where name = $1 and walk = $4 returning name`,
-    values: [shape.name, rows.at(-1)?.key, rows.length, version],
-  });
-  return advanced.length > 0;
+  const text = `update ingestion.attached_tables set walked = $2::text[], walked_rows = walked_rows + $3 where name = $1 and walk = $4`;
+  return sourceHas(pool, text, [shape.name, rows.at(-1)?.key, rows.length, version]);
 }
 
 /** Recounts a table's published rows and applies `changes`, if its attachment meets `condition`. Rows in the change list are not published yet. */
 const countPublished = (pool: Pool, { shape }: Publishable, condition: string, changes = ''): Promise<void> =>
-  onSource(() =>
-    inTransaction(pool, async (client) => {
-      // Another process must not confirm new rows in the meantime, because they would be missing in `published`.
-      const lock = `select from ingestion.attached_tables where name = $1 and ${condition} for update`;
-      if (!(await hasRow(client, lock, [shape.name]))) return;
-      await client.query(`select ${WAITS_BRIEFLY}`);
-      await client.query({
-        text: `
+  inSourceTransaction(pool, async (client) => {
+    // Another process must not confirm new rows in the meantime, because they would be missing in `published`.
+    const lock = `select from ingestion.attached_tables where name = $1 and ${condition} for update`;
+    if (!(await hasRow(client, lock, [shape.name]))) return;
+    await client.query(`select ${WAITS_BRIEFLY}`);
+    await client.query({
+      text: `
           update ingestion.attached_tables
              set ${changes} published = (select count(*) from ${shape.name}) - (select coalesce(sum(rows), 0) from ${changesOf(shape)})
            where name = $1`,
-        values: [shape.name],
-        query_timeout: 30 * 60_000,
-      } as { text: string });
-    }),
-  );
+      values: [shape.name],
+      query_timeout: 30 * 60_000,
+    } as { text: string });
+  });
 
 export const endSnapshot = (pool: Pool, table: Publishable, { version }: Snapshot): Promise<void> =>
   countPublished(pool, table, `walk = ${BigInt(version)}`, 'walk = null, walked = null, last_walk = walk,');
@@ -82,5 +77,5 @@ export const recountRows = (pool: Pool, table: Publishable): Promise<void> =>
 /** Requests that all rows are published again. A snapshot that is in progress ends first. */
 export async function requestSnapshot(pool: Pool | PoolClient, { shape }: Pick<Publishable, 'shape'>): Promise<void> {
   const text = 'update ingestion.attached_tables set walk_requested = true where name = $1';
-  await askSource(pool, { text, values: [shape.name] });
+  await askSource(pool, text, [shape.name]);
 }

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
-import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { baseTypeOf } from '../../db/exact-text.ts';
 import { chooseKey, lacksKey, type NumberedColumn, readRecordedKeys, type UniqueKey, uniqueKeysOf } from './keys.ts';
 import { askSource, SourceUnavailableError } from './server.ts';
+import type { Database } from '../../db/pool.ts';
 
 interface Column extends NumberedColumn {
   /** The SQL identifier, quoted if necessary. */
@@ -52,7 +52,7 @@ export const OWN_TRIGGERS = `
     where tgname ~ '^ingestion_(insert|update|delete|truncate$)' and tgparentid = 0) g`;
 
 /** Finds a table by its name in SQL. Throws a `ConfigurationError` that says why it cannot be a source. */
-export async function describeTable(client: pg.Pool | pg.ClientBase, given: string): Promise<TableShape> {
+export async function describeTable(client: Database, given: string): Promise<TableShape> {
   const [table] = await askSource<{
     id: number;
     name: string;

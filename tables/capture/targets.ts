@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { RUNNING_DATABASE_ID } from '../../db/same-database.ts';
-import type { Database } from './attachments.ts';
 import { askSource } from './server.ts';
+import type { Database } from '../../db/pool.ts';
 
 /** An entry of `ingestion.attached_tables.targets`. It remains after its kind has left the config. */
 export interface KeptTarget {

@@ -2,13 +2,13 @@
 import type pg from 'pg';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
 import { isDatabaseError } from '../../db/errors.ts';
-import { hasRow, type Pool, withClient } from '../../db/pool.ts';
+import { type Database, type Pool, withClient } from '../../db/pool.ts';
 import { planRefresh, planShared, withGrants } from './attach.ts';
-import { type Attachment, type Database, readAttachments } from './attachments.ts';
+import { type Attachment, readAttachments } from './attachments.ts';
 import { runBriefly } from './by-source.ts';
 import { hasOutbox } from './outbox.ts';
 import { askBriefly, isLocked } from './pages.ts';
-import { onSource } from './server.ts';
+import { isStandby, onSource } from './server.ts';
 import type { Step } from './steps.ts';
 import { warnOfPublications } from './warnings.ts';
 
@@ -80,8 +80,7 @@ export function createUpdater({ pool, system, migrates, logger }: Options) {
   async function updateAll(unchanged: readonly string[]): Promise<boolean> {
     const skipped = new Set(hasShared ? unchanged : []);
     if (!hasShared) {
-      const isStandby = await onSource(() => hasRow(pool, 'select where pg_is_in_recovery()'));
-      if (isStandby || !(await hasOutbox(pool))) return false;
+      if ((await isStandby(pool)) || !(await hasOutbox(pool))) return false;
       if (isNeeded(await update('schema ingestion', planShared))) return true;
     }
     const left: Step[] = [];

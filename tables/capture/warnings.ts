@@ -1,5 +1,5 @@
 import type pg from 'pg';
-import { rowsOf } from '../../db/pool.ts';
+import { relationExists, rowsOf } from '../../db/pool.ts';
 import { warnOfSearchPath } from '../../db/search-path.ts';
 
 /** Any trigger refers to a function, and `pg_dump -t` never includes functions, so this cannot be avoided. */
@@ -51,14 +51,11 @@ async function warnOfTriggers(client: pg.ClientBase, names: readonly string[]): 
 /** Returns a warning if publications include, or would include, the tables of our schema. */
 export async function warnOfPublications(client: pg.ClientBase): Promise<string[]> {
   // PostgreSQL 15 added publications for the tables of a schema.
-  const hasSchemas = await rowsOf(
-    client,
-    `select where to_regclass('pg_catalog.pg_publication_namespace') is not null`,
-  );
+  const hasSchemas = await relationExists(client, 'pg_catalog.pg_publication_namespace');
   const ofSchema = ` or p.oid in (select pnpubid from pg_publication_namespace join pg_namespace n on n.oid = pnnspid where nspname = 'ingestion')`;
   const publications = await rowsOf<{ name: string }>(
     client,
-    `select quote_ident(pubname) as name from pg_publication p where puballtables${hasSchemas.length > 0 ? ofSchema : ''} order by 1`,
+    `select quote_ident(pubname) as name from pg_publication p where puballtables${hasSchemas ? ofSchema : ''} order by 1`,
   );
   return publications.map(
     ({ name }) =>

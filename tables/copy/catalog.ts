@@ -1,6 +1,6 @@
 import type pg from 'pg';
 import { baseTypeOf, ONE_SPELLING } from '../../db/exact-text.ts';
-import { rowsOf } from '../../db/pool.ts';
+import { type Database, rowsOf } from '../../db/pool.ts';
 import { FINDS_OPERATORS } from '../../db/search-path.ts';
 import type { Statement } from '../../db/together.ts';
 
@@ -108,7 +108,7 @@ export const findUnchanged = (name: string, { fingerprint }: Table): Statement =
 });
 
 /** Resolves with one table for each name. */
-export const describeTables = (client: pg.Pool | pg.ClientBase, names: readonly string[]): Promise<Table[]> =>
+export const describeTables = (client: Database, names: readonly string[]): Promise<Table[]> =>
   rowsOf<Table>(client, {
     name: 'describe_copies',
     text: `

@@ -1,11 +1,11 @@
 import pg from 'pg';
 import { baseTypeOf } from '../../db/exact-text.ts';
-import { hasRow, rowsOf } from '../../db/pool.ts';
+import { type Database, hasRow, rowsOf } from '../../db/pool.ts';
 
 /** Catalog queries about copied tables that only `doctor` needs. */
 
 /** Resolves with the types of a table's columns by name, without their domains. */
-export async function readTypes(client: pg.Pool | pg.ClientBase, table: string): Promise<Map<string, string>> {
+export async function readTypes(client: Database, table: string): Promise<Map<string, string>> {
   const text = `select attname::text, ${baseTypeOf('atttypid', 'atttypmod')} from pg_attribute
                  where attrelid = to_regclass($1) and attnum > 0 and not attisdropped order by attnum`;
   return new Map(await rowsOf<[string, string]>(client, { text, values: [table], rowMode: 'array' }));

@@ -1,12 +1,12 @@
 // Finds the tables that the patterns of a source match, and keeps up with those that are created, dropped and renamed. The messages of a matched
 // table belong to its name, as its copy does: a renamed table is a new one, and a table that takes an old name takes over its message IDs.
 import { isDeepStrictEqual } from 'node:util';
-import { asArgument, type Attachment, type Database, readAttachments } from '../capture/attachments.ts';
+import { asArgument, type Attachment, readAttachments } from '../capture/attachments.ts';
 import { attachBriefly, detachBriefly, hasPublishedNothing } from '../capture/by-source.ts';
 import { releaseTable } from '../capture/claims.ts';
 import { type ListedTable, listTables } from '../capture/listing.ts';
 import { isLocked } from '../capture/pages.ts';
-import type { Pool } from '../../db/pool.ts';
+import type { Database, Pool } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { AttachedTable, ConfiguredTables } from '../../messages/source-table.ts';
 import { identityOf } from '../../messages/table-names.ts';

@@ -1,4 +1,3 @@
-import type pg from 'pg';
 import { type Definition, missingTriggers, readAccess } from '../capture/definitions.ts';
 import { hasPolicy } from '../capture/listing.ts';
 import { OUTBOX } from '../capture/outbox.ts';
@@ -6,7 +5,7 @@ import { FilterError, isLocked, TableChangedError } from '../capture/pages.ts';
 import { isCanceled } from '../capture/server.ts';
 import type { TableShape } from '../capture/table.ts';
 import { isDatabaseError } from '../../db/errors.ts';
-import type { Pool } from '../../db/pool.ts';
+import type { Database } from '../../db/pool.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 
@@ -62,7 +61,7 @@ export const concernsTable = (error: unknown): boolean =>
   isCanceled(error);
 
 /** Says what an error means for a table. Rethrows errors that do not concern the table, such as outages. */
-export async function explain(client: Pool | pg.ClientBase, table: string, error: unknown): Promise<StoppedTable> {
+export async function explain(client: Database, table: string, error: unknown): Promise<StoppedTable> {
   const stopped = (problem: Problem, reason: string) => ({ table, problem, reason });
   if (error instanceof FilterError) return stopped('filter', error.message);
   if (error instanceof TableChangedError) return stopped('failed', error.message);

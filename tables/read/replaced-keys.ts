@@ -4,7 +4,6 @@ import {
   asArgument,
   type Attachment,
   attachmentOf,
-  type Database,
   findHolder,
   lostKey,
   readAttachments,
@@ -13,7 +12,7 @@ import { attachAgainBriefly, hasPublishedNothing } from '../capture/by-source.ts
 import { saveKeyShape, readKeyColumns } from '../capture/key-shape.ts';
 import { isRecordedKey, type KeyShape } from '../capture/keys.ts';
 import { isLocked } from '../capture/pages.ts';
-import { askSource } from '../capture/server.ts';
+import { sourceHas } from '../capture/server.ts';
 import type { TableShape } from '../capture/table.ts';
 import { areUnrelated, isString, partsOf } from '../schema/types.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
@@ -25,6 +24,7 @@ import { reasonOf } from '../../runtime/logger.ts';
 import { type Guard, hasChanged } from './hiding/guard.ts';
 import { isNamed, type Matching } from './matching.ts';
 import { concernsTable, TableProblem } from './problems.ts';
+import type { Database } from '../../db/pool.ts';
 
 type Guarded = Matching & { guard: Guard };
 type KeyColumns = NonNullable<KeyShape['columns']>;
@@ -139,8 +139,7 @@ async function attachAgain({ attaching, guard }: Guarded, attachment: Attachment
     );
   if (!attaching) throw problem(', which a running source does unless MIGRATE is off');
   // The guard has to see a replaced table before it is attached, or it would not look for hidden values in it.
-  if ((await askSource(attaching.pool, `select where ${guard.permitOf(name).isCurrent}`)).length === 0)
-    throw hasChanged(name);
+  if (!(await sourceHas(attaching.pool, `select where ${guard.permitOf(name).isCurrent}`))) throw hasChanged(name);
   try {
     if (await attachAgainBriefly(attaching.pool, attachment, startsOver))
       attaching.logger.info({ table: name }, `attached ${name} again`);

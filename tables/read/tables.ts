@@ -1,5 +1,4 @@
 import { isDeepStrictEqual } from 'node:util';
-import type pg from 'pg';
 import { asArgument, type Attachment, describeAttached } from '../capture/attachments.ts';
 import { probeTable } from '../capture/changes.ts';
 import { checkAttachment, claimTable, NotAttachedError, ownsOutbox } from '../capture/claims.ts';
@@ -9,7 +8,7 @@ import type { Publishable } from '../capture/pages.ts';
 import { hasPartitionsOf } from '../capture/partitions.ts';
 import { referencedFirst } from '../capture/references.ts';
 import type { TableShape } from '../capture/table.ts';
-import type { Pool } from '../../db/pool.ts';
+import type { Database } from '../../db/pool.ts';
 import { refuseStandby } from '../capture/server.ts';
 import { readDatabaseId } from '../capture/targets.ts';
 import type { Guard, Permit } from './hiding/guard.ts';
@@ -47,8 +46,6 @@ export interface OpenedTables {
   outdated?: string | undefined;
 }
 
-type Client = Pool | pg.ClientBase;
-
 interface GivenTables extends Matching {
   /** Tables that are already open, and have not changed since. */
   unchanged?: readonly PublishedTable[];
@@ -58,7 +55,7 @@ interface GivenTables extends Matching {
  * Opens the tables that the config names or matches, and the outbox. Rejects only if the database is unavailable, or is a standby.
  */
 export async function openTables(
-  client: Client,
+  client: Database,
   { claims = false, unchanged: known = [], ...matching }: GivenTables,
 ): Promise<OpenedTables> {
   await refuseStandby(client);
@@ -141,7 +138,7 @@ interface Opening {
   table: string;
   /** The names of its kinds. */
   types: readonly string[];
-  describe: (client: Client, table: string) => Promise<TableShape>;
+  describe: (client: Database, table: string) => Promise<TableShape>;
   /** Resolves with true if it has attached the table again. */
   follow?: (shape: TableShape) => Promise<boolean>;
   /** Rejects unless the table is attached, and this source may publish it. */
@@ -153,7 +150,7 @@ type Completion = Pick<PublishedTable, 'isCurrent' | 'terms'> & { targets: reado
 
 /** Checks everything that publishing a table needs. `complete` says how its rows become messages. */
 export async function openTable(
-  client: Client,
+  client: Database,
   opening: Opening,
   complete: (shape: TableShape, attachment: Attachment, definition: Definition) => Promise<Completion>,
 ): Promise<PublishedTable | StoppedTable> {
@@ -185,7 +182,7 @@ export async function openTable(
 }
 
 /** Resolves with false if another source publishes the outbox. */
-async function openOutbox(client: Client, who: Parameters<typeof ownsOutbox>[1]): Promise<StoppedTable | boolean> {
+async function openOutbox(client: Database, who: Parameters<typeof ownsOutbox>[1]): Promise<StoppedTable | boolean> {
   try {
     if (!(await hasOutbox(client)))
       throw new TableProblem(

@@ -1,10 +1,10 @@
 // A target is a table together with one of its kinds. This file decides what each target gets of a row.
-import { asArgument, type Database } from '../capture/attachments.ts';
+import { asArgument } from '../capture/attachments.ts';
 import { unlessCopied } from '../capture/copied-values.ts';
 import type { Definition } from '../capture/definitions.ts';
 import { checkFilter, columnsIn } from '../capture/filter.ts';
 import type { PublishableRow, Selection } from '../capture/row-texts.ts';
-import { askSource, onSource } from '../capture/server.ts';
+import { onSource, sourceHas } from '../capture/server.ts';
 import type { TableShape } from '../capture/table.ts';
 import {
   hasTargets,
@@ -24,6 +24,7 @@ import type { TableDescription } from '../../rabbitmq/descriptions.ts';
 import { hasChanged, type Permit } from './hiding/guard.ts';
 import { messageOfRow, rowMessageId, type RowStamp } from './outgoing.ts';
 import { TableProblem } from './problems.ts';
+import type { Database } from '../../db/pool.ts';
 
 export interface Target extends Selection {
   /** The kind of its messages. */
@@ -65,7 +66,7 @@ export async function openTargets(
   entries: readonly AttachedTable[],
 ): Promise<{ targets: Target[]; isCurrent?: string }> {
   const { shape, namespace, claims, permit } = opening;
-  if ((await askSource(client, `select where ${permit.isCurrent}`)).length === 0) throw hasChanged(shape.name);
+  if (!(await sourceHas(client, `select where ${permit.isCurrent}`))) throw hasChanged(shape.name);
   const wanted = entries.map((entry) => wantedOf(entry, opening));
   for (const { kind, where } of entries)
     if (where !== undefined) await checkFilter(client, shape.name, kind.name, where);

@@ -1,20 +1,17 @@
 // The descriptions of copied tables that the destination keeps. They also tell every process which tables the patterns have matched.
-import type pg from 'pg';
 import type { Description } from '../../messages/description.ts';
 import { appearsLater, hasTable, type Kinds, namesOf, type TableKind } from '../../messages/message-kind.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
 import { learnKind } from '../../messages/table-patterns.ts';
 import { CodedError } from '../../runtime/logger.ts';
 import { startOverSql } from '../capture/key-shape.ts';
-import { hasRow, type Pool, rowsOf } from '../../db/pool.ts';
+import { type Database, hasRow, type Pool, rowsOf } from '../../db/pool.ts';
 import { type Applied, applyDescription, withAlterLock } from './apply.ts';
 import { IS_TABLE } from './catalog.ts';
 import type { History } from './plan.ts';
 import { refusalOfOwnSource } from './own-source.ts';
 import { fenceOutdated, retireOutdated } from '../../db/destination/messages/replaced-keys.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
-
-type Client = Pool | pg.ClientBase;
 
 export interface KeptDescription {
   id: string;
@@ -36,14 +33,14 @@ const ALL = `
     from ingestion.descriptions`;
 
 /** Lists all descriptions in the order of their arrival, without their columns. */
-export const listDescriptions = (client: Client): Promise<KeptDescription[]> =>
+export const listDescriptions = (client: Database): Promise<KeptDescription[]> =>
   rowsOf(
     client,
     `select id, source, "table", kind, "appliedTo", "isNewest", "keySince" from (${ALL}) d order by first_received_at`,
   );
 
 /** Reads the newest description of each copy. */
-export const readDescriptions = (client: Client): Promise<(KeptDescription & { description: Description })[]> =>
+export const readDescriptions = (client: Database): Promise<(KeptDescription & { description: Description })[]> =>
   rowsOf(client, `select * from (${ALL}) d where "isNewest" order by first_received_at`);
 
 /**
@@ -66,7 +63,7 @@ export async function keepDescription(
 }
 
 /** Adds the kinds of all tables that patterns have matched to `kinds`, and resolves with their targets. */
-export async function learnTables(client: Client, kinds: Kinds): Promise<(AttachedTable & { source: string })[]> {
+export async function learnTables(client: Database, kinds: Kinds): Promise<(AttachedTable & { source: string })[]> {
   if (![...kinds.values()].some(({ standsFor }) => standsFor)) return [];
   return learnFrom(await listDescriptions(client), kinds);
 }
@@ -88,7 +85,7 @@ export function creatorOf({ source, table, kind: name }: KeptDescription, kinds:
   return kind?.copying?.create && hasTable(kind) && isOwn ? kind : undefined;
 }
 
-const isMissing = (client: Client, table: string): Promise<boolean> =>
+const isMissing = (client: Database, table: string): Promise<boolean> =>
   hasRow(client, `select where not ${IS_TABLE}`, [table]);
 
 /** The version at which the latest key among these descriptions of a kind began. */
@@ -101,7 +98,7 @@ const REFILL = 'run order-ingestion migrate to create it and order-ingestion ver
 
 /** Reads which descriptions were applied to a kind's table earlier. Unless `recreates` is true, it refuses a table that has disappeared. */
 export async function readHistory(
-  client: Client,
+  client: Database,
   { source, table: name, keySince }: KeptDescription,
   kind: TableKind,
   recreates = false,

@@ -1,6 +1,5 @@
 // The config hides data by name, and migrations change names. The guard keeps hidden data from being published under a new name.
 import { isDeepStrictEqual } from 'node:util';
-import type { Database } from '../../capture/attachments.ts';
 import { SAMPLE, SHORTEST } from '../../capture/copied-values.ts';
 import {
   type Inventory,
@@ -21,6 +20,7 @@ import { clear, type Clearance, doubtOfTable, findUnknownEntries, mayBeMeant } f
 import { trace } from './lineage.ts';
 import { createRules } from './rules.ts';
 import { compareSamples, type FirstValues, markEmptyColumns } from './samples.ts';
+import type { Database } from '../../../db/pool.ts';
 
 /** The permission to publish a table as the guard has seen it. */
 export interface Permit {

@@ -1,5 +1,4 @@
 // Compares the first values of new tables and columns with the values that other tables withhold.
-import type { Database } from '../../capture/attachments.ts';
 import { findAmong, findAnyValue, type Part, sampleOf } from '../../capture/copied-values.ts';
 import type { Catalog, Inventory, KnownColumn, KnownTable } from '../../capture/inventory.ts';
 import { askBriefly } from '../../capture/pages.ts';
@@ -11,6 +10,7 @@ import { concernsTable } from '../problems.ts';
 import { waits, waitsAsSecret } from './doubts.ts';
 import { holdsAnything } from './lineage.ts';
 import { isCovered, type Rules, viewsOf } from './rules.ts';
+import type { Database } from '../../../db/pool.ts';
 
 /** The rows in which a page has shown the first values of a column, as an SQL condition. */
 export interface FirstValues {
