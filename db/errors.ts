@@ -72,6 +72,11 @@ const TABLE_UNUSABLE = /^(0A|3F|42|55000)/;
 export const isTableError = (error: unknown): error is pg.DatabaseError =>
   isDatabaseError(error) && TABLE_UNUSABLE.test(error.code ?? '') && !isRefusal(error);
 
+/** A `catch` handler that rethrows an error unless `isTableError` is true. */
+export function ignoreTableError(error: unknown): undefined {
+  if (!isTableError(error)) throw error;
+}
+
 /** Whether a value has a character that the encoding of the database cannot represent. */
 export const lacksCharacter = (error: unknown): boolean => isDatabaseError(error, 'untranslatable_character');
 

@@ -5,7 +5,7 @@ import { describeTables, readForeignKeys, readUniqueIndexes, type Table } from '
 import { readLaggingSequences, readTriggers, readTypes, type Trigger } from '../tables/copy/hazards.ts';
 import { usesCopySink } from '../tables/copy/parts.ts';
 import { tableOf } from '../db/destination/sinks/table.ts';
-import { isTableError } from '../db/errors.ts';
+import { ignoreTableError } from '../db/errors.ts';
 import { createPool, hasRow } from '../db/pool.ts';
 import type { TableKind } from '../messages/message-kind.ts';
 import type { Report } from './finding.ts';
@@ -50,13 +50,9 @@ async function copiesOf(client: pg.Client, sources: Config['sources']): Promise<
   );
   // Other checks report the tables that are missing or hidden from the user.
   const text = `select where has_table_privilege(to_regclass($1), 'select')`;
-  const unlessRefused = (error: unknown): boolean => {
-    if (!isTableError(error)) throw error;
-    return false;
-  };
   const existing: typeof configured = [];
   for (const copy of configured)
-    if (await hasRow(client, text, [tableOf(copy.kind)]).catch(unlessRefused)) existing.push(copy);
+    if (await hasRow(client, text, [tableOf(copy.kind)]).catch(ignoreTableError)) existing.push(copy);
   const tables = await describeTables(
     client,
     existing.map(({ kind }) => tableOf(kind)),

@@ -37,7 +37,7 @@ async function open(name: string): Promise<Publishable> {
 }
 
 async function hasWork({ shape }: Publishable): Promise<boolean> {
-  const { changes, snapshots } = await findWork(pool, [shape], false);
+  const { changes, snapshots } = await findWork(pool, [{ shape }], false);
   return changes.size + snapshots.size > 0;
 }
 

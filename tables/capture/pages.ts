@@ -22,7 +22,7 @@ import { FINDS_OPERATORS } from '../../db/search-path.ts';
 import { inSourceTransaction, onSource } from './server.ts';
 import { type BadBytes, isMarked, keyText, readTexts, unmarked } from './bad-bytes.ts';
 import { asListed, isEntryOf, keyOfEntry } from './list.ts';
-import { changesOf, keyNames, type TableShape } from './table.ts';
+import { changesOf, keyNames, keyOfRow, type TableShape } from './table.ts';
 
 /** An attached table, and what is published of its rows. */
 export interface Publishable {
@@ -79,7 +79,7 @@ interface Read {
 }
 
 /** SQL for the key columns of table `t`. `orderOf` sorts by them, and `keyOf` selects them as text. */
-const orderOf = ({ key }: TableShape) => key.map(({ name }) => `t.${name}`).join(', ');
+const orderOf = (shape: TableShape) => keyOfRow(shape).join(', ');
 const keyOf = ({ key }: TableShape, select: Select) => key.map(({ name }) => select(`t.${name}::text`)).join(', ');
 
 /** The values of a key, as constants of type text. */
@@ -338,10 +338,7 @@ interface ListedRow {
 /** Lists the rows of a table in the order of their keys. An empty `after` means the first one. */
 export async function listRows(pool: Pool, { shape }: Publishable, { after = [], limit }: Read): Promise<ListedRow[]> {
   const order = orderOf(shape);
-  const isSame = isEntryOf(
-    shape,
-    shape.key.map(({ name }) => `t.${name}`),
-  );
+  const isSame = isEntryOf(shape, keyOfRow(shape));
   const { rows } = await readTexts(pool, (select) =>
     withSettings(pool, (client) =>
       client.query<[boolean, ...(string | BadBytes)[]]>({

@@ -7,7 +7,7 @@ import type { Definition } from './definitions.ts';
 import { isEntryOf, keyOfEntry } from './list.ts';
 import { askBriefly, type Entries, isLocked } from './pages.ts';
 import { isCanceled } from './server.ts';
-import { changesOf, keyNames, type TableShape } from './table.ts';
+import { changesOf, keyNames, keyOfRow, type TableShape } from './table.ts';
 
 /** Resolves with the reason why rows may have changed since the definition `before`, or with undefined if the change list is complete. */
 export async function partitionChange(
@@ -37,7 +37,6 @@ export async function partitionChange(
  */
 async function mayHaveUnlistedRows(pool: Pool, shape: TableShape, ids: readonly string[]): Promise<boolean> {
   const list = changesOf(shape);
-  const key = shape.key.map(({ name }) => `t.${name}`);
   try {
     const used = await askBriefly<{ bounds: string }>(
       pool,
@@ -49,7 +48,7 @@ async function mayHaveUnlistedRows(pool: Pool, shape: TableShape, ids: readonly 
       pool,
       `set local statement_timeout = ${responseTimeout(2_000)};
        select from ${shape.name} t where (${used.map(({ bounds }) => `(${bounds})`).join(' or ')})
-          and (select sum(c.rows) from ${list} c where ${isEntryOf(shape, key)}) is distinct from 1
+          and (select sum(c.rows) from ${list} c where ${isEntryOf(shape, keyOfRow(shape))}) is distinct from 1
         union all select from ${list} group by ${keyNames(shape).join(', ')} having sum(rows) < 0 limit 1`,
     );
     return found.length > 0;

@@ -9,10 +9,9 @@ import { unmarked } from './bad-bytes.ts';
 import { type Page, type Publishable, type Rerun, WAITS_BRIEFLY } from './pages.ts';
 import { inSourceTransaction } from './server.ts';
 import { requestSnapshot } from './snapshots.ts';
-import { changesOf, keyNames, type TableShape } from './table.ts';
+import { changesOf, keyNames, keyOfRow, type TableShape } from './table.ts';
 import { attachmentsHave } from './attachments.ts';
-
-type Attached = Pick<Publishable, 'shape'>;
+import { nextVersion } from './targets.ts';
 
 type Bounds = Pick<Rerun, 'from' | 'to'>;
 
@@ -45,7 +44,7 @@ export const keepsReruns = (pool: Pool): Promise<boolean> => attachmentsHave(poo
  */
 export const requestRepublish = (
   pool: Pool,
-  { shape }: Attached,
+  { shape }: Pick<Publishable, 'shape'>,
   given: Bounds,
   rerun: string | undefined,
 ): Promise<number | undefined> =>
@@ -68,7 +67,7 @@ async function normalize(client: PoolClient, shape: TableShape, bound: Key): Pro
 }
 
 async function listRange(client: PoolClient, shape: TableShape, bounds: Bounds): Promise<number> {
-  const columns = shape.key.map(({ name }) => `t.${name}`);
+  const columns = keyOfRow(shape);
   const values: unknown[] = [];
   const { rowCount } = await client.query({
     text: `insert into ${changesOf(shape)} (${keyNames(shape).join(', ')}, rows)
@@ -89,10 +88,7 @@ async function addRerun(
   added: Omit<Rerun, 'version' | 'types'>,
   isIdle: boolean,
 ): Promise<void> {
-  const [{ version } = { version: 0 }] = await rowsOf<{ version: number }>(
-    client,
-    'select ingestion.next_version()::float8 as version',
-  );
+  const version = await nextVersion(client);
   const text = 'select reruns from ingestion.attached_tables where name = $1';
   const [{ reruns } = { reruns: null }] = await rowsOf<{ reruns: Rerun[] | null }>(client, text, [shape.name]);
   const isReplaced = (one: Rerun) =>

@@ -2,7 +2,7 @@
 import pg from 'pg';
 import { MAX_ROW_BYTES, MAX_ROW_JSON } from '../../messages/body.ts';
 import { BadBytes, keyText } from './bad-bytes.ts';
-import type { TableShape } from './table.ts';
+import type { Column, TableShape } from './table.ts';
 
 /** The rows and columns of a table that one kind gets. */
 export interface Selection {
@@ -51,8 +51,6 @@ const ROOM = 'ingestion.room';
 export const EMPTY_PAGE = { [ROOM]: String(8 * 1024 * 1024) };
 /** Rows with fewer bytes do not count against the budget, because counting would slow down reading them. */
 const SMALL_ROW = 1_000;
-
-type Column = TableShape['columns'][number];
 
 /** PostgreSQL knows the length of these values without reading them. */
 const hasLength = ({ baseType = '' }: Column): boolean => /^(text|bytea|character( varying)?)$/.test(baseType);

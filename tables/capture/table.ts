@@ -5,7 +5,7 @@ import { chooseKey, lacksKey, type NumberedColumn, readRecordedKeys, type Unique
 import { askSource, SourceUnavailableError } from './server.ts';
 import type { Database } from '../../db/pool.ts';
 
-interface Column extends NumberedColumn {
+export interface Column extends NumberedColumn {
   /** The SQL identifier, quoted if necessary. */
   name: string;
   type: string;
@@ -116,3 +116,6 @@ export const changesOf = ({ stem }: Pick<TableShape, 'stem'>): string => `ingest
 
 /** Columns of the change list: k1, k2 and so on. */
 export const keyNames = ({ key }: Pick<TableShape, 'key'>): string[] => key.map((_, n) => `k${n + 1}`);
+
+/** SQL for the key columns of row `t`. */
+export const keyOfRow = ({ key }: TableShape): string[] => key.map(({ name }) => `t.${name}`);

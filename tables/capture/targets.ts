@@ -108,6 +108,10 @@ function isOutdated(before: KeptTarget | undefined, now: KeptTarget, filled: rea
 
 type TargetPlan = ReturnType<typeof planTargets>;
 
+/** Assigns a version. It takes a lock that lasts until the end of the transaction. */
+export const nextVersion = async (client: Database): Promise<number> =>
+  (await askSource<{ version: number }>(client, 'select ingestion.next_version()::float8 as version'))[0]?.version ?? 0;
+
 export const readDatabaseId = async (client: Database): Promise<string> =>
   (await askSource<{ id: string }>(client, `select ${RUNNING_DATABASE_ID} as id`))[0]?.id ?? '';
 
@@ -133,10 +137,7 @@ export async function saveTargets(
 ): Promise<boolean> {
   if (kept.targets === undefined || isDeepStrictEqual(kept.targets, plan.targets)) return true;
   // A snapshot that is already requested covers all targets, so we do not begin another one.
-  const [{ version } = { version: null }] =
-    plan.outdated.length === 0 || kept.isRequested
-      ? []
-      : await askSource<{ version: number }>(client, 'select ingestion.next_version()::float8 as version');
+  const version = plan.outdated.length === 0 || kept.isRequested ? null : await nextVersion(client);
   const targets = plan.targets.map((target): KeptTarget => {
     if (version === null) return target;
     const { walk, lastWalk } = snapshotsOf(kept, target);

@@ -26,9 +26,10 @@ const WAITS_BRIEFLY = { name: 'wait_briefly', text: `select set_config('lock_tim
  */
 export async function findWork(
   pool: Pool,
-  tables: readonly Pick<TableShape, 'name' | 'stem' | 'isSchemaCurrent'>[],
+  attached: readonly { shape: TableShape }[],
   hasOutbox: boolean,
 ): Promise<Work> {
+  const tables = attached.map(({ shape }) => shape);
   const changes = new Map<string, string>();
   const snapshots = new Set<string>();
   const former = new Set<string>();

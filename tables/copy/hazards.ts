@@ -65,15 +65,9 @@ export async function readLaggingSequences(client: pg.ClientBase, ids: readonly 
   );
   const lagging: Sequence[] = [];
   for (const { table, name, last, isKey, ...found } of sequences) {
-    const highest = `max(${name})`;
-    if (
-      last === null ||
-      (isKey && (await hasRow(client, `select from ${table} having ${highest} > $1::bigint`, [last])))
-    )
-      lagging.push({
-        ...found,
-        setval: `select setval(${pg.escapeLiteral(found.sequence)}, ${highest}) from ${table}`,
-      });
+    const isBehind = () => hasRow(client, `select from ${table} having max(${name}) > $1::bigint`, [last]);
+    const setval = `select setval(${pg.escapeLiteral(found.sequence)}, max(${name})) from ${table}`;
+    if (last === null || (isKey && (await isBehind()))) lagging.push({ ...found, setval });
   }
   return lagging;
 }

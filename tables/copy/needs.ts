@@ -221,13 +221,9 @@ function needsValue(parts: readonly Part[], index: UniqueIndex, references: read
   const arrivals = arriving(parts, index);
   if (!part || arrivals === undefined || hasAll(part.key, index.columns)) return [];
   const holders = `(select a.n, t.relation, t.place from ${arrivals} a join ${stored(index)} t on ${areEqual('t', 'a', valuesOf(index))})`;
-  return [
-    {
-      text: `select a.n, b.n as other from ${outerJoin(holders, leaving(parts, index), PLACE)}`,
-      reason: `it violates unique constraint "${index.name}", because another row has the same value`,
-      spare: index.isDeferrable ? undefined : spareColumn(part, index, references),
-    },
-  ];
+  const text = `select a.n, b.n as other from ${outerJoin(holders, leaving(parts, index), PLACE)}`;
+  const reason = `it violates unique constraint "${index.name}", because another row has the same value`;
+  return [{ text, reason, spare: index.isDeferrable ? undefined : spareColumn(part, index, references) }];
 }
 
 /** Chooses the column of a unique index in which a temporary value does the least harm. */

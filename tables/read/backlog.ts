@@ -9,7 +9,7 @@ import type { Logger } from '../../runtime/logger.ts';
 import { createMeters } from '../../runtime/meters.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import type { OpenedTables } from './tables.ts';
-import { attachedOf, concernsTable, lasting } from './problems.ts';
+import { attachedOf, ignoreTableProblem, lasting } from './problems.ts';
 
 /** Milliseconds between two readings of the backlog, which is also the precision of the lag. */
 const INTERVAL = 5_000;
@@ -18,15 +18,7 @@ const RESTS = 20;
 /** How long a scrape waits for a new reading before it uses the previous one, in milliseconds. */
 const SCRAPE_TIMEOUT = 1_000;
 
-/** Adds the metrics of each table and the outbox, and returns the task that keeps them current. */
-export function backlogTask({
-  pool,
-  registry,
-  lags,
-  openTables,
-  isContinuous,
-  logger,
-}: {
+interface Options {
   pool: Pool;
   registry: Registry;
   /** Receives the lag of each table in seconds, unless the source only publishes on request. */
@@ -34,18 +26,17 @@ export function backlogTask({
   openTables: () => Promise<OpenedTables>;
   isContinuous: boolean;
   logger: Logger;
-}): Task {
+}
+
+/** Adds the metrics of each table and the outbox, and returns the task that keeps them current. */
+export function backlogTask({ pool, registry, lags, openTables, isContinuous, logger }: Options): Task {
   let tables = new Map<string, { isStopped: boolean; size: number | undefined; ages: Ages }>();
 
   const readAll = async (): Promise<void> => {
     const opened = await openTables();
     const stopped = new Set(lasting(opened.stopped).map(({ table }) => table));
     const attached = attachedOf(opened);
-    const work = await findWork(
-      pool,
-      attached.map(({ shape }) => shape),
-      false,
-    ).catch(unlessOfTable);
+    const work = await findWork(pool, attached, false).catch(ignoreTableProblem);
     const isIdle = (name: string) => work && !work.changes.has(name) && !work.snapshots.has(name);
     const readers = new Map(
       attached.map((table) => [
@@ -58,7 +49,7 @@ export function backlogTask({
     const next: typeof tables = new Map();
     for (const name of new Set([...readers.keys(), ...stopped])) {
       const { size, ages = createAges() } = tables.get(name) ?? {};
-      const backlog = await readers.get(name)?.().catch(unlessOfTable);
+      const backlog = await readers.get(name)?.().catch(ignoreTableProblem);
       if (backlog) ages.note(backlog, performance.now());
       next.set(name, { isStopped: stopped.has(name), size: backlog?.size ?? size, ages });
     }
@@ -101,11 +92,6 @@ export function backlogTask({
     .set(Number(isContinuous));
 
   return { name: 'backlog', interval: INTERVAL, runOnce: (stop) => unlessAborted(read(), stop) };
-}
-
-function unlessOfTable(error: unknown): undefined {
-  if (!concernsTable(error)) throw error;
-  return undefined;
 }
 
 /** Beyond this number of sightings, every second one is forgotten. */

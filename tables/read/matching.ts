@@ -14,7 +14,7 @@ import { learnKind, patternOf, tablesOf } from '../../messages/table-patterns.ts
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
 import { type Guard, guardHidden } from './hiding/guard.ts';
-import { concernsTable, explain, type StoppedTable, TableProblem } from './problems.ts';
+import { concernsTable, explain, ignoreTableProblem, type StoppedTable, TableProblem } from './problems.ts';
 
 export interface Matching extends ConfiguredTables {
   system: string;
@@ -87,7 +87,7 @@ export async function matchTables(client: Database, matching: Matching): Promise
   const gone = await findGone(state);
   return {
     targets: targets.filter(({ table }) => !refused.has(identityOf(table))),
-    stopped: [...stopped, ...gone.flatMap((one) => ('problem' in one ? one : []))],
+    stopped: [...stopped, ...gone.filter((one) => 'problem' in one)],
     dropped: gone.flatMap((one) => ('problem' in one ? [] : one)),
     guard,
   };
@@ -114,10 +114,8 @@ const holderOf = ({ listed }: State, attachment: Attachment | undefined): Listed
 /** Whether to attach a table automatically although the config names it. We do if a pattern also matches it, unless its predecessor was renamed. */
 function isOverride(state: State, { name, stem }: ListedTable): boolean {
   if (stem !== undefined || !isNamed(state, name) || !isMatched({ ...state, tables: [] }, name)) return false;
-  return !holderOf(
-    state,
-    state.attachments.find((one) => one.name === name),
-  );
+  const previous = state.attachments.find((one) => one.name === name);
+  return !holderOf(state, previous);
 }
 
 /** Detaches the matched tables that were dropped or renamed, and resolves with true if there were any. Failures are retried on the next call. */
@@ -131,12 +129,7 @@ async function detachOutdated(state: State): Promise<boolean> {
     const holder = holderOf(state, attachment);
     if (holder && (holder.name === name || keepsAttachment(state, holder.name))) continue;
     const isUnused = source === undefined || (await leavesNothing(state, attachment));
-    try {
-      if (!(await detachBriefly(attaching.pool, attachment, holder?.name))) continue;
-    } catch (error) {
-      if (concernsTable(error)) continue;
-      throw error;
-    }
+    if (!(await detachBriefly(attaching.pool, attachment, holder?.name).catch(ignoreTableProblem))) continue;
     if (isUnused) await releaseTable(client, attachment);
     isChanged = true;
     const why = holder ? `been renamed to ${holder.name}` : 'been dropped or become a partition';

@@ -48,13 +48,8 @@ export function messageOfRow(read: PublishableRow, stamp: RowStamp, id: string, 
     const successor = { message_id: successorId, key: namedKey(stamp, read.successor) };
     return { kind, id, source, row, notice: { deleted, ...typed, successor } };
   }
-  return {
-    kind,
-    id,
-    source,
-    row,
-    notice: read.isFiltered ? { deleted, filtered: true, ...typed } : { deleted, ...typed },
-  };
+  if (read.isFiltered) return { kind, id, source, row, notice: { deleted, filtered: true, ...typed } };
+  return { kind, id, source, row, notice: { deleted, ...typed } };
 }
 
 const namedKey = ({ key }: RowStamp, values: readonly string[]) =>

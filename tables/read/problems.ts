@@ -60,6 +60,11 @@ export const concernsTable = (error: unknown): boolean =>
   error instanceof TableChangedError ||
   isCanceled(error);
 
+/** A `catch` handler that rethrows an error unless it `concernsTable`. */
+export function ignoreTableProblem(error: unknown): undefined {
+  if (!concernsTable(error)) throw error;
+}
+
 /** Says what an error means for a table. Rethrows errors that do not concern the table, such as outages. */
 export async function explain(client: Database, table: string, error: unknown): Promise<StoppedTable> {
   const stopped = (problem: Problem, reason: string) => ({ table, problem, reason });

@@ -12,7 +12,7 @@ import { type Announcements, createAnnouncements } from './descriptions.ts';
 import type { Batches, Reading, SourceContext, SourceInlet } from './inlet.ts';
 import { createTableReader, progressOf } from './table-reader.ts';
 import type { OpenedTables, PublishedTable } from './tables.ts';
-import { type Attached, attachedOf, concernsTable, describeStopped, lasting } from './problems.ts';
+import { type Attached, attachedOf, concernsTable, describeStopped, ignoreTableProblem, lasting } from './problems.ts';
 import type { Step, TableWatch } from './watch.ts';
 
 type Context = Pick<SourceContext, 'pool' | 'pageSize'>;
@@ -54,15 +54,8 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
     ]);
     const tables = counted.flatMap((table) => table ?? []);
     const sumOf = (what: 'rows' | 'unpublished') => tables.reduce((sum, table) => sum + table[what], sent?.[what] ?? 0);
-    return {
-      rows: sumOf('rows'),
-      unpublished: sumOf('unpublished'),
-      tables,
-      stopped,
-      dropped: opened.dropped ?? [],
-      added: opened.added ?? [],
-      outdated: opened.outdated,
-    };
+    const { dropped = [], added = [], outdated } = opened;
+    return { rows: sumOf('rows'), unpublished: sumOf('unpublished'), tables, stopped, dropped, added, outdated };
   }
 
   return {
@@ -105,14 +98,7 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
 
 /** Resolves with undefined if one list is locked or broken. The caller then reads each table separately, which isolates the faulty one. */
 const workOf = (pool: Pool, { tables, isOutboxOpen }: OpenedTables): Promise<Work | undefined> =>
-  findWork(
-    pool,
-    tables.map(({ shape }) => shape),
-    isOutboxOpen,
-  ).catch((error: unknown) => {
-    if (!concernsTable(error)) throw error;
-    return undefined;
-  });
+  findWork(pool, tables, isOutboxOpen).catch(ignoreTableProblem);
 
 /** Yields the changes of the tables that have any, and then their snapshots. Repeats that while it has to wait for a locked table. */
 async function* readTables(

@@ -80,36 +80,20 @@ export async function openTables(
     const entries = tables.filter((one) => one.table === table);
     const types = entries.map(({ kind }) => kind.name);
     const follow = (shape: TableShape) => followKey(client, shape, entries, { ...matching, claims, guard });
+    const complete: Complete = async (shape, { namespace, keySince }, definition) => {
+      const { permitOf, noteCopy, checkPage } = guard;
+      const terms = { permit: permitOf(shape.name), database, noteCopy, checkPage };
+      const opening = { system, shape, definition, namespace, keySince, claims, ...terms };
+      return { ...(await openTargets(client, opening, entries)), terms };
+    };
     const one =
       unchanged.find(({ spelling }) => spelling === table) ??
-      (await openTable(
-        client,
-        { table, types, describe: describeAttached, follow, check, command },
-        async (shape, { namespace, keySince }, definition) => {
-          const terms = {
-            permit: guard.permitOf(shape.name),
-            database,
-            noteCopy: guard.noteCopy,
-            checkPage: guard.checkPage,
-          };
-          return {
-            ...(await openTargets(
-              client,
-              { system, shape, definition, namespace, keySince, claims, ...terms },
-              entries,
-            )),
-            terms,
-          };
-        },
-      ));
+      (await openTable(client, { table, types, describe: describeAttached, follow, check, command }, complete));
     opened.push('problem' in one && entries[0]?.pattern !== undefined ? withAdvice(one) : one);
   }
   opened.push(...stopped);
-  const outbox = await openOutbox(client, {
-    source: system,
-    hasTables: tables.length > 0 || Boolean(matching.patterns?.length),
-    claims,
-  });
+  const hasTables = tables.length > 0 || Boolean(matching.patterns?.length);
+  const outbox = await openOutbox(client, { source: system, hasTables, claims });
   const sorted = sortOut(typeof outbox === 'boolean' ? opened : [...opened, outbox]);
   return {
     ...sorted,
@@ -147,12 +131,13 @@ interface Opening {
   command: (name: string) => string;
 }
 type Completion = Pick<PublishedTable, 'isCurrent' | 'terms'> & { targets: readonly Target[] };
+type Complete = (shape: TableShape, attachment: Attachment, definition: Definition) => Promise<Completion>;
 
 /** Checks everything that publishing a table needs. `complete` says how its rows become messages. */
 export async function openTable(
   client: Database,
   opening: Opening,
-  complete: (shape: TableShape, attachment: Attachment, definition: Definition) => Promise<Completion>,
+  complete: Complete,
 ): Promise<PublishedTable | StoppedTable> {
   const { table: given, types, describe, follow, check, command } = opening;
   let name = given;

@@ -5,7 +5,7 @@ import type { Definition } from '../capture/definitions.ts';
 import { checkFilter, columnsIn } from '../capture/filter.ts';
 import type { PublishableRow, Selection } from '../capture/row-texts.ts';
 import { onSource, sourceHas } from '../capture/server.ts';
-import type { TableShape } from '../capture/table.ts';
+import type { Column, TableShape } from '../capture/table.ts';
 import {
   hasTargets,
   saveTargets,
@@ -100,7 +100,6 @@ async function describeTarget(
   given: AttachedTable,
   { system, shape, definition, permit, keySince }: Opening,
 ): Promise<TableDescription> {
-  const namesOf = (columns: readonly Column[]) => columns.map(({ plainName }) => plainName);
   const selection = {
     key: namesOf(shape.key),
     published: namesOf(columnsOf(given, shape, permit)),
@@ -129,7 +128,7 @@ function targetOf(
   description: Target['description'],
 ): Target {
   const { kind, deletes, where, map } = given;
-  const key = shape.key.map(({ plainName }) => plainName);
+  const key = namesOf(shape.key);
   const stamp: RowStamp = { system, kind: kind.name, table: shape.name, key, deletes, map };
   if (kind.copying?.create) stamp.description = description?.id;
   const write = kind.verbatim ? textOf : (column: Column) => jsonOf(column, kind.schemaChecker);
@@ -148,13 +147,7 @@ function targetOf(
   const messageOf = (row: PublishableRow) =>
     messageOfRow(row, stamp, rowMessageId(ofIds, row.key), row.successor && rowMessageId(ofIds, row.successor));
   const contained = [...new Set([...key, ...Object.keys(values)])];
-  const published = [
-    ...contained,
-    ...columnsIn(
-      where ?? '',
-      shape.columns.map(({ plainName }) => plainName),
-    ),
-  ];
+  const published = [...contained, ...columnsIn(where ?? '', namesOf(shape.columns))];
   const verbatim = kind.verbatim ? contained : [];
   return {
     type: kind.name,
@@ -175,9 +168,7 @@ function targetOf(
 function wantedOf(given: AttachedTable, { shape, definition, permit, database }: Opening): WantedTarget {
   const waiting = waitingOf(given, permit);
   const { kind, columns, except = [], where, map } = given;
-  const names = columnsOf(given, shape, permit)
-    .map(({ plainName }) => plainName)
-    .sort();
+  const names = namesOf(columnsOf(given, shape, permit)).sort();
   const hidden = except.filter((name) => Object.hasOwn(definition.columns, name)).sort();
   const published = columns ? names : { except: kind.verbatim ? hidden : except.toSorted() };
   return {
@@ -203,7 +194,7 @@ function wantedOf(given: AttachedTable, { shape, definition, permit, database }:
 const waitingOf = ({ kind }: AttachedTable, { clearances }: Permit): string[] =>
   clearances.get(kind.name)?.waiting.map(({ name }) => name) ?? [];
 
-type Column = TableShape['columns'][number];
+const namesOf = (columns: readonly Column[]): string[] => columns.map(({ plainName }) => plainName);
 
 /** The columns in the data of a target's messages. Throws a `TableProblem` if the config does not fit the table. */
 function columnsOf(given: AttachedTable, shape: TableShape, permit: Permit): Column[] {
@@ -212,7 +203,7 @@ function columnsOf(given: AttachedTable, shape: TableShape, permit: Permit): Col
   const has = (one: string) => columns.some(({ plainName }) => plainName === one);
   const omitted = [...except, ...waitingOf(given, permit)];
   const visible = columns.filter(({ plainName }) => !omitted.includes(plainName));
-  const known = `Its columns are ${columns.map(({ plainName }) => plainName).join(', ')}`;
+  const known = `Its columns are ${namesOf(columns).join(', ')}`;
   const missing = wanted?.filter((one) => !has(one)) ?? [];
   if (missing.length > 0)
     throw new TableProblem(

@@ -12,12 +12,9 @@ import type { History } from './plan.ts';
 import { refusalOfOwnSource } from './own-source.ts';
 import { fenceOutdated, retireOutdated } from '../../db/destination/messages/replaced-keys.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
+import type { SentDescription, TableDescription } from '../../rabbitmq/descriptions.ts';
 
-export interface KeptDescription {
-  id: string;
-  source: string;
-  table: string;
-  kind: string;
+export interface KeptDescription extends Omit<TableDescription, 'description'> {
   /** The destination table to which the description was applied. */
   appliedTo: string | null;
   /** Whether its source has sent no other one for this table and kind since. */
@@ -25,6 +22,8 @@ export interface KeptDescription {
   /** See `Description`. It is 0 for the first key of a table. */
   keySince: number;
 }
+
+export type WholeDescription = KeptDescription & { description: Description };
 
 const ALL = `
   select id, source, table_name as table, kind, applied_to as "appliedTo", first_received_at, description,
@@ -40,17 +39,14 @@ export const listDescriptions = (client: Database): Promise<KeptDescription[]> =
   );
 
 /** Reads the newest description of each copy. */
-export const readDescriptions = (client: Database): Promise<(KeptDescription & { description: Description })[]> =>
+export const readDescriptions = (client: Database): Promise<WholeDescription[]> =>
   rowsOf(client, `select * from (${ALL}) d where "isNewest" order by first_received_at`);
 
 /**
  * Stores a description. Its time is capped at the present, so that a source with a fast clock cannot outrank later descriptions. If an old
  * description returns because a migration was rolled back, it is marked to be applied again.
  */
-export async function keepDescription(
-  pool: Pool,
-  sent: Omit<KeptDescription, 'appliedTo' | 'isNewest' | 'keySince'> & { description: Description; sentAt: number },
-): Promise<void> {
+export async function keepDescription(pool: Pool, sent: SentDescription): Promise<void> {
   await pool.query(
     `insert into ingestion.descriptions as d (id, source, table_name, kind, description, sent_at)
      values ($1, $2, $3, $4, $5, to_timestamp(least($6::float8 / 1000, extract(epoch from clock_timestamp()))))
@@ -92,8 +88,6 @@ const isMissing = (client: Database, table: string): Promise<boolean> =>
 export const keySinceOf = (kept: readonly KeptDescription[], kind: TableKind): number =>
   kept.reduce((latest, one) => (one.keySince > latest && namesOf(kind).includes(one.kind) ? one.keySince : latest), 0);
 
-type Whole = KeptDescription & { description: Description };
-
 const REFILL = 'run order-ingestion migrate to create it and order-ingestion verify --repair to fill it';
 
 /** Reads which descriptions were applied to a kind's table earlier. Unless `recreates` is true, it refuses a table that has disappeared. */
@@ -104,7 +98,7 @@ export async function readHistory(
   recreates = false,
 ): Promise<(History & { startsOver: boolean }) | { refusal: string }> {
   const table = tableOf(kind);
-  const applied = await rowsOf<Whole>(
+  const applied = await rowsOf<WholeDescription>(
     client,
     `select * from (${ALL} where applied_to = $1 or (applied_to is not null and (source, kind) = ($2, $3))) d order by first_received_at`,
     [table, source, kind.name],
@@ -147,7 +141,7 @@ export async function applyKept(
   const refusal = await refusalOfOwnSource(pool, kind);
   if (refusal !== undefined) return { state: 'refused', reason: refusal };
   return withAlterLock(pool, table, async (client) => {
-    const [found] = await rowsOf<Whole>(client, `${ALL} where id = $1`, [id]);
+    const [found] = await rowsOf<WholeDescription>(client, `${ALL} where id = $1`, [id]);
     if (!found) return { state: 'busy', reason: `the description of ${table} has been deleted` };
     const history = await readHistory(client, found, kind, recreates);
     if ('refusal' in history) return { state: 'refused', reason: history.refusal };
@@ -157,20 +151,14 @@ export async function applyKept(
     const applied = await applyDescription(client, table, found.description, { migrates, history });
     if (applied.state !== 'applied' || isDryRun) return applied;
     if (history.startsOver) await retireOutdated(client, replacement);
+    const followsChange = history.earlier.length > 0 && found.appliedTo !== table;
     // Marks this description as applied, and resets two sorts of others: the newest one, whose changes an older one may just have undone (such as a
     // renamed key), and descriptions of earlier keys.
     await client.query(
       `update ingestion.descriptions
           set applied_to = case when id = $1 then $2 end, applied_at = case when id = $1 and $6 then now() else applied_at end
         where id = $1 or id in (select id from (${ALL}) d where "appliedTo" = $2 and ($3 and "isNewest" or kind = any ($4) and "keySince" < $5))`,
-      [
-        id,
-        table,
-        applied.statements.length > 0,
-        namesOf(kind),
-        found.keySince,
-        history.earlier.length > 0 && found.appliedTo !== table,
-      ],
+      [id, table, applied.statements.length > 0, namesOf(kind), found.keySince, followsChange],
     );
     return applied;
   });

@@ -2,8 +2,8 @@
 import type pg from 'pg';
 import type { DescribedColumn, Description } from '../../messages/description.ts';
 import { hasTable, type Kinds, type TableKind } from '../../messages/message-kind.ts';
-import { isTableError } from '../../db/errors.ts';
-import { type KeptDescription, learnFrom, readDescriptions, readHistory } from './descriptions.ts';
+import { ignoreTableError } from '../../db/errors.ts';
+import { learnFrom, readDescriptions, readHistory, type WholeDescription } from './descriptions.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
 import { readExisting } from './catalog.ts';
 import { planColumns, planTable, scriptOf } from './plan.ts';
@@ -32,11 +32,8 @@ export async function readDrift(client: pg.ClientBase, kinds: Kinds, { withCreat
     const kind = kinds.get(name);
     if (kind?.name !== name || !kind.copying || !hasTable(kind)) continue;
     const compare = kind.copying.create ? (withCreated ? compareCreated : undefined) : compareTable;
-    const ofTable = await compare?.(client, kind, one).catch((error: unknown) => {
-      // Probing the table reports a missing permission.
-      if (!isTableError(error)) throw error;
-      return undefined;
-    });
+    // Probing the table reports a missing permission.
+    const ofTable = await compare?.(client, kind, one).catch(ignoreTableError);
     for (const found of [ofTable, compareList(kind, description)]) if (found) drift.push({ source, table, ...found });
   }
   return drift;
@@ -50,11 +47,7 @@ function compareList({ columns, copying }: TableKind, { unlisted = [] }: Descrip
   return { isStopped: false, reason };
 }
 
-async function compareCreated(
-  client: pg.ClientBase,
-  kind: TableKind,
-  kept: KeptDescription & { description: Description },
-) {
+async function compareCreated(client: pg.ClientBase, kind: TableKind, kept: WholeDescription) {
   const [table, { description }] = [tableOf(kind), kept];
   const history = await readHistory(client, kept, kind);
   const plan =
@@ -66,7 +59,7 @@ async function compareCreated(
   return { isStopped: false, reason };
 }
 
-async function compareTable(client: pg.ClientBase, kind: TableKind, { description }: { description: Description }) {
+async function compareTable(client: pg.ClientBase, kind: TableKind, { description }: WholeDescription) {
   const table = tableOf(kind);
   const existing = await readExisting(client, table, description);
   const remedy = (columns: readonly DescribedColumn[]) =>

@@ -2,7 +2,7 @@
 // `attached_tables`, which a consumer finds if that database is also its destination.
 import { namesOf, type TableKind } from '../../messages/message-kind.ts';
 import { OWN_TRIGGERS } from '../capture/table.ts';
-import { isTableError } from '../../db/errors.ts';
+import { ignoreTableError } from '../../db/errors.ts';
 import { hasRow, type Pool } from '../../db/pool.ts';
 import { DATABASE_ID, RUNNING_DATABASE_ID } from '../../db/same-database.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
@@ -36,13 +36,9 @@ const IS_OWN_SOURCE = `
  */
 export async function refusalOfOwnSource(pool: Pool, kind: TableKind): Promise<string | undefined> {
   const table = tableOf(kind);
-  try {
-    if (!(await hasRow(pool, IS_ATTACHED, [table])) || !(await hasRow(pool, IS_OWN_SOURCE, [table, namesOf(kind)])))
-      return undefined;
-  } catch (error) {
-    if (isTableError(error)) return undefined;
-    throw error;
-  }
+  const isAttached = await hasRow(pool, IS_ATTACHED, [table]).catch(ignoreTableError);
+  const isOwn = isAttached && (await hasRow(pool, IS_OWN_SOURCE, [table, namesOf(kind)]).catch(ignoreTableError));
+  if (!isOwn) return undefined;
   return (
     `table ${table} would be copied onto itself, because DESTINATION_DATABASE_URL is the database of its source. Name another database, ` +
     'or another table in copyOf. If the source has moved, detach the table in this database'

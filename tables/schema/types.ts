@@ -146,14 +146,8 @@ export function additions(haveType: DataType, wantType: DataType): Addition[] {
       const field = have.fields[n];
       if (field) return additions(field.type, type);
       // A field that the source has renamed still has its old name here.
-      return {
-        type: have,
-        field: freeName(
-          name,
-          have.fields.map((one) => one.name),
-        ),
-        of: type,
-      };
+      const taken = have.fields.map((one) => one.name);
+      return { type: have, field: freeName(name, taken), of: type };
     });
   if (have.is !== 'enum' || want.is !== 'enum') return [];
   const firstShared = want.labels.find((label) => have.labels.includes(label));

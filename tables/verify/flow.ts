@@ -56,12 +56,8 @@ export function createFlow(options: FlowOptions) {
 
   /** Waits until the source has published the changes that it has now. */
   async function awaitChanges(target: Target, limit: number): Promise<string | undefined> {
-    const {
-      source,
-      table: { table },
-    } = target;
-    const { last } = await source.backlog({ table });
-    const isDone = await countDown(async () => (await source.backlog({ table, last })).entries, limit);
+    const readBacklog = await followBacklog(target);
+    const isDone = await countDown(async () => (await readBacklog()).entries, limit);
     return isDone ? undefined : notPublishing(target);
   }
 
@@ -112,13 +108,9 @@ export function createFlow(options: FlowOptions) {
       target: Target,
       onProgress: (backlog: { entries: number; snapshot: number | null }) => void,
     ): Promise<string | undefined> {
-      const {
-        source,
-        table: { table },
-      } = target;
-      const { last } = await source.backlog({ table });
+      const readBacklog = await followBacklog(target);
       const count = async () => {
-        const backlog = await source.backlog({ table, last });
+        const backlog = await readBacklog();
         onProgress(backlog);
         return backlog.entries === 0 && backlog.snapshot === null ? 0 : -1 - backlog.version;
       };
@@ -148,4 +140,10 @@ export function createFlow(options: FlowOptions) {
       return reasons;
     },
   };
+}
+
+/** Resolves with a function that reads how much is left of the backlog that a table has now. */
+async function followBacklog({ source, table: { table } }: Target) {
+  const { last } = await source.backlog({ table });
+  return () => source.backlog({ table, last });
 }

@@ -66,11 +66,9 @@ async function* byHashes(
 /** Looks up the rows of each side in the other one, so it does not depend on their order. */
 async function* byRows(comparison: Comparison, stored: Compared, range: KeyRange): AsyncGenerator<Suspects> {
   for await (const rows of sourceRows(comparison, range)) {
-    const digests = await findDigests(
-      stored,
-      rows.map(({ key }) => key),
-    );
-    yield { keys: rows.filter(({ digest }, n) => digest !== digests[n]).map(({ key }) => key), passed: rows.length };
+    const keys = rows.map(({ key }) => key);
+    const digests = await findDigests(stored, keys);
+    yield { keys: keys.filter((_, n) => rows[n]?.digest !== digests[n]), passed: rows.length };
   }
   const listKeys = async (after: Key | null) => ({
     rows: await listRange({ ...stored, columns: [] }, { ...range, after }, KEYS_AT_ONCE),
@@ -102,12 +100,7 @@ export async function* findOrphans(comparison: Comparison): AsyncGenerator<Suspe
   const { pool, system, kind, format, source, about } = comparison;
   let after: string | undefined;
   do {
-    const page = await listCountedMessages(pool, {
-      source: system,
-      kinds: namesOf(kind),
-      after,
-      withBodies: format !== undefined,
-    });
+    const page = await listCountedMessages(pool, system, namesOf(kind), { after, withBodies: format !== undefined });
     const keys: Key[] = [];
     for (const messages of inParts(await withKeys(comparison, page.messages), KEYS_AT_ONCE)) {
       const { digests } = await source.find({ ...about, keys: messages.map(({ key }) => key) });

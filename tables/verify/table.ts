@@ -75,13 +75,11 @@ export async function* confirmSuspects(
         const verdict = judgeRow(row, respelled.has(row) ? { ...theirs, digest: null } : theirs, comparison);
         if (verdict === 'equal' || !before) continue;
         const first = { stamp: row?.stamp ?? null, version, took, ...before };
-        if (typeof verdict === 'string') result[verdict] += 1;
+        const isRewritten = first.stamp !== (row?.stamp ?? null);
         // A row that was missing at both checks may have existed in between, which a newer message version reveals.
-        else if (
-          first.stamp !== (row?.stamp ?? null) ||
-          (!verdict.isCertain && (theirs.message?.version ?? 0) > first.version)
-        )
-          result.in_flight += 1;
+        const hasNewerVersion = (theirs.message?.version ?? 0) > first.version;
+        if (typeof verdict === 'string') result[verdict] += 1;
+        else if (isRewritten || (hasNewerVersion && !verdict.isCertain)) result.in_flight += 1;
         else faulty.push({ ...first, key: row?.key ?? first.key, messageId: row?.message_id, fault: verdict });
       }
       await onStep();

@@ -74,12 +74,9 @@ const SCAN_SIZE = 5_000;
  */
 export async function listCountedMessages(
   pool: Pool,
-  {
-    source,
-    kinds,
-    after,
-    withBodies,
-  }: { source: string; kinds: readonly string[]; after: string | undefined; withBodies: boolean },
+  source: string,
+  kinds: readonly string[],
+  { after, withBodies }: { after: string | undefined; withBodies: boolean },
 ): Promise<{ messages: CountedMessage[]; last: string | undefined }> {
   const [page] = await rowsOf<{ messages: CountedMessage[]; last: string | null }>(
     pool,
@@ -162,13 +159,7 @@ export const readVerifications = <Result>(pool: Pool): Promise<Verification<Resu
 /** Has no effect if a comparison that began later has already ended. */
 export async function saveVerification(
   pool: Pool,
-  {
-    source,
-    table,
-    kind,
-    seconds,
-    result,
-  }: Pick<Verification<object>, 'source' | 'table' | 'kind' | 'seconds' | 'result'>,
+  { source, table, kind, seconds, result }: Omit<Verification<object>, 'endedAt' | 'age'>,
 ): Promise<void> {
   await pool.query(
     `with reopened as (delete from ingestion.verifications where source = $1 and table_name = $2 and kind = '' and $5 <> '')

@@ -34,14 +34,10 @@ export function createVerifier(options: VerifierOptions) {
 
   /** Makes the source publish rows again, and makes sure that the consumers do not take them for duplicates. */
   async function requestRepair(target: Target, rows: readonly FaultyRow[]): Promise<void> {
-    for (const some of inParts(
-      rows.filter(({ messageId }) => messageId !== undefined),
-      KEYS_AT_ONCE,
-    )) {
-      await forgetContents(
-        pool,
-        some.flatMap(({ messageId }) => messageId ?? []),
-      );
+    const readable = rows.filter(({ messageId }) => messageId !== undefined);
+    for (const some of inParts(readable, KEYS_AT_ONCE)) {
+      const messageIds = some.flatMap(({ messageId }) => messageId ?? []);
+      await forgetContents(pool, messageIds);
       await target.source.publish({ table: target.table.table, keys: some.map(({ key }) => key) });
     }
   }

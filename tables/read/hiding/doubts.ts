@@ -141,11 +141,8 @@ function doubtOfColumn({ table, column, view, rules }: Place, { name: from, how 
 
   if (view.omits(name) && !column.isKey) return undefined;
   // An option that names the column counts as the operator's decision, unless it was written for an earlier column of that name.
-  if (
-    (listed || view.masks(name)) &&
-    (hasOwnName(column) || (baseNameOf(from) === baseNameOf(name) && !view.conceals(from)))
-  )
-    return undefined;
+  const isMeant = hasOwnName(column) || (baseNameOf(from) === baseNameOf(name) && !view.conceals(from));
+  if ((listed || view.masks(name)) && isMeant) return undefined;
   if (listed && how === 'replaced' && !view.conceals(from)) return undefined;
   const other = table.columns.find((one) => one.name === from);
   const hides = [
@@ -162,22 +159,13 @@ function doubtOfColumn({ table, column, view, rules }: Place, { name: from, how 
 
 export const waits = (place: Place): boolean => whyWaiting(place) !== undefined;
 
-function whyWaiting({
-  table,
-  column: { name, isSecret, secretOf = name, hiddenIn, isKey },
-  view,
-  rules,
-}: Place): string | undefined {
+function whyWaiting({ table, column, view, rules }: Place): string | undefined {
+  const { name, isSecret, secretOf = name, hiddenIn, isKey, origins } = column;
   const what = `${table.name}.${name}`;
   if (hiddenIn === undefined && !(isSecret && rules.holdsSecrets)) return undefined;
   if (view.target.columns || view.hides(name) || rules.allows(what)) return undefined;
   // If an operator has allowed the origin of the column's values, its suspicious name needs no second decision.
-  if (
-    table.columns.some(
-      (one) => one.name === name && one.origins?.some((from) => rules.allows(`${what} from ${from.name}`)),
-    )
-  )
-    return undefined;
+  if (origins?.some((from) => rules.allows(`${what} from ${from.name}`))) return undefined;
   const whose = secretOf === name ? 'its' : `it may have the values of ${secretOf}, whose`;
   const why =
     hiddenIn === undefined ? `${whose} name suggests a secret` : `the config hides such a column of ${hiddenIn}`;

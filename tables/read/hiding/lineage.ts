@@ -50,19 +50,10 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
       ? undefined
       : old?.ancestors?.map((one) => byId.get(one)).find((one) => one?.columns.length);
     const wasPartition = parent !== undefined && old?.columns.length === 0;
-    const table: KnownTable = {
-      ...old,
-      id,
-      name,
-      stem,
-      ancestors,
-      ...traceColumns(
-        found,
-        wasPartition ? parent : (old ?? earlier),
-        !wasPartition && Boolean(same ?? earlier),
-        tracing,
-      ),
-    };
+    const traced = wasPartition
+      ? traceColumns(found, parent, false, tracing)
+      : traceColumns(found, old ?? earlier, Boolean(same ?? earlier), tracing);
+    const table: KnownTable = { ...old, id, name, stem, ancestors, ...traced };
     if (old?.name !== name || (old.ancestors?.length && ancestors.length === 0)) {
       table.addedAt = found.isPartition ? undefined : now;
       table.isSuccessor = old?.name !== name && usedNames.has(name);
@@ -83,12 +74,11 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
 
   const current = new Map(all.map(({ table }) => [table.id, table]));
   const successors = new Map([...all, ...all.filter(({ isSame }) => isSame)].map(({ old, table }) => [old, table]));
-  const successorOf = (old: KnownTable) => successors.get(old);
   const inherit = (
     heir: KnownTable,
     from: KnownTable,
     how: TableOrigin['how'],
-    { columns } = successorOf(from) ?? from,
+    { columns } = successors.get(from) ?? from,
   ) => {
     const names = [...(from.hides || hidesData(rules, from) ? [from] : []), ...(from.origins ?? [])];
     heir.origins = distinct([...(heir.origins ?? []), ...names.map(({ name }) => ({ name, how }))]);
@@ -113,11 +103,11 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
     if (old && old.name !== table.name && !found.isPartition) inherit(table, old, 'renamed', table);
     const parents = old?.ancestors?.flatMap((id) => byId.get(id) ?? []) ?? [];
     for (const parent of parents)
-      if (!found.ancestors.includes(successorOf(parent)?.id ?? 0)) inherit(table, parent, 'detached');
+      if (!found.ancestors.includes(successors.get(parent)?.id ?? 0)) inherit(table, parent, 'detached');
     if (!isSame && !found.isPartition && isNewTable(table, old, isRestored))
       for (const model of models)
         if (model.name !== table.name && resembles(table, model, rules)) inherit(table, model, 'similar');
-    const kept = parents.map((parent) => successorOf(parent)?.id);
+    const kept = parents.map((parent) => successors.get(parent)?.id);
     return { old, table, joined: old?.ancestors ? found.ancestors.filter((id) => !kept.includes(id)) : [] };
   });
   for (const { old, table, joined } of moves)
@@ -186,8 +176,10 @@ function traceColumns(
         inheritSecret(column, other, found.name, rules);
       }
     };
+    const fitting = (others: readonly KnownColumn[]) => others.filter((one) => canHold(column, one));
+    const namesakes = was ? [] : before.filter((one) => baseNameOf(one.name) === baseNameOf(name));
     if (!was && before.length > 0) {
-      const namesake = before.find((one) => baseNameOf(one.name) === baseNameOf(name) && canHold(one, column));
+      const namesake = namesakes.find((one) => canHold(one, column));
       column.addedAt = now;
       column.isAdded = true;
       if (holdsAnything(column)) column.sample = 'due';
@@ -196,35 +188,23 @@ function traceColumns(
     }
     if (!was && old?.columns.length !== 0) {
       column.isWatched = true;
-      note(
-        'similar',
-        before.filter((one) => baseNameOf(one.name) === baseNameOf(name) && canHold(column, one)),
-      );
+      note('similar', fitting(namesakes));
     }
     if (was && was.name !== name) {
       column.isSecret = !looksSecret(was.name) && isSecret(column, rules);
       note('renamed', [was]);
     }
     if (was?.category !== undefined && was.category !== column.category) column.isWatched = column.isAdded = true;
-    if (column.isWatched && column.isAdded && !isEmpty)
-      note(
-        'replaced',
-        dropped.filter((one) => canHold(column, one)),
-      );
+    if (column.isWatched && column.isAdded && !isEmpty) note('replaced', fitting(dropped));
     note(
       'computed',
       pairs.flatMap((one) => (inputs.includes(one.column.name) ? [one.column, ...(one.was ? [one.was] : [])] : [])),
     );
     // A dump keeps the order of the columns, and new ones come last. So a column that comes earlier than expected may have been renamed.
     const isAhead = pairs.slice(place + 1).some((one) => one.was && one.was.number < (was?.number ?? Infinity));
-    if (
-      !hasSameNumbers &&
-      (isAhead || (was && before.indexOf(was) < place && pairs.slice(0, place).every((one) => one.was)))
-    )
-      note(
-        'replaced',
-        before.slice(place, place + 1 + dropped.length).filter((one) => canHold(column, one)),
-      );
+    const isOvertaken = was && before.indexOf(was) < place && pairs.slice(0, place).every((one) => one.was);
+    if (!hasSameNumbers && (isAhead || isOvertaken))
+      note('replaced', fitting(before.slice(place, place + 1 + dropped.length)));
 
     const ownNames = was ? (was.ownNames ?? [was.name]) : [];
     if (was?.name !== name && before.length > 0) column.ownNames = usedNames.has(name) ? ownNames : [...ownNames, name];

@@ -6,6 +6,7 @@ import type { AttachedTable, ConfiguredTables } from '../../../messages/source-t
 import { identityOf, plainNameOf } from '../../../messages/table-names.ts';
 import { patternOf, targetOf } from '../../../messages/table-patterns.ts';
 import { asText } from '../map.ts';
+import { rememberingAll } from '../../../runtime/remembering.ts';
 
 interface Rule {
   /** Empty if the table is left out, or if the config does not cover it. */
@@ -25,7 +26,6 @@ export function createRules(config: ConfiguredTables, { tables }: Catalog) {
   };
   const named = config.tables.map((target) => ({ target, identity: resolve(target.table) }));
   const leftOut = new Set(config.leftOut?.map(identityOf));
-  const rules = new Map<string, Rule>();
 
   function find(name: string): Rule {
     const identity = identityOf(name);
@@ -42,11 +42,7 @@ export function createRules(config: ConfiguredTables, { tables }: Catalog) {
     resolve,
     holdsSecrets: config.newSecrets === 'wait',
     allows: (what: string): boolean => allowed.has(unquoted(what)),
-    of(name: string): Rule {
-      const rule = rules.get(name) ?? find(name);
-      rules.set(name, rule);
-      return rule;
-    },
+    of: rememberingAll(find),
   };
 }
 export type Rules = ReturnType<typeof createRules>;
@@ -62,12 +58,8 @@ function viewOf(target: AttachedTable, { columns, formerNames = [] }: Pick<Known
     ...formerNames,
   ];
   const omits = (name: string) => except.includes(name) || target.columns?.includes(name) === false;
-  const masked = map
-    ? maskedBy(
-        map,
-        names.filter((name) => !omits(name)),
-      )
-    : [];
+  const published = names.filter((name) => !omits(name));
+  const masked = map ? maskedBy(map, published) : [];
   return {
     target,
     omits,
@@ -120,19 +112,12 @@ export function isCovered(rules: Rules, table: KnownTable, origin: TableOrigin):
   if (origin.name === table.name) return true;
   const [own, other] = [rules.of(table.name), rules.of(origin.name)];
   if (own.targets.length === 0) return false;
-  if (
-    own.isExact
-      ? !table.isSuccessor && origin.how !== 'attached'
-      : own.pattern === other.pattern && origin.how !== 'copied'
-  )
-    return true;
+  if (own.isExact && !table.isSuccessor && origin.how !== 'attached') return true;
+  if (origin.how === 'copied') return false;
+  if (!own.isExact && own.pattern === other.pattern) return true;
   // An origin without restrictions does not count, because an operator may have removed its entry when the table seemed to be gone.
   const strict = other.targets.filter(restricts);
-  return (
-    origin.how !== 'copied' &&
-    strict.length > 0 &&
-    own.targets.every((one) => strict.every((model) => hidesAsMuch(one, model)))
-  );
+  return strict.length > 0 && own.targets.every((one) => strict.every((model) => hidesAsMuch(one, model)));
 }
 
 const hidesAsMuch = (one: AttachedTable, { except = [], columns, where, map }: AttachedTable): boolean =>
