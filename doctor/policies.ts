@@ -1,4 +1,4 @@
-import { type Management, ManagementError } from '../rabbitmq/management.ts';
+import { ignoreManagementError, type Management } from '../rabbitmq/management.ts';
 import { findConflicts, nameOf, type Policy, readPolicies, settingsOf, UNCHECKED } from '../rabbitmq/policies.ts';
 import { ORDERS_EXCHANGE, realName, type Topology } from '../rabbitmq/topology.ts';
 import type { Report } from './finding.ts';
@@ -9,7 +9,7 @@ export async function checkPolicies(
   topology: Topology & { prefix: string },
   management: Management | undefined,
 ): Promise<void> {
-  const policies = management && (await readPolicies(management).catch(unlessRefused));
+  const policies = management && (await readPolicies(management).catch(ignoreManagementError));
   if (!management || !policies) {
     report.skipped('policies', UNCHECKED);
     return;
@@ -44,7 +44,7 @@ async function checkFederation(
   if (first === undefined) return;
 
   const read = async <Value>(component: string) =>
-    (await get(`/parameters/${component}/${vhost}`).catch(unlessRefused)) as Parameter<Value>[] | undefined;
+    (await get(`/parameters/${component}/${vhost}`).catch(ignoreManagementError)) as Parameter<Value>[] | undefined;
   const upstreams = await read<{ 'trust-user-id'?: boolean }>('federation-upstream');
   const sets = await read<{ upstream: string; 'trust-user-id'?: boolean }[]>('federation-upstream-set');
   if (!upstreams || !sets) {
@@ -70,9 +70,4 @@ async function checkFederation(
       `upstream "${name}" lacks "trust-user-id": true. Add it if sources publish to that broker: without it, ${CLEARS_USER}`,
     );
   if (untrusted.length === 0) report.ok('federation', 'all upstreams keep the user_id of messages');
-}
-
-function unlessRefused(error: unknown): undefined {
-  if (error instanceof ManagementError) return undefined;
-  throw error;
 }

@@ -155,14 +155,11 @@ export function createPublisher(
   ): Promise<Outcome> {
     const named = { system, kind: firstNameOf(kind), key: keyOf(command === 'cancel' ? command : 'runNow', options) };
     const publication = { ...commandPublication({ command, ...named }), replyTo: DIRECT_REPLY };
+    const route = routeOf(kind, true);
     return inOrder(idOfKey(named), async (headers, stop) => {
       // If the connection closes before the reply arrives, we send the command again.
       do {
-        const { reply } = await publish(
-          { ...publication, headers, correlationId: randomUUID() },
-          routeOf(kind, true),
-          stop,
-        );
+        const { reply } = await publish({ ...publication, headers, correlationId: randomUUID() }, route, stop);
         const body = await reply;
         if (body) return fieldsOf(parsedOf(body)).outcome as Outcome;
       } while (!stop.aborted);

@@ -113,7 +113,7 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
   const close = async () => {
     await closeQuietly(model);
     // Closes the socket if the broker did not respond.
-    destroySocket(model, new Error('closed'));
+    socketOf(model).destroy(new Error('closed'));
   };
   const { prefix, isForeign } = options;
   const check = () =>
@@ -202,7 +202,7 @@ async function watchNode(node: Node, isBlocked: () => boolean): Promise<void> {
     await pause(INTERVAL, closed.signal);
     await checkNode(node, responseTimeout(CHECK_TIMEOUT)).catch((error: unknown) => {
       // During an alarm the broker reads nothing from connections that publish, so a timeout is expected.
-      if (!closed.signal.aborted && !isBlocked()) destroySocket(model, error);
+      if (!closed.signal.aborted && !isBlocked()) socketOf(model).destroy(error as Error);
     });
   }
 }
@@ -220,12 +220,6 @@ function joinWrites(stream: Duplex): void {
 }
 
 const socketOf = (model: ChannelModel): Duplex => (model.connection as unknown as { stream: Duplex }).stream;
-
-/** Closes the socket without waiting for the broker. */
-function destroySocket(model: ChannelModel, reason: unknown): void {
-  const stream = socketOf(model);
-  stream.destroy(reason instanceof Error ? reason : undefined);
-}
 
 /** Declares the existing binding of `primary_queue` again, which needs a majority of the cluster. */
 async function askForMajority(node: Node): Promise<Answer> {

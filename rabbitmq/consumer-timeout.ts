@@ -1,4 +1,4 @@
-import { type Management, ManagementError } from './management.ts';
+import { ignoreManagementError, type Management } from './management.ts';
 import { TIMEOUT_ARGUMENT } from './topology.ts';
 
 /** RabbitMQ's default for `consumer_timeout`, in milliseconds. */
@@ -30,10 +30,7 @@ export async function adviseOnTimeout(
   longest: number,
 ): Promise<string | undefined> {
   if (longest <= DEFAULT_TIMEOUT) return undefined;
-  const details = (await get(`/queues/${vhost}/${queue}`).catch((error: unknown) => {
-    if (error instanceof ManagementError) return {};
-    throw error;
-  })) as QueueDetails;
+  const details = ((await get(`/queues/${vhost}/${queue}`).catch(ignoreManagementError)) ?? {}) as QueueDetails;
   const own = [details.arguments?.[TIMEOUT_ARGUMENT], details.effective_policy_definition?.['consumer-timeout']].filter(
     (timeout) => typeof timeout === 'number',
   );

@@ -24,32 +24,23 @@ export async function declareTopology(
   replication?: Replication,
 ): Promise<void> {
   try {
-    await declareAll(connection, topology, logger, replication);
+    for (const part of partsOf(topology)) {
+      const { isMissing, difference } = await compare(connection, part);
+      if (isMissing) {
+        if (part.queue !== undefined && replication) await requireNodes(part.queue, replication);
+        await onChannel(connection, part.declare);
+        logger.info(`declared ${part.name}`);
+      } else if (difference !== undefined) logger.warn({ difference }, explainDifference(part.name));
+    }
+    await declareBindings(connection, topology);
+    const queues = topology.queues.map(({ name }) => name);
+    if (replication) await warnOfMissingMembers(queues, replication, logger);
+    // The management API is optional, so nothing waits for it.
+    void replication?.checkPolicies?.(topology, logger);
   } catch (error) {
     if (!topology.isOptional || replyCodeOf(error) !== 403) throw error;
     logger.debug({ err: error }, 'this user may not declare exchanges and queues, and relies on the consumers');
   }
-}
-
-async function declareAll(
-  connection: BrokerConnection,
-  topology: Topology,
-  logger: Logger,
-  replication?: Replication,
-): Promise<void> {
-  for (const part of partsOf(topology)) {
-    const { isMissing, difference } = await compare(connection, part);
-    if (isMissing) {
-      if (part.queue !== undefined && replication) await requireNodes(part.queue, replication);
-      await onChannel(connection, part.declare);
-      logger.info(`declared ${part.name}`);
-    } else if (difference !== undefined) logger.warn({ difference }, explainDifference(part.name));
-  }
-  await declareBindings(connection, topology);
-  const queues = topology.queues.map(({ name }) => name);
-  if (replication) await warnOfMissingMembers(queues, replication, logger);
-  // The management API is optional, so nothing waits for it.
-  void replication?.checkPolicies?.(topology, logger);
 }
 
 /** Rejects like `onChannel`, with reply code 404 if a queue or an exchange is missing. */

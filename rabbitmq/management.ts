@@ -4,6 +4,7 @@ import { responseTimeout } from '../runtime/response-timeout.ts';
 import { basicAuthorization, loginIn } from '../runtime/url-login.ts';
 import { type BrokerConnection, onChannel } from './connection.ts';
 import { type Name, realName } from './topology.ts';
+import { fieldsOf } from '../messages/body.ts';
 
 /** The management API did not respond, or responded with an error. `status` is the HTTP status, if there was a response. */
 export class ManagementError extends Error {
@@ -14,6 +15,11 @@ export class ManagementError extends Error {
     super(message, { cause: options.cause });
     this.status = options.status;
   }
+}
+
+/** A `catch` handler for requests that we can do without. */
+export function ignoreManagementError(error: unknown): undefined {
+  if (!(error instanceof ManagementError)) throw error;
 }
 
 export interface Management {
@@ -112,16 +118,9 @@ export async function readInFlight(
   { get, vhost }: Pick<Management, 'get' | 'vhost'>,
   queue: string,
 ): Promise<number | undefined> {
-  try {
-    const { messages_unacknowledged: messages } = ((await get(`/queues/${vhost}/${queue}`)) ?? {}) as Record<
-      string,
-      unknown
-    >;
-    return typeof messages === 'number' ? messages : undefined;
-  } catch (error) {
-    if (error instanceof ManagementError) return undefined;
-    throw error;
-  }
+  const details = await get(`/queues/${vhost}/${queue}`).catch(ignoreManagementError);
+  const messages = fieldsOf(details).messages_unacknowledged;
+  return typeof messages === 'number' ? messages : undefined;
 }
 
 /** With at least this many deliveries in `primary_queue`, an overdue message is probably just waiting in the queue. */

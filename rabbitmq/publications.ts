@@ -26,7 +26,8 @@ export function deadLetter(message: KeptMessage, expiration?: number): Publicati
     routingKey: '',
     mandatory: true,
     messageId,
-    ...namesOf(message),
+    type: message.kind.slice(0, LONGEST_NAME),
+    appId: message.source.slice(0, LONGEST_NAME),
     ...(expiration !== undefined && { expiration }),
     headers: {
       [HEADERS.attempt]: message.attempt,
@@ -39,8 +40,3 @@ export function deadLetter(message: KeptMessage, expiration?: number): Publicati
     body: isOmitted ? Buffer.alloc(0) : body,
   };
 }
-
-const namesOf = ({ kind, source }: KeptMessage) => ({
-  type: kind.slice(0, LONGEST_NAME),
-  appId: source.slice(0, LONGEST_NAME),
-});

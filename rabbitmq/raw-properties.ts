@@ -177,18 +177,11 @@ export function publishRaw(
     Buffer.concat([Buffer.of(type, number >> 8, number), withLength(4, Buffer.concat(payload)), Buffer.of(FRAME_END)]);
   // A reserved field precedes the exchange and the routing key, and the flag `mandatory` follows them.
   const method = Buffer.of(0, BASIC_CLASS, 0, PUBLISH_METHOD, 0, 0);
+  const route = [exchange, routingKey].map((text) => withLength(1, Buffer.from(text)));
   const header = Buffer.alloc(HEADER_START);
   header.writeUInt16BE(BASIC_CLASS);
   header.writeBigUInt64BE(BigInt(body.length), 4);
-  const frames = [
-    frameOf(
-      METHOD_FRAME,
-      method,
-      ...[exchange, routingKey].map((text) => withLength(1, Buffer.from(text))),
-      Buffer.of(1),
-    ),
-    frameOf(HEADER_FRAME, header, properties),
-  ];
+  const frames = [frameOf(METHOD_FRAME, method, ...route, Buffer.of(1)), frameOf(HEADER_FRAME, header, properties)];
   const buffer = connection.channels[number]?.buffer;
   if (!buffer?.writable) throw new Error('the channel is closed');
   buffer.write(Buffer.concat(frames));

@@ -131,13 +131,10 @@ export const webTopology = (broker: Broker): Topology => ({
   bindings: [],
 });
 
-/** The topology of source APIs. They declare the queue too, because their messages would be unroutable before the first consumer starts. */
-export const sourceTopology = (broker: Broker, lanes: readonly string[] = [PRIMARY_LANE]): Topology =>
-  lanesTopology(broker, lanes);
-
-/** The queues need no dead-letter exchange, because only consumers dead-letter messages, with a reason and a row in the destination. */
-const lanesTopology = (broker: Broker, lanes: readonly string[]): Topology => ({
+/** The topology of source APIs. They declare the queues too, because their messages would be unroutable before the first consumer starts. */
+export const sourceTopology = (broker: Broker, lanes: readonly string[] = [PRIMARY_LANE]): Topology => ({
   exchanges: [exchangeOf(broker, ORDERS_EXCHANGE, 'direct')],
+  // The queues need no dead-letter exchange, because only consumers dead-letter messages, with a reason and a row in the destination.
   queues: lanes.map((lane) => quorumQueue(broker, laneQueue(lane), { 'x-overflow': 'reject-publish' })),
   bindings: lanes.map((lane) => bindingOf(broker, ORDERS_EXCHANGE, laneQueue(lane), laneKey(lane))),
 });
@@ -170,7 +167,7 @@ export const withIntake = (topology: Topology, { queues, bindings }: Topology): 
 
 /** The topology of the desk, which publishes tickets, dead letters and attempt records. */
 export function deskTopology(broker: Broker, lanes: readonly string[] = [PRIMARY_LANE]): Topology {
-  const { exchanges, queues, bindings } = lanesTopology(broker, lanes);
+  const { exchanges, queues, bindings } = sourceTopology(broker, lanes);
   return {
     exchanges: [...exchanges, exchangeOf(broker, DEAD_LETTER_EXCHANGE, 'fanout')],
     queues: [
