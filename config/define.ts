@@ -83,7 +83,7 @@ export interface Config {
 const OPTIONS = ['kinds', 'sources', 'listeners', 'notify', 'keep', 'settings', 'programs', 'compose'];
 
 /** An extra check for mistakes that the core cannot detect. It receives the kinds before they are validated. */
-type Rule = (kinds: readonly AnyKind[], sources: Readonly<Record<string, ConfiguredSource>>) => string[];
+type Rule = (kinds: readonly AnyKind[], sources: Config['sources']) => string[];
 
 /** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
 export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
@@ -122,7 +122,7 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
 }
 
 /** Whether a kind with this name may exist. With table patterns any name may, because their kinds are only created at run time. */
-const canHaveKind = (kinds: unknown, sources: Readonly<Record<string, ConfiguredSource>>, name: string): boolean =>
+const canHaveKind = (kinds: unknown, sources: Config['sources'], name: string): boolean =>
   (Array.isArray(kinds) && kinds.some((kind) => fieldsOf(kind).name === name)) ||
   Object.entries(sources).some(([source, { attached }]) => attached && kindsOfPatterns(source, attached).length > 0);
 
@@ -136,11 +136,8 @@ function faultsOfKinds(kinds: unknown): string[] {
   );
   if (faults.length > 0) return faults;
   const given = kinds as AnyKind[];
-  faults.push(
-    ...given.flatMap((kind) =>
-      [...faultsOfSink(kind), ...faultsOfHidden(kind)].map((fault) => `kind "${kind.name}": ${fault}`),
-    ),
-  );
+  for (const kind of given)
+    for (const fault of [...faultsOfSink(kind), ...faultsOfHidden(kind)]) faults.push(`kind "${kind.name}": ${fault}`);
   for (const { name, http } of given)
     if (![undefined, 'sender'].includes(http?.role))
       faults.push(`kind "${name}": http.role must be 'sender'. Leave it out to accept messages from anyone`);
@@ -186,10 +183,7 @@ const configured = ({ port, ...source }: Source): ConfiguredSource => ({
   }),
 });
 
-const withKindsOfTables = (
-  kinds: readonly AnyKind[],
-  sources: Readonly<Record<string, ConfiguredSource>>,
-): readonly AnyKind[] => [
+const withKindsOfTables = (kinds: readonly AnyKind[], sources: Config['sources']): readonly AnyKind[] => [
   ...new Set([
     ...kinds,
     ...Object.entries(sources).flatMap(([name, { attached }]) =>
@@ -229,7 +223,7 @@ function faultsOfListeners(listeners: unknown): string[] {
 
 export const SOURCE_NAME = /^[a-z][a-z0-9_]{0,62}$/;
 
-const faultsOfSources = (sources: Readonly<Record<string, ConfiguredSource>>): string[] =>
+const faultsOfSources = (sources: Config['sources']): string[] =>
   Object.keys(sources)
     .filter((name) => !SOURCE_NAME.test(name))
     .map((name) => `sources: "${name}" must consist of lower-case letters, digits and _, and begin with a letter`);

@@ -37,10 +37,8 @@ export const withEnvWarnings = (config: Config): Config => ({
  */
 export function loadProjectSettings(isLauncher = false, { isQuiet = false } = {}): void {
   if (!isQuiet) printEnvWarnings();
-  Object.assign(
-    process.env,
-    overriding(isLauncher ? readDotEnv().values : readProjectSettings(process.env), process.env),
-  );
+  const settings = isLauncher ? readDotEnv().values : readProjectSettings(process.env);
+  Object.assign(process.env, overriding(settings, process.env));
 }
 
 /** Like `loadProjectSettings`, but returns the settings instead of changing `process.env`. `env` may name another data folder. */

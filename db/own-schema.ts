@@ -35,14 +35,12 @@ export async function findOwnSteps(
   const isReleased = run.size === 0 && released.run.has(released.first);
   const previous = isReleased ? await findSchema(client, released.tables[0]) : schema;
   await requireFormat(client, `${previous}.store_format`);
-  const files = await findFiles(
-    client,
-    { folder, schema, searchPath: schema, shownAs },
-    isReleased ? released.run : run,
-  );
+  const done = isReleased ? released.run : run;
+  const files = await findFiles(client, { folder, schema, searchPath: schema, shownAs }, done);
 
   const user = pg.escapeIdentifier(client.user ?? '');
-  const steps = files.map((file) => ({ ...file, grant: `grant create, usage on schema ${schema} to ${user}` }));
+  const grant = `grant create, usage on schema ${schema} to ${user}`;
+  const steps = files.map((file) => ({ ...file, grant }));
   if (isReleased) {
     steps.unshift({
       name: `move of our tables from schema ${previous} to schema ${schema}`,
@@ -50,7 +48,7 @@ export async function findOwnSteps(
         if (previous !== schema) await move(client, schema, previous, released);
         await noteRun(client, schema, [...released.run]);
       },
-      grant: `grant create, usage on schema ${schema} to ${user}`,
+      grant,
     });
     if (previous !== schema) {
       // The views must be committed together with the move.

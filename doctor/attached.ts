@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import type pg from 'pg';
 import { matchTables } from '../tables/read/matching.ts';
 import type { Config } from '../config/define.ts';
@@ -7,16 +8,35 @@ import { readOutboxSource } from '../tables/capture/claims.ts';
 import { isOutdated, OUTDATED } from '../tables/capture/updates.ts';
 import { warnOfPublications, warnOfSetup } from '../tables/capture/warnings.ts';
 import type { Report } from './finding.ts';
+import { openTables } from '../tables/read/tables.ts';
+import { warningsOfUnused } from '../tables/read/hiding/unused.ts';
+
+/** How long a table may stay locked before we report it, in milliseconds. */
+const BRIEF_LOCK = 2_000;
+
+/** Reports each table that a source cannot publish, and checks how its database is attached. */
+export async function checkSource(report: Report, client: pg.Client, source: string, config: Config): Promise<void> {
+  const { kinds, sources } = config;
+  const open = () => openTables(client, { tables: [], ...sources[source]?.attached, system: source, kinds });
+  let opened = await open();
+  if (opened.stopped.some(({ problem }) => problem === 'locked')) opened = await setTimeout(BRIEF_LOCK).then(open);
+  const { tables, stopped } = opened;
+  for (const { table, reason } of stopped) report.problem('tables', `${table} cannot be published: ${reason}`);
+  for (const warning of warningsOfUnused(opened)) report.warning('tables', warning);
+  if (tables.length > 0) report.ok('tables', `can publish ${tables.map(({ shape }) => shape.name).join(', ')}`);
+  if (stopped.length === 0) await checkAttached(report, client, source, sources);
+  else await checkOutdated(report, client, source);
+}
 
 /** Warns about triggers from an earlier release, and resolves with true if there are any. It also works while tables are stopped. */
-export async function checkOutdated(report: Report, client: pg.Client, source: string): Promise<boolean> {
+async function checkOutdated(report: Report, client: pg.Client, source: string): Promise<boolean> {
   const isOld = !(await lacksAccess(client)) && (await isOutdated(client, source));
   if (isOld) report.warning('attachment', OUTDATED);
   return isOld;
 }
 
 /** Checks how the database of a source is attached, once all its tables can be published. */
-export async function checkAttached(
+async function checkAttached(
   report: Report,
   client: pg.Client,
   source: string,

@@ -24,7 +24,7 @@ export function targetOf(env: NodeJS.ProcessEnv, setting: string, text: string, 
     .map((host) => (/:\d+$/.test(host) ? host : `${host}:${port}`))
     .join(', ');
   const [user = ''] = login.split(':');
-  return { ...{ setting, isSet: Boolean(env[setting]), address }, ...{ user: unescape(user), name: unescape(path) } };
+  return { setting, isSet: Boolean(env[setting]), address, user: unescape(user), name: unescape(path) };
 }
 
 type Rule = [error: RegExp, explanation: (target: Target) => string];
@@ -137,13 +137,8 @@ function wordsOf(error: unknown, depth = 5): string {
   const { name, message, cause } = error;
   const { code = '', codeName = '' } = error as { code?: unknown; codeName?: unknown };
   const others = error instanceof AggregateError ? (error.errors as unknown[]) : [];
-  return [
-    name,
-    String(code),
-    String(codeName),
-    message,
-    ...[cause, ...others].map((one) => wordsOf(one, depth - 1)),
-  ].join(' ');
+  const ofCauses = [cause, ...others].map((one) => wordsOf(one, depth - 1));
+  return [name, String(code), String(codeName), message, ...ofCauses].join(' ');
 }
 
 /** Allows only the names with a prefix, and the default exchange, through which we publish directly to our queues. */

@@ -1,6 +1,5 @@
 import { pino } from 'pino';
 import { exposureOfSource } from '../apis/http/exposure.ts';
-import { openTables } from '../tables/read/tables.ts';
 import { listSourceApis, readWebConfiguration } from '../apis/web/configuration.ts';
 import { NOTIFIER_CONNECTIONS } from '../apis/web/notifications/notifier.ts';
 import type { Config } from '../config/define.ts';
@@ -21,14 +20,13 @@ import { kafkaRelaySettings } from '../runtime/settings.ts';
 import { collectorOf } from '../runtime/tracing.ts';
 import { faultOfLogin } from '../runtime/url-login.ts';
 import { launcherSettings } from '../runtime/launcher-settings.ts';
-import { checkAttached, checkOutdated } from './attached.ts';
+import { checkSource } from './attached.ts';
 import { checkCopies } from './copies.ts';
 import { checkDesk } from './desk.ts';
 import { createReport, type Finding, type Report } from './finding.ts';
 import { checkChannelSettings, checkDeliveries } from './notifications.ts';
 import { checkPostgres, type Database } from './postgres.ts';
 import { checkProcess, isHere } from './processes.ts';
-import { checkPublished } from './published.ts';
 import { checkRabbitmq } from './rabbitmq.ts';
 import { checkSettings } from './settings.ts';
 import { checkExpiry, checkPrefix, checkTables } from './tables.ts';
@@ -85,13 +83,9 @@ export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promi
       report.skipped('connection', `not checked, because ${invalid.join(' and ')} must be corrected first`);
       return found;
     }
-    const running = Promise.resolve(run(report)).then(
-      () => true,
-      (error: unknown) => {
-        report.problem('connection', `a check failed: ${reasonOf(error)}`);
-        return true;
-      },
-    );
+    const running = Promise.resolve(run(report))
+      .catch((error: unknown) => report.problem('connection', `a check failed: ${reasonOf(error)}`))
+      .then(() => true);
     if (!(await inTime(running, TIMEOUT)))
       report.problem(
         'connection',
@@ -105,17 +99,15 @@ export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promi
 }
 
 /** `env` contains only valid settings, and `given` all of them. */
-async function checksOf(
-  env: NodeJS.ProcessEnv,
-  { kinds, sources, notify }: Config,
-  given: NodeJS.ProcessEnv,
-): Promise<Check[]> {
+async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.ProcessEnv): Promise<Check[]> {
+  const { kinds, sources, notify } = config;
   const logger = pino({ level: 'silent' });
   const consumer = readConsumerConfiguration(env);
   const web = readWebConfiguration(env);
   const { KAFKA_URL, KAFKA_RELAY_HTTP_PORT } = readConfiguration(kafkaRelaySettings, env);
   const launcher = readConfiguration(launcherSettings, env);
   const consumers = launcher.CONSUMERS;
+  const processes = `${consumers === 1 ? 'a consumer' : `${consumers} consumers`} and a web process`;
   const ttl = consumer.attemptLogTtl;
   // No kinds means that the config is invalid. We then know neither the tables nor the names of our queues.
   const hasConfig = kinds.size > 0;
@@ -138,7 +130,7 @@ async function checksOf(
         opened: {
           connections:
             consumers * MAX_CONNECTIONS.consumer + MAX_CONNECTIONS.web + (notify.length > 0 ? NOTIFIER_CONNECTIONS : 0),
-          by: `${counted(consumers)} and a web process`,
+          by: processes,
         },
         store: destinationStore(kinds),
         oldest: OLDEST.destination,
@@ -159,10 +151,7 @@ async function checksOf(
           (await import('./mongodb.ts')).checkMongodb(report, env, { url: consumer.attemptLogUrl, ttl, logger })
         : checkPostgres(report, env, {
             ...{ setting: 'ATTEMPT_LOG_URL', url: consumer.attemptLogUrl, store: LOG_STORE, oldest: OLDEST.others },
-            opened: {
-              connections: (consumers + 1) * MAX_CONNECTIONS.attemptLog,
-              by: `${counted(consumers)} and a web process`,
-            },
+            opened: { connections: (consumers + 1) * MAX_CONNECTIONS.attemptLog, by: processes },
             whenReady: (client) => checkExpiry(report, client, ttl),
           }),
   };
@@ -171,25 +160,13 @@ async function checksOf(
   const ofPlugins = await Promise.all(
     pluginsOf(kinds).map(async ({ checks }) => (await checks?.())?.(env, kinds) ?? []),
   );
-  const attached = Object.entries(sources).flatMap(([name, { attached }]): Check[] =>
-    attached?.url
-      ? [
-          {
-            subject: `source ${name}`,
-            run: (report) =>
-              checkPostgres(report, env, {
-                ...{ setting: `sources.${name}.url`, url: attached.url ?? '' },
-                ...sourceDatabase,
-                whenReady: async (client) => {
-                  const open = () => openTables(client, { ...attached, system: name, kinds });
-                  if (await checkPublished(report, open)) await checkAttached(report, client, name, sources);
-                  else await checkOutdated(report, client, name);
-                },
-              }),
-          },
-        ]
-      : [],
-  );
+  const attached = Object.entries(sources).flatMap(([name, { attached }]): Check[] => {
+    if (!attached?.url) return [];
+    const database = { setting: `sources.${name}.url`, url: attached.url, ...sourceDatabase };
+    const run: Check['run'] = (report) =>
+      checkPostgres(report, env, { ...database, whenReady: (client) => checkSource(report, client, name, config) });
+    return [{ subject: `source ${name}`, run }];
+  });
   const kafka: Check = {
     subject: 'Kafka',
     run: async (report) => {
@@ -198,14 +175,10 @@ async function checksOf(
     },
   };
   const collector = collectorOf(env);
-  const traces: Check[] = collector
-    ? [
-        {
-          subject: 'collector for traces',
-          run: async (report) => (await import('./collector.ts')).checkCollector(report, env, collector),
-        },
-      ]
-    : [];
+  const traces: Check | undefined = collector && {
+    subject: 'collector for traces',
+    run: async (report) => (await import('./collector.ts')).checkCollector(report, env, collector),
+  };
   const desk: Check = { subject: 'desk', run: (report) => checkDesk(report, web) };
   const notifications: Check = {
     subject: 'notifications',
@@ -262,12 +235,10 @@ async function checksOf(
     ...(Object.values(sources).every((one) => one.attached)
       ? []
       : ofPlugin.map((check) => (hasSource || hasNone ? check : elsewhere(check, 'a source API')))),
-    ...traces,
+    ...(traces ? [traces] : []),
     ...(KAFKA_URL === '' ? [] : [kafka, ...running('Kafka relay', 'KAFKA_RELAY_HTTP_PORT', at(KAFKA_RELAY_HTTP_PORT))]),
   ];
 }
-
-const counted = (consumers: number): string => (consumers === 1 ? 'a consumer' : `${consumers} consumers`);
 
 /** Skips a check, because these are the settings of a process that does not use the server. */
 const elsewhere = ({ subject, needs = [] }: Check, process: string): Check => ({

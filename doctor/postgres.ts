@@ -10,7 +10,6 @@ import { faultOfLogin } from '../runtime/url-login.ts';
 import { checkClock } from './clock.ts';
 import { explainConnectionError, type Target, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
-import { findMissingGrants } from './grants.ts';
 
 /** The fraction of the connection limit above which we warn. */
 const ALMOST_ALL = 0.9;
@@ -173,4 +172,18 @@ async function checkSteps(
     );
   else if (MIGRATE === 'off') report.problem('migrations', `pending: ${names}. Run: order-ingestion migrate`);
   else report.ok('migrations', `pending: ${names}. Processes run them when they start`);
+}
+
+/** Returns the statements with which an administrator has to allow the steps. */
+async function findMissingGrants(client: pg.Client, steps: Steps): Promise<string[]> {
+  const grants = [...new Set(steps.flat().flatMap(({ grant }) => grant ?? []))];
+  const missing = await rowsOf<{ sql: string }>(
+    client,
+    `select sql from unnest($1::text[]) with ordinality g (sql, n), substring(sql from 'on schema (\\S+)') schema
+      where case when schema is null then not has_database_privilege(current_database(), 'create')
+                 else not has_schema_privilege(to_regnamespace(schema), 'create') end
+      order by n`,
+    [grants],
+  );
+  return missing.map(({ sql }) => sql);
 }

@@ -1,6 +1,6 @@
 import { type ConsumerConfiguration, longestInFlight } from '../consumer/configuration.ts';
 import { type Lanes, PRIMARY_LANE } from '../messages/lanes.ts';
-import { type BrokerConnection, onChannel, openConnection } from '../rabbitmq/connection.ts';
+import { type BrokerConnection, openConnection } from '../rabbitmq/connection.ts';
 import { adviseOnTimeout } from '../rabbitmq/consumer-timeout.ts';
 import {
   compareTopology,
@@ -9,7 +9,7 @@ import {
   knowsDelayedExchange,
   requireNodes,
 } from '../rabbitmq/declare.ts';
-import { ManagementError } from '../rabbitmq/management.ts';
+import { ManagementError, readQueue } from '../rabbitmq/management.ts';
 import { findMissingPermissions, mayPublish } from '../rabbitmq/permissions.ts';
 import { createPublisher, PROBE } from '../rabbitmq/publisher.ts';
 import { chooseRetryTransport, RetryTransportUnavailableError } from '../rabbitmq/tickets.ts';
@@ -47,7 +47,7 @@ type Settings = Pick<ConsumerConfiguration, 'rabbitmq' | 'retryTransport' | 'han
 };
 
 export async function checkRabbitmq(report: Report, env: NodeJS.ProcessEnv, settings: Settings): Promise<void> {
-  const { url, heartbeat, prefix } = settings.rabbitmq;
+  const { url, heartbeat, prefix, replication } = settings.rabbitmq;
   const nodes = splitUrls(url).map((node) => ({ node, target: targetOf(env, 'RABBITMQ_URL', node, 5672) }));
   let blocked: string | undefined;
   const connecting = nodes.map(async ({ node, target }) => {
@@ -76,20 +76,14 @@ export async function checkRabbitmq(report: Report, env: NodeJS.ProcessEnv, sett
     }
     const required = await checkTransport(report, connection, settings);
     const hasManagement = await checkManagement(report, env, settings);
-    const isPermitted = await checkPermissions(report, connection, required, target);
-    const topology = isPermitted
-      ? await withSharedIntake(report, connection, required, { ...settings, target })
-      : required;
-    if (isPermitted) {
+    let topology = required;
+    if (await checkPermissions(report, connection, required, target)) {
+      topology = await withSharedIntake(report, connection, required, { ...settings, target });
       await checkTopology(report, connection, required);
       await checkBacklog(report, connection, settings);
     }
     if (hasManagement) await checkWithManagement(report, connection, topology, settings);
-    await checkPolicies(
-      report,
-      { ...topology, prefix },
-      hasManagement ? settings.rabbitmq.replication.management : undefined,
-    );
+    await checkPolicies(report, { ...topology, prefix }, hasManagement ? replication.management : undefined);
     await checkAlarm(report, connection, target, () => blocked);
   } finally {
     await Promise.all(open.map(({ connection }) => connection.close()));
@@ -207,13 +201,11 @@ async function checkBacklog(report: Report, connection: BrokerConnection, { lane
     ordered || name === PRIMARY_LANE ? [laneQueue(name), intakeQueue(name)] : [laneQueue(name)],
   );
   for (const name of names) {
-    const queue = await onChannel(connection, (channel) => channel.checkQueue(realName(connection, name))).catch(
-      () => undefined,
-    );
-    if (queue && queue.messageCount > 0 && queue.consumerCount === 0)
+    const queue = await readQueue(connection, name).catch(() => undefined);
+    if (queue && queue.ready > 0 && queue.consumers === 0)
       report.warning(
         'consumers',
-        `no consumer is connected, and deliveries wait in ${queue.queue} (${queue.messageCount}): start one with order-ingestion consumer, and the same RABBITMQ_PREFIX`,
+        `no consumer is connected, and deliveries wait in ${realName(connection, name)} (${queue.ready}): start one with order-ingestion consumer, and the same RABBITMQ_PREFIX`,
       );
   }
 }
@@ -274,10 +266,8 @@ async function checkWithManagement(
 
   if (replication.members === 1) return;
   const queues = topology.queues.map(({ name }) => name);
-  const lacking = await findMissingMembers(
-    queues.filter((name) => names.has(name)),
-    replication,
-  );
+  const declared = queues.filter((name) => names.has(name));
+  const lacking = await findMissingMembers(declared, replication);
   for (const { advice } of lacking) report.warning('members', advice);
   const missing = queues.find((name) => !names.has(name));
   try {

@@ -13,7 +13,7 @@ import { findOwnSteps } from '../own-schema.ts';
 import { isDatabaseError, refusalOf } from '../errors.ts';
 import { bulkOf } from '../bulk.ts';
 import { createPool, inTransaction, isolateRefused, type Pool, rowsOf, takesLock, withClient } from '../pool.ts';
-import { runTogether, type Statement } from '../together.ts';
+import { runTogether } from '../together.ts';
 import { type AttemptLog, AttemptLogUnavailableError, type Entry, toEntries, withDates } from './attempt-log.ts';
 
 const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
@@ -135,9 +135,10 @@ const refusalOfRecords = (error: unknown) => (error instanceof RangeError ? erro
 async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
   // A record without a duration has usually been written before, so COPY would fail on its key.
   if (rows.some(({ record }) => record.duration_ms === undefined)) return insertMissing(pool, rows);
+  const copies = inParts(rows, COPIED_AT_ONCE).map((some) => ATTEMPTS.copy('ingestion_log.attempts', some));
   const isDone = await withClient(pool, async (client) => {
     try {
-      await runTogether(client, copiesOf(rows));
+      await runTogether(client, copies);
       return true;
     } catch (error) {
       if (isDatabaseError(error, 'unique_violation')) return false;
@@ -150,9 +151,6 @@ async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
 
 /** In PostgreSQL 18, a row costs about 5% more in a COPY of 600 rows than in one of 200. */
 const COPIED_AT_ONCE = 200;
-
-const copiesOf = (rows: readonly Row[]): Statement[] =>
-  inParts(rows, COPIED_AT_ONCE).map((some) => ATTEMPTS.copy('ingestion_log.attempts', some));
 
 async function insertMissing(pool: Pool, rows: readonly Row[]): Promise<void> {
   await pool.query({
