@@ -24,7 +24,7 @@ interface OurProcess {
 /** Whether a URL leads to this machine. */
 export const isHere = (url: string): boolean => /^(127\.|localhost$|\[::1\]$)/.test(new URL(url).hostname);
 
-/** Asks a process whether it is ready. If it does not run on this machine, checks that its port is free. */
+/** Asks a process whether it is ready. If a local process is not running, checks that its port is free. */
 export async function checkProcess(report: Report, given: OurProcess): Promise<void> {
   const fault = faultOfLogin(given.url);
   if (fault) {

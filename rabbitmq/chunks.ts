@@ -24,7 +24,7 @@ export function inChunks(whole: Publication): Publication[] {
   });
 }
 
-/** Undefined if the body is not a chunk. */
+/** Returns undefined if the body is not a chunk. */
 export function readChunk(body: Buffer, version: number): Chunk | undefined {
   const end = body.indexOf('\n') + 1;
   const line = parsedOf(body.subarray(0, end));

@@ -214,7 +214,7 @@ export async function requireNodes(queue: string, { members, management }: Repli
   }
 }
 
-/** Warns about queues that have fewer members than they should. Never rejects. */
+/** Warns about queues that have fewer members than they should, or that the management API is unavailable. */
 export async function warnOfMissingMembers(
   queues: readonly string[],
   replication: Replication,

@@ -20,8 +20,8 @@ export type IntakeKeyOf = (sending: Sending) => Promise<string | undefined>;
 const UNBOUND_FOR = 1_000;
 
 /**
- * Consumers bind a routing key for each ordered kind, so the broker knows which kinds are ordered. Asking it needs no other permission than
- * publishing. The cache lasts as long as the connection of `publish`, which closes if a publication fails.
+ * Consumers bind a routing key for each ordered kind, so the broker knows which kinds are ordered. Asking it only needs the permission to
+ * publish. The cache lasts as long as the connection of `publish`, which closes if a publication fails.
  */
 export function createIntakeKeys(publish: Publish): IntakeKeyOf {
   const answers = new Map<string, { isBound: Promise<boolean>; until: number }>();

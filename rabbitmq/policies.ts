@@ -103,7 +103,7 @@ interface Effect {
   setting: Setting;
   what: string;
   isLoss: boolean;
-  /** Needed if it is not enough to remove the key. */
+  /** What to do with the policy. By default, we advise removing the key. */
   remedy?: string | undefined;
 }
 

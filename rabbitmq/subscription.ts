@@ -47,7 +47,7 @@ export async function createSubscription(
   const waiting: ConsumeMessage[] = [];
   /** Totals of `waiting`. */
   const ready = { messages: 0, bytes: 0 };
-  /** The oldest comes first. A `Set` would keep acknowledged bodies in memory until the next full garbage collection. */
+  /** The oldest delivery comes first. A `Set` would keep acknowledged bodies in memory until the next full garbage collection. */
   let unacknowledged: ConsumeMessage[] = [];
   let bytes = 0;
   let unpause: (() => void) | undefined;

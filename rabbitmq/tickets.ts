@@ -145,7 +145,7 @@ export const ticketsNow = (due: readonly (Due & { redelivered?: boolean })[], us
     userId,
   );
 
-/** Messages share tickets if they have the same lane, and `traitOf` returns the same for them. */
+/** Groups messages into tickets by their lane and by the result of `traitOf`. */
 function shareTickets<One extends Due, Trait extends number | boolean>(
   due: readonly One[],
   traitOf: (one: One) => Trait,

@@ -40,7 +40,7 @@ export async function planTables(client: pg.ClientBase, tables: readonly TableSh
   const steps = await planShared(client);
   let all = await readAttachments(client);
   if (tables.length === 0) for (const attachment of all) steps.push(...(await planRefresh(client, attachment)));
-  // A table that was renamed has to release its old name before a new table takes it.
+  // Attached tables come first, because a renamed one has to release its old name before a new table takes it.
   for (const table of tables.toSorted((a, b) => b.triggers.length - a.triggers.length)) {
     const attachment = attachmentOf(all, table);
     if (attachment) {

@@ -107,7 +107,7 @@ interface RowCounts {
   rows: number;
   /** New rows that have not been published yet, minus deleted ones whose deletion has not been published yet. */
   unpublished: number;
-  /** Published rows that have changed since. After a migration that has changed values, these are all rows until a snapshot has ended. */
+  /** Published rows that have changed since. If a migration has changed values, all rows count until the next snapshot ends. */
   changed: number;
   /** The version at which the last complete snapshot began. Rows with lower versions no longer exist. */
   lastWalk: number | undefined;

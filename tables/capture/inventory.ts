@@ -56,7 +56,7 @@ export interface KnownTable extends History<TableOrigin> {
   stem?: string | null;
   /** The OIDs of its parent tables, at any level. Undefined if they are not known. */
   ancestors?: number[];
-  /** Empty if they are not known. */
+  /** Empty if the columns are not known. */
   columns: KnownColumn[];
   /** The names of its dropped or renamed columns. */
   formerNames?: string[];

@@ -46,7 +46,7 @@ export interface KeyShape {
   columns?: readonly (Field & { id: string })[];
   /** The table may start over without an operator, for example because its messages have been retired. */
   isReleased?: true;
-  /** A key column was renamed. A copy can only follow the rename through a description of the same table, which it may have missed. */
+  /** A key column was renamed. If the table is replaced later, a copy that has missed the rename can no longer follow it. */
   wasRenamed?: true;
   /** The type of a key column changed. A copy may have kept a wider type, which spells the key differently. */
   wasRetyped?: true;

@@ -22,7 +22,7 @@ export interface PublishableRow {
   text: string | undefined;
   /** The size and the largest column of a row that exceeds `MAX_ROW_BYTES` or `MAX_ROW_JSON`. */
   tooLarge: { bytes: number; column: string } | undefined;
-  /** The key's new spelling. It is set if the old spelling counts as deleted for that reason. */
+  /** Set if the row now spells its key differently, such as 1.00 for 1. The old spelling then counts as deleted. */
   successor?: readonly string[];
   /** The text, or else a value of the key, if it cannot be converted to UTF-8. */
   badBytes?: BadBytes;
@@ -34,7 +34,7 @@ export interface PublishableRow {
   hasBadKey?: true;
 }
 
-/** See `readTexts`. */
+/** Wraps the SQL for a text value, so that `readTexts` can read it as bytes if it is not valid UTF-8. */
 export type Select = (text: string) => string;
 
 /** The columns of a page: numbers and ctids of the entries, the text for each target, and the key. */

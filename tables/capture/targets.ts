@@ -127,7 +127,7 @@ export async function readTargets(client: Database, namespace: string): Promise<
 
 /**
  * Stores a plan, and begins a snapshot for its outdated targets alone, so that the handlers of other kinds do not run again. That replaces a snapshot
- * in progress, and includes its targets. Resolves with false, and changes nothing, if `kept` is outdated.
+ * in progress, and includes its targets. Resolves with false, and changes nothing, if the database no longer matches `kept`.
  */
 export async function saveTargets(
   client: Database,

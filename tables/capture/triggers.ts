@@ -1,3 +1,4 @@
+// The triggers must not change the result of any statement of the application. `test/differential` checks that.
 import pg from 'pg';
 import { dollarQuoted, avoidDeadlock } from './steps.ts';
 import { changesOf, digestOf, FIRST_CUSTOM_ID, keyNames, type TableShape, TRIGGERS } from './table.ts';

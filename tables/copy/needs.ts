@@ -37,7 +37,7 @@ export interface Spare {
   mayBeNull: boolean;
 }
 
-/** A query for pairs of changes, `n` and `other`. */
+/** A query that finds `Need`s. It selects the position `n` of a change, and the position `other` of the change that it needs. */
 type Question = Pick<Need, 'reason'> & { text: string; spare?: Spare | undefined };
 
 export async function findNeeds(client: pg.ClientBase, parts: readonly Part[], kinds: Kinds): Promise<Need[]> {

@@ -61,7 +61,8 @@ export async function readWaiting(
 
 /**
  * Writes the changes of waiting messages in one statement, and lets these messages begin a new cycle, whose first attempt will find its row
- * in place. It leaves out those that have moved on. `beforeCommit` gets the messages as they were. Resolves with them, too.
+ * in place. It skips messages that have ended or begun another cycle, and passes the others, as they were, to `beforeCommit` and to the caller.
+ * It does not settle the messages, because it holds no delivery that would bring back a lost attempt record.
  */
 export const writeAhead = (
   pool: Pool,
@@ -98,7 +99,7 @@ async function beginCycles(client: PoolClient, messages: readonly KeptMessage[])
   if (messages.some(({ placement }) => placement)) await lookAgain(client, ids);
 }
 
-/** A row that was refused just before a change may only be recorded as dead after it. So those of the next seconds follow once these have passed. */
+/** A row that was refused just before its table changed may be marked dead after that. So the cutoff moves by 30 s once that time has passed. */
 const REFUSED_BEFORE_CHANGE = `
   select message_id
     from (select kind, max(applied_at) as at from ingestion.descriptions where kind = any ($1) and applied_at is not null group by kind) d,

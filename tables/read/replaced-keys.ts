@@ -57,7 +57,7 @@ function isSameKey(
   const isSame = (old: KeyColumns[number], n: number): boolean => {
     const column = now[n];
     if (!column || areUnrelated(old.type, column.type)) return false;
-    // Converting the copy would give its rows keys that the deletions of their messages no longer match.
+    // If the copy converted such a key in place, its spelling would change, and later deletions would miss their rows.
     const becomesString = !isString(old.type) && isString(column.type);
     if (isStrict && ((wasRetyped && becomesString) || countFields(old.type) !== countFields(column.type))) return false;
     if (old.id === column.id) return true;

@@ -29,7 +29,7 @@ import type { Database } from '../../db/pool.ts';
 export interface Target extends Selection {
   /** The kind of its messages. */
   type: string;
-  /** Identifies it in the source database. See `KeptTarget`. */
+  /** Identifies the target in the source database. See `KeptTarget`. */
   slot: string;
   /** Builds the message of a row that was read with this selection, and applies `map`. */
   messageOf: (row: PublishableRow) => Outgoing;
@@ -55,7 +55,7 @@ interface Opening {
   /** Whether to record the targets, and begin the snapshots that they need. Otherwise, nothing is changed. */
   claims: boolean;
   permit: Permit;
-  /** See `KeptTarget`. */
+  /** The `RUNNING_DATABASE_ID` of the source database. */
   database: string;
 }
 

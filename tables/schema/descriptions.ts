@@ -17,9 +17,9 @@ import type { SentDescription, TableDescription } from '../../rabbitmq/descripti
 export interface KeptDescription extends Omit<TableDescription, 'description'> {
   /** The destination table to which the description was applied. */
   appliedTo: string | null;
-  /** Whether its source has sent no other one for this table and kind since. */
+  /** Whether this is the latest description that the source has sent for the table and kind. */
   isNewest: boolean;
-  /** See `Description`. It is 0 for the first key of a table. */
+  /** The version at which the table's key was last replaced, or 0 for its first key. */
   keySince: number;
 }
 

@@ -142,7 +142,7 @@ export function scriptOf({ create, alter }: Plan): string {
   return [...zone, ...create, ...alter].join('; ');
 }
 
-/** Like `planTable`, but it accepts an existing table with any key. If that `isEmpty`, no type has to hold old values. */
+/** Like `planTable`, but it accepts an existing table with any key. With `isEmpty`, the new types need not hold old values. */
 export function planColumns({ key, columns }: Description, existing: Existing, isEmpty = false): Creating {
   const table = nameSql(existing.table);
   const needs = createNeeds(existing);

@@ -112,6 +112,7 @@ export function createFlow(options: FlowOptions) {
       const count = async () => {
         const backlog = await readBacklog();
         onProgress(backlog);
+        // The source's version rises whenever it publishes any table, so its negative falls as long as there is progress.
         return backlog.entries === 0 && backlog.snapshot === null ? 0 : -1 - backlog.version;
       };
       return (await countDown(count, timeout)) ? undefined : notPublishing(target);

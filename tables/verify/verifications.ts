@@ -97,6 +97,7 @@ export async function listCountedMessages(
 /**
  * Replaces the digests of messages with one that no row has. Their next version is then processed even if its content has not changed.
  * Deletions that failed keep their null, which the balance relies on, so they have to be redriven at the desk.
+ * A repair uses this instead of a rerun in the source, because its rows are scattered.
  */
 export async function forgetContents(pool: Pool, messageIds: readonly string[]): Promise<void> {
   await pool.query(

@@ -19,7 +19,7 @@ export interface FirstValues {
   where: string;
 }
 
-/** No function in a filter may write. A slow statement has to fail before its server counts as unavailable, which would stop all tables. */
+/** Keeps the functions in filters from writing. It also cancels a slow statement before the server counts as unavailable, which would stop all tables. */
 const limited = (text: string) =>
   `set transaction read only; set local statement_timeout = ${responseTimeout(3_000)}; ${text}`;
 
