@@ -4,7 +4,7 @@ import { responseTimeout } from '../runtime/response-timeout.ts';
 import { basicAuthorization, loginIn } from '../runtime/url-login.ts';
 import { type BrokerConnection, onChannel } from './connection.ts';
 import { type Name, realName } from './topology.ts';
-import { fieldsOf } from '../messages/body.ts';
+import { fieldsOf, parsedOf } from '../messages/body.ts';
 
 /** The management API did not respond, or responded with an error. `status` is the HTTP status, if there was a response. */
 export class ManagementError extends Error {
@@ -101,12 +101,9 @@ async function request(
 const LONGEST_REASON = 300;
 
 function reasonIn(text: string): string {
-  try {
-    const { reason } = JSON.parse(text) as { reason?: unknown };
-    if (typeof reason === 'string') return reason.trim().replaceAll(/\s+/g, ' ').slice(0, LONGEST_REASON);
-  } catch {
-    // Not JSON, for example an error page of a proxy.
-  }
+  // The response may not be JSON, for example if it is the error page of a proxy.
+  const { reason } = fieldsOf(parsedOf(text));
+  if (typeof reason === 'string') return reason.trim().replaceAll(/\s+/g, ' ').slice(0, LONGEST_REASON);
   return text.slice(0, LONGEST_REASON);
 }
 

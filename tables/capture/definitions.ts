@@ -76,13 +76,11 @@ const DEFINITIONS = `
 export const readDefinitions = (client: Database, names: readonly string[]): Promise<Definition[]> =>
   askSource<Definition>(client, { name: 'read_definitions', text: DEFINITIONS, values: [names] });
 
-export const missingTriggers = ({ triggers }: Definition): string[] =>
-  TRIGGERS.filter(
-    (name) =>
-      !Object.values(triggers).some(
-        (one) => one.isOnRoot && one.name.replace(/(?<!truncate)_[\da-f]{8}$/, '') === name,
-      ),
-  );
+export function missingTriggers({ triggers }: Definition): string[] {
+  const own = Object.values(triggers).filter(({ isOnRoot }) => isOnRoot);
+  const unsuffixed = own.map(({ name }) => name.replace(/(?<!truncate)_[\da-f]{8}$/, ''));
+  return TRIGGERS.filter((name) => !unsuffixed.includes(name));
+}
 
 /** Returns the names that both sides have, but with different values. */
 const differing = <Value>(

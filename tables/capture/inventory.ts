@@ -122,15 +122,9 @@ export async function readCatalog(client: Database, before: Inventory | undefine
   const values = [before?.tables.flatMap(({ id, ancestors }) => (ancestors?.length ? [] : id)) ?? []];
   const rows = await askSource<CatalogTable & { stem: string | null; keys: UniqueKey[] }>(client, CATALOG, values);
   const tables = rows.map(({ keys, ...table }) => {
-    const key = chooseKey(
-      table.columns.map(({ number, name }) => ({ number, plainName: name })),
-      keys,
-      recordedOf(table),
-    );
-    return {
-      ...table,
-      columns: table.columns.map((one) => ({ ...one, isKey: key.some(({ number }) => number === one.number) })),
-    };
+    const numbered = table.columns.map(({ number, name }) => ({ number, plainName: name }));
+    const key = chooseKey(numbered, keys, recordedOf(table)).map(({ number }) => number);
+    return { ...table, columns: table.columns.map((one) => ({ ...one, isKey: key.includes(one.number) })) };
   });
   return { epoch, tables };
 }

@@ -108,11 +108,9 @@ const isRefusal = (error: unknown): boolean => isDatabaseError(error) || isLocke
 async function wouldDisturb(pool: Pool, steps: readonly Step[]): Promise<boolean> {
   for (const { addsTables, rebuilds } of steps) {
     if (addsTables && (await onSource(() => withClient(pool, warnOfPublications))).length > 0) return true;
-    if (
-      rebuilds &&
-      (await askBriefly(pool, `select from ${rebuilds} offset ${MAX_REBUILT_ENTRIES} limit 1`)).length > 0
-    )
-      return true;
+    if (!rebuilds) continue;
+    const excess = await askBriefly(pool, `select from ${rebuilds} offset ${MAX_REBUILT_ENTRIES} limit 1`);
+    if (excess.length > 0) return true;
   }
   return false;
 }

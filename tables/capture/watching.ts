@@ -98,12 +98,7 @@ export async function readConditions(pool: Pool): Promise<Map<string, string>> {
     name: 'read_conditions',
     text: CONDITIONS,
   });
-  return new Map(
-    tables
-      .filter(({ stem }) => !unlisted.some((one) => one.stem === stem))
-      .map(({ name, stem, condition }) => [
-        name,
-        `${condition} ${JSON.stringify(all.find((one) => one.stem === stem))}`,
-      ]),
-  );
+  const listed = tables.filter(({ stem }) => !unlisted.some((one) => one.stem === stem));
+  const recordOf = (stem: string) => JSON.stringify(all.find((one) => one.stem === stem));
+  return new Map(listed.map(({ name, stem, condition }) => [name, `${condition} ${recordOf(stem)}`]));
 }

@@ -1,9 +1,7 @@
 // The requests (*questions*) that a comparison sends to a source. A source API answers each one at `POST /v0/verify/<name>`.
 import Type, { type Static } from 'typebox';
 import { FORMS } from '../capture/compare.ts';
-
-const orNull = <Value>(schema: object, description?: string) =>
-  Type.Union([Type.Unsafe<Value>(schema), Type.Null()], description === undefined ? {} : { description });
+import { nullable } from '../../runtime/nullable.ts';
 
 /** The largest number of keys in a question, and of rows in an answer. */
 export const KEYS_AT_ONCE = 500;
@@ -26,7 +24,7 @@ const SourceTable = Type.Object({
   is_mapped: Type.Boolean({ description: 'Whether a `map` changes its values. Its ranges cannot be hashed then.' }),
   rows: Type.Integer({ description: 'The number of its rows, or an estimate.' }),
   is_walking: Type.Boolean({ description: 'Whether all rows are being published.' }),
-  problem: orNull<string>(Type.String(), 'Why the table cannot be read, and what to do.'),
+  problem: nullable(Type.String(), 'Why the table cannot be read, and what to do.'),
 });
 export type SourceTable = Static<typeof SourceTable>;
 
@@ -36,18 +34,18 @@ const SourceRow = Type.Object({
     Type.Array(Type.String(), { description: 'The key of a row that spells this key differently.' }),
   ),
   message_id: Type.String(),
-  stamp: orNull<string>(
+  stamp: nullable(
     Type.String(),
     'Changes whenever the row is written. Null if the table has no such row, or `where` leaves it out.',
   ),
   is_pending: Type.Boolean({ description: 'Whether the row, or its deletion, waits to be published.' }),
-  content: orNull<string>(Type.String(), 'The digest that the destination keeps of this version.'),
+  content: nullable(Type.String(), 'The digest that the destination keeps of this version.'),
   earlier: Type.Array(Type.String(), {
     description:
       'With `with_earlier`, the digests that this version had before columns were added that are still null.',
   }),
-  digest: orNull<string>(Type.String(), 'The digest of its columns.'),
-  columns: orNull<string[]>(
+  digest: nullable(Type.String(), 'The digest of its columns.'),
+  columns: nullable(
     Type.Array(Type.String()),
     'The digest of each column. The API of a source of attached tables does not reveal them.',
   ),
@@ -63,8 +61,8 @@ const forms = Type.Array(Type.Enum(FORMS), {
   description: 'How each of the `columns` of the table is written for hashing.',
 });
 const range = {
-  after: orNull<string[]>(Key, 'The key after which the range begins.'),
-  up_to: orNull<string[]>(Key, 'The last key of the range.'),
+  after: nullable(Key, 'The key after which the range begins.'),
+  up_to: nullable(Key, 'The last key of the range.'),
 };
 
 export const QUESTIONS = {
@@ -82,7 +80,7 @@ export const QUESTIONS = {
     answer: Type.Object({
       rows: Type.Integer(),
       hash: Type.String(),
-      last: orNull<string[]>(Key, 'The key of the last row, unless the range has ended. Large rows lower the `limit`.'),
+      last: nullable(Key, 'The key of the last row, unless the range has ended. Large rows lower the `limit`.'),
     }),
   },
   list: {
@@ -96,14 +94,14 @@ export const QUESTIONS = {
   find: {
     summary: 'Look up which rows exist',
     question: Type.Object({ table, kind, forms, keys: Keys }, strict),
-    answer: Type.Object({ digests: Type.Array(orNull<string>(Type.String(), 'Null if there is no such row.')) }),
+    answer: Type.Object({ digests: Type.Array(nullable(Type.String(), 'Null if there is no such row.')) }),
   },
   inspect: {
     summary: 'Tell which versions of rows the destination should have',
     question: Type.Object({ table, kind, forms, keys: Keys, with_earlier: Type.Optional(Type.Boolean()) }, strict),
     answer: Type.Object({
       version: Type.Number({ description: 'No version that has been published until now is higher.' }),
-      rows: Type.Array(Type.Union([SourceRow, Type.Null()], { description: 'Null for a row that cannot be read.' })),
+      rows: Type.Array(nullable(SourceRow, 'Null for a row that cannot be read.')),
     }),
   },
   publish: {
@@ -117,7 +115,7 @@ export const QUESTIONS = {
     answer: Type.Object({
       entries: Type.Integer(),
       last: Type.String({ description: 'The entry up to which they were counted. By default, it is the last one.' }),
-      snapshot: orNull<number>(
+      snapshot: nullable(
         Type.Integer(),
         'The rows that a snapshot has published so far. Null unless one is in progress or requested.',
       ),

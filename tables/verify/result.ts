@@ -1,6 +1,7 @@
 import Type, { type Static } from 'typebox';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { ConfiguredSource } from '../../messages/source-table.ts';
+import { nullable } from '../../runtime/nullable.ts';
 
 /** The part of a config that `verify` and `republish` need. */
 export interface Project {
@@ -31,11 +32,9 @@ export const TableResult = Type.Object({
   kept: count("Deleted rows that the destination has kept because of deletes: 'keep'."),
   overruled: count('Rows that differ because an operator has edited or discarded their message.'),
   in_flight: count('Rows that were not judged, because a change of them is on its way, or may be.'),
-  waited_for: Type.Union([Type.String(), Type.Null()], {
-    description: 'Why it is not known whether some of the rows in flight will arrive.',
-  }),
+  waited_for: nullable(Type.String(), 'Why it is not known whether some of the rows in flight will arrive.'),
   examples: Type.Array(Difference, { description: 'The first differences.' }),
-  problem: Type.Union([Type.String(), Type.Null()], { description: 'Why the comparison did not finish.' }),
+  problem: nullable(Type.String(), 'Why the comparison did not finish.'),
 });
 export type TableResult = Static<typeof TableResult>;
 
