@@ -15,6 +15,11 @@ export function createRandom(seed: number) {
     oneOf<T>(values: readonly [T, ...T[]]): T {
       return values[Math.floor(next() * values.length)] ?? values[0];
     },
+    shuffle: <T>(values: readonly T[]): T[] =>
+      values
+        .map((value) => ({ value, rank: next() }))
+        .sort((a, b) => a.rank - b.rank)
+        .map(({ value }) => value),
   };
 }
 export type Random = ReturnType<typeof createRandom>;

@@ -32,6 +32,8 @@ const PREFETCH = 65_535;
 /** Milliseconds between two checks for completeness, and without a message before giving up. */
 const PAUSE = 50;
 const TIMEOUT = 30_000;
+/** The queue counts expired messages, but does not deliver them. So reading also ends once this many checks in a row find it empty. */
+const EMPTY_CHECKS = 40;
 /** Used for messages without a valid ID. */
 const NO_ID = '00000000-0000-0000-0000-000000000000';
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
@@ -45,6 +47,7 @@ const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 export async function browseDeadLetters(broker: Broker, into: Sorter<Letter>): Promise<void> {
   await onChannel(broker.url, async (channel) => {
     let seen = 0;
+    let emptyChecks = 0;
     let lastAt = Date.now();
     const queue = { isGone: false };
     const look = (message: ConsumeMessage | null) => {
@@ -53,6 +56,7 @@ export async function browseDeadLetters(broker: Broker, into: Sorter<Letter>): P
         return;
       }
       seen += 1;
+      emptyChecks = 0;
       lastAt = Date.now();
       const { messageId, headers = {} } = message.properties as {
         messageId?: unknown;
@@ -76,7 +80,9 @@ export async function browseDeadLetters(broker: Broker, into: Sorter<Letter>): P
       }
       await sleep(PAUSE);
       if (queue.isGone) throw new CannotLookError('dlq_queue was deleted while it was being read');
-      if (seen >= messageCount && (await channel.checkQueue(DEAD_LETTER_QUEUE)).messageCount === 0) return;
+      const isEmpty = (await channel.checkQueue(DEAD_LETTER_QUEUE)).messageCount === 0;
+      emptyChecks = isEmpty ? emptyChecks + 1 : 0;
+      if (isEmpty && (seen >= messageCount || emptyChecks >= EMPTY_CHECKS)) return;
       if (Date.now() - lastAt > TIMEOUT) {
         throw new CannotLookError(`dlq_queue only delivered ${seen} of ${messageCount} messages`);
       }

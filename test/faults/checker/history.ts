@@ -3,27 +3,7 @@
  * and the starts and ends that handlers have reported. All times are milliseconds since 1970 on one clock.
  */
 
-/** Every kind of violation with its description. */
-export const VIOLATIONS = {
-  effect_missing: 'the message has no effect, and nothing is ahead of it',
-  stuck: 'the message has no effect, and neither has an earlier one of its group',
-  effect_doubled: 'the message took effect more than once',
-  effect_forbidden: 'a message took effect although it is dead, discarded, canceled or blocked',
-  effect_of_nothing: 'nobody has sent the message',
-  follow_up_of_nothing: 'the attempt that sent the follow-up was not committed',
-  out_of_order: 'the message took effect before an earlier one of its group was done',
-  too_early: 'the message started before its time',
-  wrong_attempt: 'the message took more or fewer attempts than its failures call for',
-  concurrency: 'too many handlers ran at the same time',
-  rate: 'too many handlers started',
-} as const;
-
-export interface Violation {
-  kind: keyof typeof VIOLATIONS;
-  /** The name of a message, a lane or a group. */
-  about: string;
-  detail: string;
-}
+import type { Violation } from './violation.ts';
 
 export interface Limits {
   concurrency?: number;
@@ -45,13 +25,22 @@ interface Named {
 }
 
 export interface Sent extends Named {
-  /** The state that it has to end in. `redriven` messages are dead letters at first, and take effect after their redrive. */
-  end: 'stored' | 'redriven' | 'dead' | 'discarded' | 'canceled' | 'scheduled';
+  /**
+   * How it has to end. `redriven` messages are dead letters at first, and take effect after a redrive or an edit. `restored` messages are
+   * also discarded and restored before that.
+   */
+  end: 'stored' | 'redriven' | 'restored' | 'dead' | 'discarded' | 'canceled' | 'scheduled';
   /** The attempt that succeeds. */
   attempt: number;
+  /** What its effect has to contain. */
+  content: string;
+  /** When its sender learned that the destination had it. Only HTTP requests and webhooks learn that. */
+  acceptedAt?: number;
+  /** Its sender repeated it for longer than its kind recognizes duplicates. */
+  mayRepeat?: boolean;
   /** The time for which it was scheduled. */
   notBefore?: number;
-  /** When an operator began to discard it. */
+  /** When an operator began to discard or erase it. */
   discardedAt?: number;
   /** For a follow-up, the name of the message that sends it. It must exist if and only if that message took effect. */
   parent?: string;
@@ -61,6 +50,7 @@ export interface Effect {
   name: string;
   at: number;
   attempt: number;
+  content: string;
   /** Identifies the run of the handler or of `store` that produced the effect. */
   run: string;
   /** For a follow-up, the run that sent it. */
@@ -68,15 +58,26 @@ export interface Effect {
 }
 
 export interface Run extends Named {
+  pid: number;
   start: number;
   /** Undefined if its process was killed. */
   end: number | undefined;
+}
+
+/** A consumer that starts while a lane is paused has to know of the pause. The others may take any time to notice it. */
+export interface Pause {
+  lane: string;
+  pid: number | undefined;
+  until: number;
 }
 
 export interface History {
   lanes: Readonly<Record<string, LaneRules>>;
   /** The length of a lease. Limits count leases, and a process that stalls can start a handler late, or end it after its lease. */
   leaseTime: number;
+  /** A handler that a busy machine delays for this long uses up an attempt. */
+  handlerTimeout: number;
+  pauses: readonly Pause[];
   /** In the order of acceptance: a message was confirmed before the next one of its group was sent, unless they share a transaction. */
   sent: readonly Sent[];
   /** In the order in which they were written. */
@@ -90,19 +91,28 @@ export function judgeHistory(history: History): Violation[] {
     history.effects.map((effect, place) => ({ ...effect, place })),
     ({ name }) => name,
   );
-  // The follow-ups of a message without an effect must not exist.
-  const sent = history.sent.filter(({ parent }) => parent === undefined || effects.has(parent));
+  const sent = acceptedMessages(history.sent, history.effects);
   return [
     ...findStrangers(history, sent, effects),
     ...[...groupBy(sent, groupOf).values()].flatMap((group) => [...judgeGroup(group, history, effects)]),
+    ...sent.flatMap((message) => [...judgeEffect(message, history, effects)]),
     ...findEarlyStarts(history),
     ...judgeLimits(history),
   ];
 }
 
+/** The messages that have to exist, in the order of acceptance within each group. A follow-up is accepted when its parent takes effect. */
+export function acceptedMessages<Message extends Sent>(
+  sent: readonly Message[],
+  effects: readonly Effect[],
+): Message[] {
+  const byParent = groupBy(sent, ({ parent }) => parent ?? '');
+  return [...new Set(['', ...effects.map(({ name }) => name)])].flatMap((parent) => byParent.get(parent) ?? []);
+}
+
 type Effects = ReadonlyMap<string, (Effect & { place: number })[]>;
 
-const groupOf = ({ lane, group }: Named): string => `${lane}/${group}`;
+export const groupOf = ({ lane, group }: Named): string => `${lane}/${group}`;
 
 function* findStrangers(history: History, sent: readonly Sent[], effects: Effects): Generator<Violation> {
   const parents = new Map(history.sent.map(({ name, parent }) => [name, parent]));
@@ -116,50 +126,63 @@ function* findStrangers(history: History, sent: readonly Sent[], effects: Effect
   }
 }
 
-/** Walks through a group in the order of acceptance. */
+function* judgeEffect(message: Sent, { runs, handlerTimeout }: History, effects: Effects): Generator<Violation> {
+  const { name: about, content, attempt, mayRepeat } = message;
+  const [effect, ...others] = effects.get(about) ?? [];
+  if (!effect) return;
+  if (others.length > 0 && !mayRepeat)
+    yield { kind: 'effect_doubled', about, detail: `it has ${others.length + 1} effects` };
+  if (effect.content !== content)
+    yield { kind: 'wrong_content', about, detail: `${effect.content} instead of ${content}` };
+  // The timer of an attempt starts a little before its handler.
+  const hasTimedOut = ({ name, start, end = start }: Run) => name === about && end - start > 0.9 * handlerTimeout;
+  if (effect.attempt !== attempt && !runs.some(hasTimedOut))
+    yield { kind: 'wrong_attempt', about, detail: `attempt ${effect.attempt} instead of ${attempt}` };
+}
+
+/** Checks that each message of a group took effect if it had to, and only after the messages ahead of it. */
 function* judgeGroup(group: readonly Sent[], { lanes }: History, effects: Effects): Generator<Violation> {
-  /** The latest messages that block the group for good, lack their effect, were discarded, and took effect. */
-  const ahead: { dead?: Sent; missing?: Sent; discarded?: Sent; done?: { name: string; place: number } } = {};
-  for (const message of group) {
-    const { name: about, end, lane } = message;
+  const effectOf = ({ name }: Sent) => effects.get(name)?.[0];
+  for (const [index, message] of group.entries()) {
+    const { name: about, end, lane, notBefore } = message;
     const onDead = lanes[lane]?.onDead;
     // A scheduled message joins its group when it is due, and a dead letter that lets others pass joins it again when it is redriven.
-    const isInOrder =
-      message.notBefore === undefined && (onDead === 'block' || (onDead === 'pass' && end === 'stored'));
-    const blocker = isInOrder ? ahead.dead : undefined;
-    const [effect, ...others] = effects.get(about) ?? [];
-    if (others.length > 0) yield { kind: 'effect_doubled', about, detail: `it has ${others.length + 1} effects` };
+    const keepsPlace = (one: Sent) =>
+      one.notBefore === undefined && (onDead === 'block' || (onDead === 'pass' && one.end === 'stored'));
+    const ahead = group.filter(
+      (other, place) => keepsPlace(other) && (place < index || (other.acceptedAt ?? Infinity) < (notBefore ?? 0)),
+    );
+    const blocker = ahead.find((other) => other.end === 'dead');
+    const effect = effectOf(message);
 
-    if (blocker || (end !== 'stored' && end !== 'redriven')) {
+    if (blocker || !['stored', 'redriven', 'restored'].includes(end)) {
       if (effect)
         yield { kind: 'effect_forbidden', about, detail: blocker ? `${blocker.name} blocks it` : `it is ${end}` };
-      if (isInOrder && end === 'dead') ahead.dead ??= message;
-      if (isInOrder && end === 'discarded') ahead.discarded = message;
-    } else if (!effect) {
-      // Nobody knows whether a scheduled message has joined its group before or after the dead letter.
-      if (!isInOrder && onDead === 'block' && group.some((other) => other.end === 'dead')) continue;
-      if (isInOrder && ahead.missing) yield { kind: 'stuck', about, detail: `it is behind ${ahead.missing.name}` };
-      else yield { kind: 'effect_missing', about, detail: `it should be ${end}` };
-      if (isInOrder) ahead.missing = message;
-    } else {
-      if (effect.attempt !== message.attempt)
-        yield { kind: 'wrong_attempt', about, detail: `attempt ${effect.attempt} instead of ${message.attempt}` };
-      if (!isInOrder) continue;
-      const { missing, discarded, done } = ahead;
-      const passed = [
-        missing,
-        done && done.place > effect.place ? done : undefined,
-        discarded && effect.at < (discarded.discardedAt ?? Infinity) ? discarded : undefined,
-      ].find((earlier) => earlier !== undefined);
+    } else if (effect) {
+      const passed = ahead.find((other) =>
+        leavesGroup(other)
+          ? effect.at < (other.discardedAt ?? Infinity)
+          : effect.place < (effectOf(other)?.place ?? Infinity),
+      );
       if (passed) yield { kind: 'out_of_order', about, detail: `it has passed ${passed.name}` };
-      else ahead.done = effect;
+    } else {
+      // A message that joins its group late may land behind a dead letter that was sent after it.
+      const joinsLate = notBefore !== undefined || end === 'restored';
+      if (joinsLate && onDead === 'block' && group.some((other) => other.end === 'dead')) continue;
+      const missing = ahead.find((other) => !leavesGroup(other) && !effectOf(other));
+      if (missing) yield { kind: 'stuck', about, detail: `it is behind ${missing.name}` };
+      else yield { kind: 'effect_missing', about, detail: `it should be ${end}` };
     }
   }
 }
 
-function* findEarlyStarts({ sent, runs }: History): Generator<Violation> {
+const leavesGroup = ({ end }: Sent): boolean => end === 'discarded' || end === 'restored';
+
+function* findEarlyStarts({ sent, runs, pauses }: History): Generator<Violation> {
   const times = new Map(sent.map(({ name, notBefore }) => [name, notBefore]));
-  for (const { name: about, start } of runs) {
+  for (const { name: about, start, lane, pid } of runs) {
+    if (pauses.some((pause) => pause.lane === lane && pause.pid === pid && start < pause.until))
+      yield { kind: 'pause_ignored', about, detail: `in lane ${lane}` };
     const early = (times.get(about) ?? 0) - start;
     if (early > 0) yield { kind: 'too_early', about, detail: `by ${early} ms` };
   }
@@ -213,7 +236,7 @@ function excessOf(starts: readonly number[], perSecond: number): number {
   return most;
 }
 
-function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
+export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
   const groups = new Map<string, T[]>();
   for (const item of items) {
     const group = groups.get(keyOf(item));

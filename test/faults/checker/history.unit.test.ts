@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { type Effect, type History, judgeHistory, type Run, type Sent, type Violation } from './history.ts';
+import { type Effect, type History, judgeHistory, type Run, type Sent } from './history.ts';
+import type { Violation } from './violation.ts';
 
 const LANES: History['lanes'] = {
   strict: { onDead: 'block' },
@@ -9,14 +10,21 @@ const LANES: History['lanes'] = {
 };
 
 const message = (name: string, more: Partial<Sent> = {}): Sent => ({
-  ...{ name, lane: 'strict', group: 'g', end: 'stored', attempt: 1 },
+  ...{ name, lane: 'strict', group: 'g', end: 'stored', attempt: 1, content: 'new' },
   ...more,
 });
 const effect = (name: string, more: Partial<Effect> = {}): Effect => ({
-  ...{ name, at: 100, attempt: 1, run: `run of ${name}`, sentBy: null },
+  ...{ name, at: 100, attempt: 1, content: 'new', run: `run of ${name}`, sentBy: null },
   ...more,
 });
-const run = (lane: string, group: string, start: number, end?: number): Run => ({ name: 'a', lane, group, start, end });
+const run = (lane: string, group: string, start: number, end?: number): Run => ({
+  name: 'a',
+  pid: 1,
+  lane,
+  group,
+  start,
+  end,
+});
 
 /** The messages a and b of one group. `first` changes a, and `effects` has a letter for each effect. */
 const pair = (effects: string, first: Partial<Sent> = {}): Partial<History> => ({
@@ -33,8 +41,20 @@ const steadily = (groups: number, perSecond: number) => ({
   runs: Array.from({ length: 200 }, (_, n) => run('slow', String(n % groups), (n * 1_000) / perSecond)),
 });
 
+const paused = (pid: number) => ({ pauses: [{ lane: 'strict', pid, until: 9 }], runs: [run('strict', 'g', 5)] });
+const secondAttempt = { sent: [message('a')], effects: [effect('a', { attempt: 2 })] };
+
 const kindsIn = (history: Partial<History>) =>
-  judgeHistory({ lanes: LANES, leaseTime: 1_000, sent: [], effects: [], runs: [], ...history }).map(({ kind }) => kind);
+  judgeHistory({
+    lanes: LANES,
+    leaseTime: 1_000,
+    handlerTimeout: 5_000,
+    pauses: [],
+    sent: [],
+    effects: [],
+    runs: [],
+    ...history,
+  }).map(({ kind }) => kind);
 
 test.each<[string, Partial<History>]>([
   ['a group in order', pair('ab')],
@@ -51,6 +71,10 @@ test.each<[string, Partial<History>]>([
     { sent: [message('a', { notBefore: 50 }), message('b', { end: 'dead' })] },
   ],
   ['a message that is still scheduled', pair('b', { end: 'scheduled', notBefore: 500 })],
+  ['a restored dead letter at the end of its group', pair('ba', { end: 'restored', discardedAt: 90 })],
+  ['a duplicate that was sent after the retention', pair('aab', { mayRepeat: true })],
+  ['an attempt after a timeout', { ...secondAttempt, runs: [run('strict', 'g', 0, 5_000)] }],
+  ['a consumer that has not noticed a pause yet', paused(2)],
   ['a canceled message', pair('b', { end: 'canceled', notBefore: 50 })],
   ['a follow-up of a committed attempt', family('stored', effect('a'), child)],
   ['a dead letter without its follow-up', family('dead')],
@@ -78,7 +102,19 @@ test.each<[string, Partial<History>, Violation['kind'][]]>([
   ['an effect of a canceled message', pair('ab', { end: 'canceled', notBefore: 50 }), ['effect_forbidden']],
   ['a second effect', pair('aab'), ['effect_doubled']],
   ['an effect without a message', pair('abc'), ['effect_of_nothing']],
-  ['a spent attempt', { sent: [message('a')], effects: [effect('a', { attempt: 2 })] }, ['wrong_attempt']],
+  ['a spent attempt', secondAttempt, ['wrong_attempt']],
+  ['a lost edit', pair('ab', { content: 'edited' }), ['wrong_content']],
+  ['a start in a paused lane', paused(1), ['pause_ignored']],
+  [
+    'a scheduled message that passes an earlier one',
+    { ...pair('ba'), sent: [message('a'), message('b', { notBefore: 50 })] },
+    ['out_of_order'],
+  ],
+  [
+    'a scheduled message that passes one from before its time',
+    { ...pair('ab'), sent: [message('a', { notBefore: 50 }), message('b', { acceptedAt: 40 })] },
+    ['out_of_order'],
+  ],
   ['an early start', { ...pair('ab', { notBefore: 50 }), runs: [run('strict', 'g', 49, 60)] }, ['too_early']],
   ['a lost follow-up', family('stored', effect('a')), ['effect_missing']],
   ['a follow-up of a dead letter', family('dead', child), ['follow_up_of_nothing']],

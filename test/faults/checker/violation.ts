@@ -1,0 +1,41 @@
+/** No further work of the system can correct these violations. */
+const FINAL = {
+  effect_doubled: 'the message took effect more than once',
+  effect_forbidden: 'the message took effect although it is dead, discarded, canceled or blocked',
+  effect_of_nothing: 'nobody has sent the message',
+  follow_up_of_nothing: 'the attempt that sent the follow-up was not committed',
+  out_of_order: 'the message took effect before an earlier one of its group was done',
+  too_early: 'the message started before its time',
+  pause_ignored: 'the message started while its lane was paused',
+  wrong_attempt: 'the message took more or fewer attempts than its failures call for',
+  wrong_content: 'the effect differs from what was sent',
+  concurrency: 'too many handlers ran at the same time',
+  rate: 'too many handlers started',
+  deleted_early: 'the message was deleted before its retention had ended',
+  not_hidden: 'a hidden field was shown',
+  row_reverted: 'an older version of the row was stored after a newer one',
+} as const;
+
+/** These are normal while the system works, and have to be gone when it has drained. */
+const UNTIL_DRAINED = {
+  effect_missing: 'the message has no effect, and nothing is ahead of it',
+  stuck: 'the message has no effect, and neither has an earlier one of its group',
+  wrong_state: 'the message is not in its planned state',
+  title_missing: 'the desk cannot find the message by its title',
+  not_erased: 'the content of an erased message is still stored',
+  not_deleted: 'retention has deleted nothing',
+  wrong_count: 'the destination counts more or fewer messages than were sent',
+  row_differs: 'the row differs from its source',
+  stores_differ: 'the destination, the queues, the attempt log and the balance disagree',
+} as const;
+
+export const VIOLATIONS = { ...FINAL, ...UNTIL_DRAINED };
+
+export interface Violation {
+  kind: keyof typeof VIOLATIONS;
+  /** The name of a message, a row, a kind, a lane or a group. */
+  about: string;
+  detail: string;
+}
+
+export const isFinal = ({ kind }: Violation): boolean => kind in FINAL;

@@ -1,0 +1,54 @@
+// Runs all features together while faults occur. `TEST_SEED` draws other kinds, messages, actions of operators and faults.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFailed, test } from 'vitest';
+import { FAULTS } from './features/faults.ts';
+import { startOperator } from './features/operator.ts';
+import { describePlan, drawPlan, missingFeatures, type Round } from './features/plan.ts';
+import { readRuns } from './features/reports.ts';
+import { deleteRowsOfOfflineTenant, keepChangingRows, outlastLeases } from './features/scenes.ts';
+import { createSenders } from './features/senders.ts';
+import { startStage } from './features/stage.ts';
+import { createVerdict } from './features/verdict.ts';
+import { seed as seedOfAllFaults, wantedGround } from './form.ts';
+import { groundsHere } from './transports.ts';
+
+const seed = Number(process.env.TEST_SEED ?? seedOfAllFaults);
+/** CI runs this seed, so it has to cover every feature. Another one may miss a rare fate. */
+const FIXED_SEED = 1;
+
+// The fault matrix covers the other retry transports.
+for (const { title, broker, transport } of groundsHere()) {
+  if (transport !== 'ttl' || !wantedGround.test(title)) continue;
+  test.skipIf(!broker)(`all features keep their guarantees during faults: TEST_SEED=${seed}, ${title}`, async () => {
+    if (!broker) return;
+    const plan = drawPlan(seed);
+    onTestFailed(() => void process.stderr.write(`TEST_SEED=${seed} has drawn this plan:\n${describePlan(plan)}\n`));
+    const stage = await startStage(broker, plan.kinds);
+    onTestFailed(() => void process.stderr.write(`The logs and the runs of handlers are in ${stage.reports}\n`));
+    const senders = createSenders(stage, plan.kinds);
+    const verdict = createVerdict(stage, plan.kinds, senders.sent, startOperator(stage, senders.sent));
+
+    const play = ({ series, rows, faults }: Round) => [
+      ...series.map(senders.sendSeries),
+      senders.changeRows(rows),
+      ...faults.map(async ({ after, fault, lane }) => {
+        await sleep(after);
+        await FAULTS[fault](stage, lane);
+      }),
+    ];
+
+    // The first round has no faults, so that retention can delete its messages during the others.
+    await verdict.checkAfter([...play(plan.calm), keepChangingRows(stage), deleteRowsOfOfflineTenant(stage)]);
+    await verdict.checkAfter([outlastLeases(stage, senders, plan.interrupted)]);
+    for (const round of plan.rounds) await verdict.checkAfter(play(round));
+    await senders.correctRows();
+    await verdict.untilDrained();
+
+    // A message that has waited behind a dead letter all along proves nothing.
+    const started = new Set(readRuns(stage.reports).map(({ name }) => name));
+    const tried = senders.sent.filter(
+      ({ name, end }) => started.has(name) || end === 'scheduled' || end === 'canceled',
+    );
+    if (seed === FIXED_SEED) expect(missingFeatures(plan, tried), 'features that no message has used').toEqual([]);
+  });
+}

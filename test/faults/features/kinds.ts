@@ -1,0 +1,133 @@
+/** Turns the drawn options into kinds. The data of each message says how its handler behaves. */
+import { createHash, randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import {
+  defineKind,
+  type HandlerContext,
+  InvalidMessageError,
+  RetryLater,
+  type StoreContext,
+  Unavailable,
+} from 'order-ingestion';
+import { github } from 'order-ingestion/webhooks';
+import { z } from 'zod';
+import type { Limits } from '../checker/history.ts';
+import { type KindPlan, rulesOf, TIMES } from './options.ts';
+import { isAllowed, isFirstTime, reporting } from './reports.ts';
+
+export interface Job {
+  name: string;
+  group: string;
+  /** Titles and errors quote it, so that `hide` and erasures have something to remove. */
+  secret: string;
+  /** The number of attempts that fail before one succeeds. */
+  failures: number;
+  /** Milliseconds that the handler takes. */
+  takes: number;
+  /** What happens until the test allows the message to succeed, or edits it. */
+  untilAllowed?: 'waits' | 'fails' | 'is invalid' | 'is invalid in store';
+  /** Its first run reports an unavailable service, or holds its group for a day. */
+  holds?: 'briefly' | 'for a day';
+  isEdited?: boolean;
+  /** Schedules a webhook or a message from a queue. */
+  at?: string;
+  /** Every run sends it, before it fails or succeeds. */
+  followUp?: { kind: string; job: Omit<Job, 'secret'> };
+  sentBy?: string;
+}
+
+export const RETRIES = { attempts: 4, delays: ['200ms'] };
+export const WEBHOOK_SECRET = 'the secret of the webhooks';
+const COLUMNS = ['name', 'attempt', 'content', 'run', 'sent_by'] as const;
+
+export const secretOf = (name: string): string => `zq${createHash('sha256').update(name).digest('hex').slice(0, 14)}`;
+export const contentOf = ({ secret, isEdited }: Job): string => (isEdited ? `${secret}, edited` : secret);
+export const queueOf = (kind: string): string => `theirs.${kind}`;
+
+export function kindOf(plan: KindPlan) {
+  const { name, inlet } = plan;
+  const { onDead, total, perGroup } = rulesOf(plan);
+  const { handle, steps, store } = handlersOf(plan);
+  return defineKind({
+    name,
+    data: z.custom<Job>(),
+    title: (job) => `${job.name} ${job.secret}`,
+    retries: RETRIES,
+    migrations: new URL('migrations/', import.meta.url),
+    lane: {
+      name: plan.lane,
+      ...(total && { total: limitOf(total) }),
+      ...(perGroup && { perGroup: limitOf(perGroup) }),
+    },
+    ...(plan.order !== 'none' && { group: (job: Job) => job.group }),
+    ...(onDead && { ordered: true, onDead }),
+    ...(plan.steps ? { steps } : { handle }),
+    ...(plan.sink === 'store' ? { store } : { table: 'effects', columns: COLUMNS }),
+    ...(plan.keep && { keep: { stored: `${TIMES.keep}ms`, discarded: `${TIMES.keep}ms` } }),
+    ...(plan.hide && { hide: ['secret'] }),
+    ...(inlet === 'http' && { http: { path: `/${name}` } }),
+    ...(inlet === 'webhook' && { http: { path: `/${name}`, webhook: github({ secret: WEBHOOK_SECRET }) } }),
+    ...(inlet === 'queue' && { from: { queue: queueOf(name) } }),
+    ...(inlet !== 'http' && { later: ({ at }: Job) => (at === undefined ? undefined : { at }) }),
+  });
+}
+
+export const limitOf = ({ concurrency, perSecond }: Limits) => ({
+  ...(concurrency !== undefined && { concurrency }),
+  ...(perSecond !== undefined && { rate: `${perSecond}/s` }),
+});
+
+function handlersOf({ lane, followUps, sink }: KindPlan) {
+  const reported =
+    <Result>(step: (job: Job, context: HandlerContext, run: string) => Result | Promise<Result>) =>
+    (job: Job, context: HandlerContext) =>
+      reporting({ ...job, lane, messageId: context.messageId }, (run) => step(job, context, run));
+  const resultOf = (job: Job, attempt: number, run: string) => {
+    const row = { name: job.name, attempt, content: contentOf(job), run, sent_by: job.sentBy ?? null };
+    return sink === 'store' ? { ...row, job } : row;
+  };
+  return {
+    handle: reported(async (job, context, run) => {
+      if (followUps === 'handler') sendFollowUp(job, run, context);
+      return resultOf(job, await work(job, context), run);
+    }),
+    steps: {
+      work: reported(work),
+      finish: reported((job, context, run) => {
+        if (followUps === 'handler') sendFollowUp(job, run, context);
+        return resultOf(job, context.results.work as number, run);
+      }),
+    },
+    /** Fails after its insert if the message is meant to, so the insert has to be rolled back. */
+    store: async (result: unknown, context: StoreContext) => {
+      const { job, ...row } = result as ReturnType<typeof resultOf> & { job: Job };
+      if (followUps === 'store') {
+        row.run = randomUUID();
+        sendFollowUp(job, row.run, context);
+      }
+      const values = COLUMNS.map((column) => row[column]);
+      await context.client.query(`insert into effects (${COLUMNS.join()}) values ($1, $2, $3, $4, $5)`, values);
+      if (still(job, 'is invalid in store')) throw new InvalidMessageError(`store refuses ${job.secret}`);
+    },
+  };
+}
+
+const still = (job: Job, behavior: Job['untilAllowed']) =>
+  job.untilAllowed === behavior && !job.isEdited && !isAllowed(job.name);
+
+/** Resolves with the number of the attempt. */
+async function work(job: Job, { attempt, signal, log }: HandlerContext): Promise<number> {
+  // A handler that ignored its signal could outlive its lease, and would count against the limits.
+  await sleep(job.takes, undefined, { signal });
+  while (still(job, 'waits')) await sleep(100, undefined, { signal });
+  if (job.holds === 'briefly' && isFirstTime(job.name)) throw new Unavailable('a service', { scope: 'group' });
+  if (job.holds === 'for a day' && attempt === 1) throw new RetryLater('1d', { scope: 'group' });
+  if (attempt <= job.failures || still(job, 'fails')) throw new Error(`a planned failure of ${job.secret}`);
+  if (!still(job, 'is invalid')) return attempt;
+  log.info({ secret: job.secret }, 'a planned dead letter');
+  throw new InvalidMessageError(`the handler refuses ${job.secret}`);
+}
+
+function sendFollowUp({ followUp }: Job, sentBy: string, { send }: Pick<StoreContext, 'send'>): void {
+  if (followUp) send(followUp.kind, { ...followUp.job, secret: secretOf(followUp.job.name), sentBy });
+}

@@ -1,0 +1,107 @@
+/** An operator who looks at the unfinished messages every second, and does at the desk what their fates call for. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { onTestFinished } from 'vitest';
+import type { Fate, Planned } from './plan.ts';
+import { allow } from './reports.ts';
+import type { Stage } from './stage.ts';
+
+interface Row {
+  id: string;
+  name: string;
+  state: 'waiting' | 'dead' | 'discarded';
+  cycle: number;
+  attempt: number;
+}
+
+const UNFINISHED = `
+  select message_id as id, split_part(title, ' ', 1) as name, state, cycle, attempt
+    from ingestion.messages where state in ('waiting', 'dead', 'discarded')`;
+
+/** Works until the test ends. A request that fails is repeated for as long as the state of its message calls for it. */
+export function startOperator({ desk, pools, reports }: Stage, sent: readonly Planned[]) {
+  /** The dead letters as the desk has shown them. */
+  const seen: string[] = [];
+  /** The latest action for each message, with its error if it failed. */
+  const lastActions = new Map<string, string>();
+  const wereDiscarded = new Set<string>();
+
+  const select = (id: string) => ({ selection: { message_ids: [id] } });
+  const giveUp =
+    (path: string) =>
+    ({ id }: Row, message: Planned) => {
+      message.discardedAt ??= Date.now();
+      return desk('POST', path, { ...select(id), reason: 'planned' });
+    };
+  const actions = {
+    discard: giveUp('/v0/dead-letters/discard'),
+    erase: giveUp('/v0/erasures'),
+    cancel: ({ id }) => desk('POST', `/v0/messages/${id}/cancel`),
+    run({ id }, message) {
+      if (message.notBefore !== undefined) message.notBefore = Math.min(message.notBefore, Date.now());
+      return desk('POST', `/v0/messages/${id}/run`);
+    },
+    redrive({ id, name }) {
+      allow(reports, name);
+      return desk('POST', '/v0/dead-letters/redrive', select(id));
+    },
+    restore({ id }) {
+      wereDiscarded.add(id);
+      return desk('POST', '/v0/dead-letters/restore', select(id));
+    },
+    /** Sends a hidden field back as the desk has shown it, which has to keep its value. */
+    async edit({ id, cycle }) {
+      const body = await desk<{ data: object }>('GET', `/v0/dead-letters/${id}/body`);
+      return desk('POST', `/v0/dead-letters/${id}/edit`, {
+        cycle,
+        body: { ...body, data: { ...body.data, isEdited: true } },
+      });
+    },
+  } satisfies Record<string, (row: Row, message: Planned) => Promise<unknown>>;
+
+  function actionFor(fate: Fate, { id, state, attempt }: Row) {
+    const byFate: Partial<Record<Fate, Partial<Record<Row['state'], keyof typeof actions>>>> = {
+      'canceled at the desk': { waiting: 'cancel' },
+      'run now at the desk': { waiting: 'run' },
+      'held until released': attempt === 1 ? { waiting: 'run' } : {},
+      redriven: { dead: 'redrive' },
+      edited: { dead: 'edit' },
+      discarded: { dead: 'discard' },
+      restored: { dead: wereDiscarded.has(id) ? 'redrive' : 'discard', discarded: 'restore' },
+      erased: { dead: 'erase' },
+    };
+    return byFate[fate]?.[state];
+  }
+
+  async function attendTo(row: Row, message: Planned): Promise<void> {
+    message.id = row.id;
+    const action = actionFor(message.fate, row);
+    if (!action || lastActions.get(row.name) === action) return;
+    try {
+      if (row.state === 'dead' && message.isHidden)
+        seen.push(JSON.stringify(await desk('GET', `/v0/dead-letters/${row.id}`)));
+      await actions[action](row, message);
+      lastActions.set(row.name, action);
+    } catch (error) {
+      lastActions.set(row.name, `${action}, which failed with ${String(error)}`);
+    }
+  }
+
+  const stop = new AbortController();
+  const working = (async () => {
+    while (!stop.signal.aborted) {
+      const { rows } = await pools.destination.query<Row>(UNFINISHED).catch(() => ({ rows: [] }));
+      const messages = new Map(sent.map((message) => [message.name, message]));
+      for (const row of rows) {
+        const message = messages.get(row.name);
+        if (message) await attendTo(row, message);
+      }
+      await sleep(1_000);
+    }
+  })();
+  onTestFinished(async () => {
+    stop.abort();
+    await working;
+  });
+  return { seen, lastActions };
+}
+export type Operator = ReturnType<typeof startOperator>;

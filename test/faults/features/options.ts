@@ -1,0 +1,76 @@
+/**
+ * The options that a seed deals to lanes and kinds. To add one, list its values here and pass it to `defineKind` in `kinds.ts`. The test
+ * then requires that messages run with each value. If the option changes what is correct, add its rule to the checker.
+ */
+import type { LaneRules } from '../checker/history.ts';
+import type { Random } from '../random.ts';
+
+/** In milliseconds. They are as short as a busy machine allows. `keep` has to cover `handlerTimeout` plus `outageHold`. */
+export const TIMES = { lease: 10_000, handlerTimeout: 30_000, outageHold: 5_000, keep: 35_000 };
+
+/** The kinds of a lane share these options. A value that is listed twice is dealt twice as often. */
+const LANE_OPTIONS = {
+  order: ['none', 'none', 'grouped', 'block', 'block', 'pass'],
+  limit: ['none', 'none', 'total.concurrency', 'total.rate', 'perGroup.concurrency', 'perGroup.rate'],
+} as const;
+
+const KIND_OPTIONS = {
+  /** Every kind also accepts messages from the publisher and the outbox. */
+  inlet: ['http', 'webhook', 'queue'],
+  sink: ['store', 'store', 'table'],
+  steps: [false, false, true],
+  followUps: ['none', 'handler', 'store'],
+  keep: [false, false, true],
+  hide: [false, true],
+} as const;
+
+export const OPTIONS = { ...LANE_OPTIONS, ...KIND_OPTIONS };
+
+const LIMITS = {
+  none: {},
+  'total.concurrency': { total: { concurrency: 3 } },
+  'total.rate': { total: { perSecond: 10 } },
+  'perGroup.concurrency': { perGroup: { concurrency: 2 } },
+  'perGroup.rate': { perGroup: { perSecond: 2 } },
+};
+
+const [LANES, KINDS] = [6, 9];
+
+type Options = Readonly<Record<string, readonly unknown[]>>;
+type Dealt<Some extends Options> = { [Name in keyof Some]: Some[Name][number] };
+export type KindPlan = Dealt<typeof OPTIONS> & { name: string; lane: string };
+
+const isPossible = ({ order, limit, followUps, sink, keep, inlet }: KindPlan): boolean =>
+  (limit !== 'perGroup.rate' || order !== 'none') &&
+  (limit !== 'perGroup.concurrency' || order === 'grouped') &&
+  (followUps !== 'store' || sink === 'store') &&
+  // Idempotency keys would have to expire as quickly as the messages, for all kinds.
+  !(keep && inlet === 'http');
+
+/** Every seed uses every value, in other combinations. At least one lane does without the scheduler. */
+export function drawKinds(random: Random): KindPlan[] {
+  for (;;) {
+    const lanes = deal(random, LANE_OPTIONS, LANES);
+    const own = deal(random, KIND_OPTIONS, KINDS);
+    const kinds = lanes.flatMap((shared, index) =>
+      own.flatMap((options, n) =>
+        n % LANES === index
+          ? [{ name: `kind${n}`, lane: index === 0 ? 'primary' : `lane${index}`, ...shared, ...options }]
+          : [],
+      ),
+    );
+    if (kinds.every(isPossible) && lanes.some(({ order, limit }) => order === 'none' && limit === 'none')) return kinds;
+  }
+}
+
+function deal<Some extends Options>(random: Random, options: Some, count: number): Dealt<Some>[] {
+  const hands = Array.from({ length: count }, (): Record<string, unknown> => ({}));
+  for (const [name, values] of Object.entries(options))
+    for (const [n, hand] of random.shuffle(hands).entries()) hand[name] = values[n % values.length];
+  return hands as Dealt<Some>[];
+}
+
+export const rulesOf = ({ order, limit }: KindPlan): LaneRules => ({
+  ...((order === 'block' || order === 'pass') && { onDead: order }),
+  ...LIMITS[limit],
+});

@@ -1,0 +1,270 @@
+/** Draws everything that a run does. The plan depends only on the seed, but the timing of a run does not. */
+import type { SentMessage } from '../checker/stored.ts';
+import { isWhole } from '../form.ts';
+import { createRandom, type Random } from '../random.ts';
+import { type Fault, FAULTS } from './faults.ts';
+import { contentOf, type Job, secretOf } from './kinds.ts';
+import type { Item } from './mirror.ts';
+import { drawKinds, type KindPlan, OPTIONS, rulesOf, TIMES } from './options.ts';
+
+const WAYS = ['publisher', 'outbox', ...OPTIONS.inlet, 'follow-up'] as const;
+export type Way = (typeof WAYS)[number];
+
+/** Milliseconds over which a round spreads its messages, row changes and faults. */
+const ROUND = 6_000;
+const FAULTS_PER_ROUND = 3;
+const GROUPS_PER_LANE = isWhole ? 30 : 7;
+const MONTH = 30 * 86_400_000;
+
+interface FateRule {
+  end: SentMessage['end'];
+  due?: 'soon' | 'in a month';
+  /** Its effect has to contain the data that replaced the original. */
+  isEdited?: boolean;
+  job?: Partial<Job>;
+  needs?: (way: Way, kind: KindPlan) => boolean;
+}
+const byPublisher = (way: Way) => way === 'publisher';
+
+/** What can happen to a message. `senders.ts` and `operator.ts` carry it out. */
+const FATES = {
+  stored: { end: 'stored' },
+  'sent twice': { end: 'stored', needs: (way) => way !== 'outbox' && way !== 'follow-up' },
+  delayed: { end: 'stored', due: 'soon' },
+  scheduled: { end: 'scheduled', due: 'in a month' },
+  'canceled by the publisher': { end: 'canceled', due: 'in a month', needs: byPublisher },
+  'canceled in SQL': { end: 'canceled', due: 'in a month', needs: (way) => way === 'outbox' },
+  'canceled at the desk': { end: 'canceled', due: 'in a month' },
+  'run now by the publisher': { end: 'stored', due: 'in a month', needs: byPublisher },
+  'run now at the desk': { end: 'stored', due: 'in a month' },
+  'brought forward': { end: 'stored', due: 'in a month', isEdited: true, needs: byPublisher },
+  postponed: { end: 'scheduled', due: 'in a month', needs: byPublisher },
+  'held briefly': { end: 'stored', job: { holds: 'briefly' } },
+  'held until released': {
+    end: 'stored',
+    job: { holds: 'for a day', failures: 1 },
+    needs: (_, { order }) => order !== 'none',
+  },
+  dead: { end: 'dead' },
+  redriven: { end: 'redriven' },
+  // A message cannot be edited once it has finished a step.
+  edited: { end: 'redriven', isEdited: true, job: { untilAllowed: 'is invalid' } },
+  discarded: { end: 'discarded' },
+  restored: { end: 'restored', needs: (_, { keep }) => !keep },
+  erased: { end: 'discarded' },
+} satisfies Record<string, FateRule>;
+export type Fate = keyof typeof FATES;
+
+/** Senders and the operator add the times and the ID as they learn them. */
+export interface Planned extends SentMessage {
+  way: Way;
+  fate: Fate;
+  job: Job;
+  /** Milliseconds from the time at which it is sent. */
+  delay?: number;
+  followUp?: Planned;
+  id?: string;
+}
+
+/** The messages of one group, which one sender sends one after the other. `after` counts milliseconds from the start of the round. */
+export interface Series {
+  after: number;
+  messages: Planned[];
+}
+
+export interface RowChange extends Pick<Item, 'tenant' | 'name'> {
+  after: number;
+  behavior: Item['behavior'] | 'is deleted';
+}
+
+export interface Round {
+  series: Series[];
+  rows: RowChange[];
+  faults: { after: number; fault: Fault; lane: string }[];
+}
+
+export function drawPlan(seed: number) {
+  const random = createRandom(seed);
+  const kinds = drawKinds(random);
+  const lanes = [...new Map(kinds.map((kind) => [kind.lane, kind])).values()];
+  const { mixed, uniform } = createSeriesPlanner(random, kinds);
+  const round = (faults: Fault[]): Round => ({
+    series: lanes.flatMap(({ lane }) => times(GROUPS_PER_LANE, () => mixed(lane))),
+    rows: times(40, () => drawRowChange(random)).sort((a, b) => a.after - b.after),
+    faults: faults.map((fault) => ({
+      after: Math.round(random.between(0.2, 0.6) * ROUND),
+      fault,
+      lane: pick(random, lanes).lane,
+    })),
+  });
+
+  /** More work than the limit of a lane allows. For a rate, it also exceeds what the checker tolerates. */
+  function burst(kind: KindPlan): Series[] {
+    const { total, perGroup } = rulesOf(kind);
+    const limit = total ?? perGroup;
+    if (!limit) return [];
+    const count = limit.perSecond ? (limit.perSecond * 16) / (kind.steps ? 2 : 1) : 12;
+    const job = { takes: limit.perSecond ? 0 : 400 };
+    return total
+      ? times(count, () => uniform(kind, [job]))
+      : [
+          uniform(
+            kind,
+            times(count, () => job),
+          ),
+        ];
+  }
+
+  const calm = round([]);
+  calm.series.push(...lanes.flatMap(burst));
+  const faults = times(isWhole ? 2 : 1, () => random.shuffle(Object.keys(FAULTS) as Fault[])).flat();
+  return {
+    kinds,
+    calm,
+    /** The first handler of each series waits until it is allowed to end. */
+    interrupted: lanes
+      .filter(({ order, limit }) => order !== 'none' && limit !== 'total.rate')
+      .flatMap((kind) => times(2, () => uniform(kind, [{ untilAllowed: 'waits' }, {}]))),
+    rounds: times(Math.ceil(faults.length / FAULTS_PER_ROUND), () => round(faults.splice(0, FAULTS_PER_ROUND))),
+  };
+}
+export type Plan = ReturnType<typeof drawPlan>;
+
+const times = <T>(length: number, make: () => T): T[] => Array.from({ length }, make);
+const pick = <T>(random: Random, values: readonly T[]): T => random.oneOf(values as [T, ...T[]]);
+
+function drawRowChange(random: Random): RowChange {
+  const n = Math.floor(random.between(0, 24));
+  const behavior = random.oneOf<RowChange['behavior']>([
+    'succeeds',
+    'succeeds',
+    'is slow',
+    'fails once',
+    'is invalid',
+    'is deleted',
+    'is deleted',
+  ]);
+  return { after: random.between(0, ROUND), tenant: `tenant${n % 3}`, name: `row${n}`, behavior };
+}
+
+function createSeriesPlanner(random: Random, kinds: readonly KindPlan[]) {
+  let [messages, groups] = [0, 0];
+  const uses = new Map<Fate, number>();
+  const usesOf = (fate: Fate) => uses.get(fate) ?? 0;
+
+  function drawFate(way: Way, kind: KindPlan): Fate {
+    const possible = Object.entries<FateRule>(FATES)
+      .filter(([, { due, needs }]) => !(due && way === 'follow-up') && (needs?.(way, kind) ?? true))
+      .map(([fate]) => fate as Fate);
+    if (way !== 'follow-up' && random.chance(0.1)) return 'delayed';
+    if (random.chance(0.7)) return 'stored';
+    // Prefers the rarest fate, because some are only possible for a few messages.
+    const [fate = 'stored'] = random.shuffle(possible).sort((a, b) => usesOf(a) - usesOf(b));
+    uses.set(fate, usesOf(fate) + 1);
+    return fate;
+  }
+
+  function plan(kind: KindPlan, group: string, way: Way, fate: Fate, more: Partial<Job> = {}): Planned {
+    const { end, due, isEdited = false, job: ofFate }: FateRule = FATES[fate];
+    const name = `m${(messages += 1)}`;
+    const death = random.oneOf([
+      'fails',
+      'is invalid',
+      kind.sink === 'store' ? 'is invalid in store' : 'is invalid',
+    ] as const);
+    const job: Job = {
+      name,
+      group,
+      secret: secretOf(name),
+      failures: random.chance(0.15) ? random.oneOf([1, 1, 2]) : 0,
+      takes: random.oneOf([0, 5, 20, 200]),
+      ...(end !== 'stored' && !due && { untilAllowed: death }),
+      ...ofFate,
+      ...more,
+    };
+    return {
+      name,
+      group,
+      way,
+      fate,
+      end,
+      job,
+      kind: kind.name,
+      lane: kind.lane,
+      attempt: job.failures + 1,
+      content: contentOf({ ...job, isEdited }),
+      secret: job.secret,
+      isHidden: kind.hide,
+      isErased: fate === 'erased',
+      keep: kind.keep ? TIMES.keep : Infinity,
+      sentAt: 0,
+      ...(due && { delay: due === 'soon' ? Math.round(random.between(500, 3_000)) : MONTH }),
+    };
+  }
+
+  /** The follow-ups of an ordered group share a group, because they have to keep its order. */
+  function addFollowUp(parent: Planned, isOrdered: boolean, kind: KindPlan): void {
+    const child = plan(
+      kind,
+      `after-${isOrdered ? parent.group : parent.name}`,
+      'follow-up',
+      drawFate('follow-up', kind),
+    );
+    parent.followUp = { ...child, parent: parent.name };
+    // The parent must not contain a value that only the follow-up hides or erases.
+    const job = { ...child.job, secret: undefined };
+    parent.job.followUp = { kind: kind.name, job };
+  }
+
+  return {
+    /** Order is only promised within one way in, so a group keeps its way. It mixes the kinds of its lane that accept this way. */
+    mixed: (lane: string): Series => {
+      const group = `g${(groups += 1)}`;
+      const ofLane = kinds.filter((kind) => kind.lane === lane);
+      const { inlet, name } = pick(random, ofLane);
+      const way = random.oneOf<Way>(['publisher', 'outbox', inlet, inlet]);
+      const accepting = ofLane.filter((kind) => way !== inlet || kind.name === name);
+      const next = pick(random, kinds);
+      const messages = times(random.oneOf([1, 2, 4, 6]), () => {
+        const kind = pick(random, accepting);
+        const message = plan(kind, group, way, drawFate(way, kind));
+        if (kind.followUps !== 'none' && random.chance(0.3)) addFollowUp(message, 'onDead' in rulesOf(kind), next);
+        return message;
+      });
+      return { after: random.between(0, ROUND), messages };
+    },
+    /** Messages of one kind that succeed at their first attempt. */
+    uniform: (kind: KindPlan, jobs: Partial<Job>[]): Series => {
+      const group = `g${(groups += 1)}`;
+      return { after: 0, messages: jobs.map((job) => plan(kind, group, 'outbox', 'stored', { failures: 0, ...job })) };
+    },
+  };
+}
+
+/** Returns the ways, fates and values of options that none of these messages has. */
+export function missingFeatures({ kinds }: Plan, messages: readonly Planned[]): string[] {
+  const used = messages.map(({ way, fate, kind }): Record<string, unknown> => ({
+    way,
+    fate,
+    ...kinds.find(({ name }) => name === kind),
+  }));
+  return Object.entries<readonly (string | boolean)[]>({ ...OPTIONS, way: WAYS, fate: Object.keys(FATES) }).flatMap(
+    ([feature, values]) =>
+      values
+        .filter((value) => !used.some((one) => one[feature] === value))
+        .map((value) => `${feature}: ${String(value)}`),
+  );
+}
+
+export function describePlan({ kinds, rounds }: Plan): string {
+  const describeRound = ({ series, faults }: Round, n: number) => {
+    const names = series.flatMap(({ messages }) => messages.map(({ name }) => name));
+    const events = faults.map(({ fault, after, lane }) => `${fault.replace('a lane', lane)} at ${after} ms`);
+    return `round ${n + 1}, from ${names[0] ?? ''}: ${events.join(', ')}`;
+  };
+  const describeKind = (kind: KindPlan) =>
+    Object.entries(kind)
+      .map((option) => option.join('='))
+      .join(' ');
+  return [...kinds.map(describeKind), ...rounds.map(describeRound)].join('\n');
+}

@@ -1,0 +1,50 @@
+/** The handlers and the test talk through files in the folder `REPORTS`, which works during every outage and survives every kill. */
+import { randomUUID } from 'node:crypto';
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Run } from '../checker/history.ts';
+import type { RowWrite } from '../checker/stored.ts';
+
+type ReportedRun = Run & { id: string; messageId: string };
+
+const ownFolder = (): string => process.env.REPORTS ?? '';
+
+/** A line begins with its line break, so that one that a kill has cut off does not damage the next one. */
+const append = (file: string, line: object) => appendFileSync(join(ownFolder(), file), `\n${JSON.stringify(line)}`);
+const readLines = <Line>(folder: string, file: string): Line[] =>
+  readFileSync(join(folder, file), { encoding: 'utf8', flag: 'a+' })
+    .split('\n')
+    .filter((line) => line.endsWith('}'))
+    .map((line) => JSON.parse(line) as Line);
+
+/** Runs the work of a handler, and reports its start and its end. `work` gets an ID of this run. */
+export async function reporting<T>(
+  { name, lane, group, messageId }: Pick<ReportedRun, 'name' | 'lane' | 'group' | 'messageId'>,
+  work: (run: string) => Promise<T> | T,
+): Promise<T> {
+  const report = { id: randomUUID(), name, lane, group, messageId, pid: process.pid, start: Date.now() };
+  append('runs', report);
+  try {
+    return await work(report.id);
+  } finally {
+    append('runs', { ...report, end: Date.now() });
+  }
+}
+
+export const readRuns = (folder: string): ReportedRun[] => [
+  ...new Map(readLines<ReportedRun>(folder, 'runs').map((report) => [report.id, report])).values(),
+];
+
+export const writeToIndex = (write: RowWrite): void => append('index', write);
+export const readIndex = (folder: string): RowWrite[] => readLines(folder, 'index');
+
+/** Tells the handlers that the message with this name may succeed from now on. */
+export const allow = (folder: string, name: string): void => writeFileSync(join(folder, `${name}.allowed`), '');
+export const isAllowed = (name: string): boolean => existsSync(join(ownFolder(), `${name}.allowed`));
+
+/** True for the first call with this name, in any process. */
+export function isFirstTime(name: string): boolean {
+  const isFirst = !isAllowed(name);
+  allow(ownFolder(), name);
+  return isFirst;
+}

@@ -1,0 +1,148 @@
+/** The applications that send messages and change rows. They repeat what fails during an outage, as the manual asks. */
+import { createHmac } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createPublisher } from 'order-ingestion';
+import { expect, onTestFinished } from 'vitest';
+import { withChannel } from '../../harness/vhosts.ts';
+import { despiteOutage } from '../outage.ts';
+import { kindOf, queueOf, WEBHOOK_SECRET } from './kinds.ts';
+import type { KindPlan } from './options.ts';
+import type { Fate, Planned, RowChange, Series, Way } from './plan.ts';
+import type { Stage } from './stage.ts';
+
+export function createSenders({ urls, web, pools }: Stage, plans: readonly KindPlan[]) {
+  const publisher = createPublisher(urls.rabbitmq, { prefix: '' });
+  onTestFinished(() => publisher.close());
+  const kinds = new Map(plans.map((plan) => [plan.name, kindOf(plan)]));
+  const kindFor = ({ kind }: Planned) => kinds.get(kind) ?? expect.unreachable(`${kind} was not drawn`);
+  const sent: Planned[] = [];
+
+  async function post(message: Planned, query: string, body: string, headers: Record<string, string>): Promise<void> {
+    const url = `${web.url}/${message.kind}${query}`;
+    const response = await fetch(url, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', ...headers },
+      body,
+    });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`POST ${url}: ${response.status} ${text}`);
+    message.acceptedAt ??= Date.now();
+  }
+
+  /** These ways send one message at a time, and recognize a repetition by its key. */
+  const ways: Partial<Record<Way, (message: Planned, at?: string) => Promise<void>>> = {
+    async publisher(message, at) {
+      message.id = await publisher.send(kindFor(message), message.job, { key: message.name, ...(at && { at }) });
+    },
+    http: (message, at) =>
+      post(message, at ? `?at=${at}` : '', JSON.stringify(message.job), { 'idempotency-key': message.name }),
+    webhook(message, at) {
+      const body = JSON.stringify({ ...message.job, at });
+      const signature = `sha256=${createHmac('sha256', WEBHOOK_SECRET).update(body).digest('hex')}`;
+      return post(message, '', body, {
+        'x-github-delivery': message.name,
+        'x-github-event': 'push',
+        'x-hub-signature-256': signature,
+      });
+    },
+    queue: ({ kind, job, name }, at) =>
+      withChannel(urls.rabbitmq, (channel) => {
+        channel.sendToQueue(queueOf(kind), Buffer.from(JSON.stringify({ ...job, at })), {
+          messageId: name,
+          persistent: true,
+        });
+        return channel.waitForConfirms();
+      }),
+  };
+
+  async function send(message: Planned): Promise<void> {
+    await despiteOutage(async () => ways[message.way]?.(message, timeOf(message)));
+    message.mayRepeat = Date.now() - message.sentAt > message.keep;
+  }
+
+  async function cancel(message: Planned): Promise<void> {
+    const outcome = await despiteOutage(() => publisher.cancel(kindFor(message), { key: message.name }));
+    // If an answer was lost, retention may have deleted the canceled message since. The checker would notice if it were lost or still waiting.
+    if (outcome === 'unknown' && Date.now() - message.sentAt > message.keep) return;
+    expect(outcome, `canceling ${message.name}`).toBe('canceled');
+  }
+
+  const reschedule = (delay: number) => async (message: Planned) => {
+    await cancel(message);
+    message.notBefore = Date.now() + delay;
+    message.job.isEdited = true;
+    await send(message);
+  };
+
+  const afterSending: Partial<Record<Fate, (message: Planned) => Promise<unknown>>> = {
+    'sent twice': send,
+    'canceled by the publisher': cancel,
+    'canceled in SQL': ({ kind, id }) => pools.source.query('select ingestion.cancel($1, $2)', [kind, id]),
+    'brought forward': reschedule(1_000),
+    postponed: reschedule(60 * 86_400_000),
+    'run now by the publisher'(message) {
+      message.notBefore = Date.now();
+      return despiteOutage(() => publisher.runNow(kindFor(message), { key: message.name }));
+    },
+  };
+
+  /** Tells the checker about a message before it can take effect. */
+  function note(message: Planned): void {
+    message.sentAt = Date.now();
+    if (message.delay !== undefined) message.notBefore = message.sentAt + message.delay;
+    sent.push(message);
+    if (message.followUp) note(message.followUp);
+  }
+
+  async function sendInTransaction(messages: readonly Planned[]): Promise<void> {
+    const client = await pools.source.connect();
+    try {
+      await client.query('begin');
+      for (const message of messages) {
+        note(message);
+        const at = timeOf(message);
+        const text = `select ingestion.send($1, $2${at ? ', at => $3' : ''}) as id`;
+        const { rows } = await client.query(text, [message.kind, JSON.stringify(message.job), ...(at ? [at] : [])]);
+        Object.assign(message, rows[0]);
+      }
+      await client.query('commit');
+    } finally {
+      client.release();
+    }
+  }
+
+  return {
+    sent,
+    /** Resolves when all its messages are confirmed. */
+    sendSeries: async ({ after, messages }: Series): Promise<void> => {
+      await sleep(after);
+      const usesOutbox = messages[0]?.way === 'outbox';
+      if (usesOutbox) await sendInTransaction(messages);
+      for (const message of messages) {
+        if (!usesOutbox) {
+          note(message);
+          await send(message);
+        }
+        await afterSending[message.fate]?.(message);
+      }
+    },
+    async changeRows(changes: readonly RowChange[]): Promise<void> {
+      const start = Date.now();
+      for (const { after, tenant, name, behavior } of changes) {
+        await sleep(Math.max(0, start + after - Date.now()));
+        if (behavior === 'is deleted') await pools.source.query('delete from items where name = $1', [name]);
+        else await pools.source.query(UPSERT, [tenant, name, behavior]);
+      }
+    },
+    /** The dead letters of these rows then have to heal themselves. */
+    correctRows: () =>
+      pools.source.query(`update items set behavior = default, revision = default where behavior = 'is invalid'`),
+  };
+}
+export type Senders = ReturnType<typeof createSenders>;
+
+const UPSERT = `
+  insert into items (tenant, name, behavior) values ($1, $2, $3)
+  on conflict (tenant, name) do update set behavior = excluded.behavior, revision = excluded.revision`;
+
+const timeOf = ({ notBefore }: Planned) => (notBefore === undefined ? undefined : new Date(notBefore).toISOString());

@@ -1,0 +1,192 @@
+/** Collects the evidence of a run, passes it to the checker, and explains what the checker has found. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type pg from 'pg';
+import type { DeviationKind } from '../checker/deviation.ts';
+import { type Effect, groupBy, judgeHistory } from '../checker/history.ts';
+import { lookOnce } from '../checker/look.ts';
+import { readOptions } from '../checker/options.ts';
+import {
+  compareRows,
+  findErasedSecrets,
+  findRevertedRows,
+  findShownSecrets,
+  judgeStates,
+  type RowWrite,
+  type StoredMessage,
+  type Texts,
+} from '../checker/stored.ts';
+import { SETTLED_ONCE, whereabouts } from '../checker/system.fixture.ts';
+import { isFinal, type Violation, VIOLATIONS } from '../checker/violation.ts';
+import { despiteOutage } from '../outage.ts';
+import { RETRIES } from './kinds.ts';
+import { MIRROR_RULES } from './mirror.ts';
+import type { Operator } from './operator.ts';
+import { type KindPlan, rulesOf, TIMES } from './options.ts';
+import type { Planned } from './plan.ts';
+import { readIndex, readRuns } from './reports.ts';
+import type { Stage } from './stage.ts';
+
+/** A run gives up after this many milliseconds without progress. Retention may wait two minutes for a consumer that was killed. */
+export const MAX_STALL = 180_000;
+const EXAMPLES = 5;
+/** These routes say what the system waits for. */
+const WAITS = ['/v0/lanes', '/v0/held-groups'];
+
+const EFFECTS = `select name, attempt, content, run, sent_by as "sentBy", extract(epoch from at)::float8 * 1000 as at from effects order by n`;
+const MESSAGES = `select message_id as id, kind, state, title, concat_ws(' ', title, error_message, error_stack) as shown from ingestion.messages`;
+const DELETED = 'select kind, sum(messages)::int as count from ingestion.forgotten group by kind';
+
+export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: readonly Planned[], operator: Operator) {
+  const { pools, reports, pauses, desk, urls } = stage;
+  const lanes = { ...Object.fromEntries(kinds.map((kind) => [kind.lane, rulesOf(kind)])), mirror: MIRROR_RULES };
+  /** The names of messages and rows, by message ID. */
+  const names = new Map<string, string>();
+  const plannedAs = (name: string | undefined) => sent.find((message) => message.name === name);
+
+  async function judgeMessages(): Promise<Violation[]> {
+    const effects = await read<Effect>(pools.destination, EFFECTS);
+    const rows = await read<Omit<StoredMessage, 'name'> & { id: string; shown: string }>(pools.destination, MESSAGES);
+    const counts = await read<{ kind: string; count: number }>(pools.destination, DELETED);
+    const runs = readRuns(reports);
+    for (const { id, name } of sent) if (id) names.set(id, name);
+    for (const { messageId, name } of runs) names.set(messageId, name);
+    const messages = rows.map((row) => ({ ...row, name: names.get(row.id) ?? row.id }));
+    const deleted = Object.fromEntries(counts.map(({ kind, count }) => [kind, count]));
+    const history = {
+      lanes,
+      sent,
+      effects,
+      runs,
+      pauses,
+      leaseTime: TIMES.lease,
+      handlerTimeout: TIMES.handlerTimeout,
+    };
+    return [
+      ...judgeHistory(history),
+      ...judgeStates({ ...history, messages, deleted, readAt: Date.now() }),
+      ...findShownSecrets(sent, {
+        'a title or an error': rows.map(({ shown }) => shown).join(),
+        'the desk': operator.seen.join(),
+      }),
+    ];
+  }
+
+  async function judgeRows(): Promise<Violation[]> {
+    const source = await read<RowWrite>(pools.source, 'table items');
+    const stored = await read<RowWrite>(pools.destination, 'table row_writes order by n');
+    return [
+      ...compareRows(source, 'the copy', await read(pools.destination, 'table items')),
+      ...compareRows(source, 'the index', readIndex(reports)),
+      ...compareRows(source, 'the table of store', stored),
+      ...findRevertedRows(stored),
+    ];
+  }
+
+  /** Reads every store in full, so it only runs once all messages and rows are in place. */
+  async function judgeStores(): Promise<Violation[]> {
+    const options = readOptions([...whereabouts({ urls, systemName: () => 'shop' }), ...SETTLED_ONCE], {});
+    if (options === 'help') throw new Error('the checker has not read its options');
+    const isExpected = ({ kind, about }: { kind: DeviationKind; about: string }) => {
+      const { keep = Infinity, isErased = false } = plannedAs(names.get(about)) ?? {};
+      // Retention deletes a message, its history and its copies in `dlq_queue` at different times, and leaves the attempt log.
+      if (keep < Infinity) return true;
+      // An erased message has no body, and a record that a fault has delayed is no longer written.
+      return isErased && (kind === 'wrong_content' || kind === 'attempt_missing');
+    };
+    // It only knows sources of orders.
+    const { deviations } = await despiteOutage(() =>
+      lookOnce({ ...options, sources: [], maxAttempts: RETRIES.attempts }),
+    );
+    const differences = Object.values(deviations)
+      .flatMap(({ kept }) => kept.filter((deviation) => !isExpected(deviation)))
+      .map(({ kind, about, detail }) => ({ about: names.get(about) ?? about, detail: `${kind}, ${detail}` }));
+    const balance = await despiteOutage(() => desk<{ balanced: boolean }>('GET', '/v0/balance'));
+    if (!balance.balanced) differences.push({ about: 'the balance', detail: JSON.stringify(balance) });
+    const attemptLog = await dump(pools.attemptLog, 'ingestion_log');
+    return [
+      ...differences.map((difference): Violation => ({ kind: 'stores_differ', ...difference })),
+      ...findShownSecrets(sent, { ...attemptLog, 'the log of a process': stage.logs() }),
+      ...findErasedSecrets(sent, { ...attemptLog, ...(await dump(pools.destination, 'ingestion')) }),
+    ];
+  }
+
+  const judge = async () => [...(await judgeMessages()), ...(await judgeRows())];
+  const ask = (path: string) =>
+    desk<Record<string, unknown>>('GET', path).catch((error: unknown): Record<string, unknown> => ({
+      error: String(error),
+    }));
+
+  /** Adds what was planned for a message, and why the system says that it waits. */
+  async function explain({ about, detail }: Violation): Promise<string> {
+    const lines = [`  ${about}: ${detail}`];
+    const message = plannedAs(about);
+    if (message) {
+      const { fate, kind, way, job } = message;
+      lines.push(
+        `planned: ${fate}, ${kind} by ${way}, ${JSON.stringify(job)}`,
+        `operator: ${operator.lastActions.get(about) ?? 'no action'}`,
+      );
+    }
+    for (const [id] of [...names].filter(([, name]) => name === about)) {
+      const { state, reason, error, next_attempt_at, line } = await ask(`/v0/messages/${id}`);
+      lines.push(`desk: ${JSON.stringify({ id, state, reason, error, next_attempt_at, line })}`);
+    }
+    return lines.join('\n      ');
+  }
+
+  async function fail(headline: string, found: readonly Violation[], paths: string[] = []): Promise<never> {
+    const lines = [headline];
+    for (const [meaning, own] of groupBy(found, ({ kind }) => `${kind}: ${VIOLATIONS[kind]}`))
+      lines.push(`${own.length} x ${meaning}`, ...(await Promise.all(own.slice(0, EXAMPLES).map(explain))));
+    for (const path of paths)
+      lines.push(`${path}: ${JSON.stringify(await ask(path), (_, value: unknown) => value ?? undefined)}`);
+    throw new Error(lines.join('\n'));
+  }
+
+  async function refuseFinal(found: readonly Violation[]): Promise<void> {
+    if (found.some(isFinal)) await fail('The system has broken a guarantee.', found.filter(isFinal));
+  }
+
+  return {
+    /** Waits for a part of the run. Rejects if that fails, or if something has happened that no further work can correct. */
+    async checkAfter(work: readonly Promise<unknown>[]): Promise<void> {
+      const errors = (await Promise.allSettled(work)).flatMap((result) =>
+        result.status === 'rejected' ? [String(result.reason)] : [],
+      );
+      const found = await judge();
+      if (errors.length > 0)
+        await fail([...errors.slice(0, EXAMPLES), 'At that point, the checker found:'].join('\n'), found, WAITS);
+      await refuseFinal(found);
+    },
+    /** Resolves when the checker finds nothing. Only a new low in the number of violations counts as progress, so the wait always ends. */
+    async untilDrained(): Promise<void> {
+      const fewest = { judge: Infinity, stores: Infinity };
+      for (let progressAt = Date.now(); ; await sleep(2_000)) {
+        let found = await judge();
+        const phase = found.length > 0 ? 'judge' : 'stores';
+        // Once the queues are empty, a late second effect would show.
+        if (phase === 'stores') found = [...(await judgeStores()), ...(await judge())];
+        if (found.length === 0) return;
+        await refuseFinal(found);
+        if (found.length < fewest[phase]) [fewest[phase], progressAt] = [found.length, Date.now()];
+        if (Date.now() - progressAt > MAX_STALL)
+          await fail(`The system has not drained, and made no progress for ${MAX_STALL / 1_000} s.`, found, WAITS);
+      }
+    },
+  };
+}
+
+/** A pooled connection may have broken in the last outage. */
+const read = async <Row extends object>(pool: pg.Pool, text: string): Promise<Row[]> =>
+  (await despiteOutage(() => pool.query<Row>(text))).rows;
+
+/** Reads all tables of a schema as text, whatever their names and columns are. */
+async function dump(pool: pg.Pool, schema: string): Promise<Texts> {
+  const tables = await read<{ name: string }>(
+    pool,
+    `select format('%I.%I', schemaname, tablename) as name from pg_tables where schemaname = '${schema}'`,
+  );
+  const queries = tables.map(({ name }) => `select '${name}' as name, string_agg(t::text, ' ') as text from ${name} t`);
+  const rows = await read<{ name: string; text: string | null }>(pool, queries.join(' union all '));
+  return Object.fromEntries(rows.map(({ name, text }) => [name, text ?? '']));
+}
