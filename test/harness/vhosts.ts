@@ -77,7 +77,7 @@ export async function withChannel<T>(urls: string, use: (channel: ConfirmChannel
     await closeQuietly(channel);
     return result;
   } finally {
-    await connection.close().catch(() => undefined);
+    await closeQuietly(connection);
   }
 }
 

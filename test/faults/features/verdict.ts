@@ -1,6 +1,7 @@
 /** Collects the evidence of a run, passes it to the checker, and explains what the checker has found. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type pg from 'pg';
+import { LONGEST_WAIT } from '../../harness/eventually.ts';
 import type { DeviationKind } from '../checker/deviation.ts';
 import { type Effect, groupBy, judgeHistory } from '../checker/history.ts';
 import { lookOnce } from '../checker/look.ts';
@@ -150,7 +151,7 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
   return {
     /** Waits for a part of the run. Rejects if that fails, or if something has happened that no further work can correct. */
     async checkAfter(work: readonly Promise<unknown>[]): Promise<void> {
-      const errors = (await Promise.allSettled(work)).flatMap((result) =>
+      const errors = (await Promise.allSettled(work.map(unlessHung))).flatMap((result) =>
         result.status === 'rejected' ? [String(result.reason)] : [],
       );
       const found = await judge();
@@ -174,6 +175,12 @@ export function createVerdict(stage: Stage, kinds: readonly KindPlan[], sent: re
       }
     },
   };
+}
+
+/** Senders and faults give up by themselves after `LONGEST_WAIT`, unless a call never returns. */
+function unlessHung(work: Promise<unknown>, index: number): Promise<unknown> {
+  const timeout = sleep(LONGEST_WAIT + 60_000, undefined, { ref: false });
+  return Promise.race([work, timeout.then(() => Promise.reject(new Error(`sender or fault ${index} hangs`)))]);
 }
 
 /** A pooled connection may have broken in the last outage. */
