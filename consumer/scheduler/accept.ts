@@ -1,6 +1,5 @@
 // Messages that belong in the line can also arrive through the queue of a lane. The consumer then only accepts them, and runs them later.
-import { adoptMessages } from '../../db/destination/scheduler/adopt.ts';
-import { insertAllWaiting, withLargeBody } from '../../db/destination/messages/messages.ts';
+import { adoptMessages, insertAllWaiting, withLargeBody } from '../../db/destination/messages/messages.ts';
 import type { Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
 import type { Kinds } from '../../messages/message-kind.ts';

@@ -2,14 +2,8 @@ import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import { inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf, transactionOn } from '../../pool.ts';
 import { conditionOf, type DeadLetterFilter, type Death, firstLetters, type LetterState } from './dead-letters.ts';
 import { lookAgain } from '../scheduler/pending.ts';
-import {
-  BEGINS_CYCLE,
-  byMessageId,
-  joinBodies,
-  MESSAGE_COLUMNS,
-  type MessageColumns,
-  messageReader,
-} from '../messages/messages.ts';
+import { byMessageId } from '../messages/change.ts';
+import { BEGINS_CYCLE, joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
 import { lettersOf, resetSending } from './sent-back.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { writeAudit } from '../access/users.ts';

@@ -1,3 +1,4 @@
+import type pg from 'pg';
 import { fieldsOf, parsedOf } from '../../../messages/body.ts';
 import type { Attempt, Message } from '../../../messages/message.ts';
 import { bulkOf } from '../../bulk.ts';
@@ -20,7 +21,7 @@ export const copyBodies = (messages: readonly WithBody[]): Statement =>
 
 const writeBodies =
   (name: string, onConflict: string) =>
-  async (client: PoolClient, messages: readonly WithBody[]): Promise<void> => {
+  async (client: Pool | pg.ClientBase, messages: readonly WithBody[]): Promise<void> => {
     if (messages.length === 0) return;
     await client.query({
       name,

@@ -115,7 +115,7 @@ describe.each([
       await other.end();
       await pool.query(`drop database ${name} with (force)`);
     });
-    const schema = await readFile(new URL('schema.sql', import.meta.url), 'utf8');
+    const schema = await readFile(new URL('../schema.sql', import.meta.url), 'utf8');
     // Functions come before the tables that they use.
     await other.query(`set check_function_bodies to off; create schema ingestion; ${schema}`);
     const body = Buffer.from('{"a": "¦"}');

@@ -11,14 +11,12 @@ import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClien
 import { selectionOf } from '../../selection.ts';
 import { runTogether, type Statement } from '../../together.ts';
 import { keepBodies } from './bodies.ts';
+import { byMessageId, change, ID } from './change.ts';
 import { CLAIMED_IDS } from './claims.ts';
+import { ARRIVED } from './columns.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
+import { adopt, markSwept, postpone } from './transitions.ts';
 import { addPendingEntries, PLACEMENT, PLACED_VALUES } from '../scheduler/pending.ts';
-
-/**
- * Table `messages` is the only authority on the state of a message. Every change is a compare-and-swap on the previous position, so
- * duplicates, repeated statements and late processes change nothing.
- */
 
 const MESSAGE = selectionOf<MessageColumns>([
   ['m.message_id', 'text'],
@@ -212,28 +210,10 @@ export async function withLargeBody<Some extends Message>(pool: Pool, message: S
   return { ...message, body: () => body, content: undefined };
 }
 
-/** To avoid deadlocks, every process changes rows in this order. */
-export const byMessageId = (a: { messageId: string }, b: { messageId: string }): number =>
-  a.messageId < b.messageId ? -1 : 1;
-
-/** The columns that are set when a message arrives. Every statement that inserts messages writes all of them. */
-export const ARRIVED: Columns<Arrived> = {
-  message_id: ['uuid', ({ messageId }) => messageId],
-  kind: ['text', ({ kind }) => kind],
-  source: ['text', ({ source }) => source],
-  version: ['int8', ({ version }) => version?.number],
-  content: ['uuid', ({ version }) => version?.digest],
-  row_key: ['text', ({ version }) => version?.key],
-};
-
-/** Gives a row of `messages` these columns of a newer version `i`. */
-export const REPLACES_ARRIVED = Object.keys(ARRIVED)
-  .flatMap((column) => (column === 'message_id' ? [] : `${column} = i.${column}`))
-  .join(', ');
-
 /** The additional fields are for messages that arrived by HTTP. */
 type Waiting = Arrived & { owner?: string | undefined; requestHash?: string; title?: string | undefined };
 const REQUESTED: Columns<Waiting> = {
+  ...ID,
   ...ARRIVED,
   owner: ['text', ({ owner }) => owner],
   request_hash: ['uuid', ({ requestHash }) => requestHash],
@@ -274,21 +254,17 @@ function withoutRepeats<Some extends Arrived>(messages: readonly Some[]): Some[]
 export const insertAllWaiting = (pool: Pool, messages: readonly Arrived[]): Promise<string[]> =>
   writeOrEscape(messages, escapeMessage, (some) => inTransaction(pool, (client) => insertWaiting(client, some)));
 
-const POSITIONS = bulkOf<Message>({
-  message_id: ['uuid', ({ messageId }) => messageId],
-  cycle: ['int4', ({ cycle }) => cycle],
-  attempt: ['int4', ({ attempt }) => attempt],
-});
+/** Hands waiting messages over to the scheduler, and resolves with their IDs. Skips messages that have changed since they were read. */
+export async function adoptMessages(pool: Pool, messages: readonly Message[]): Promise<string[]> {
+  const adopted = await writeOrEscape(messages, escapeMessage, (some) => change(pool, adopt, some));
+  return adopted.map(({ id }) => id);
+}
 
 /** Makes the next attempt of messages due after `delay` ms. Those that have moved on stay as they are. */
 export async function postponeMessages(pool: Pool, messages: readonly Message[], delay: number): Promise<void> {
   const fresh = messages.filter(({ state }) => state === 'new');
   if (fresh.length > 0) await insertAllWaiting(pool, fresh);
-  await pool.query(
-    `update ingestion.messages m set due_at = now() + $4 * interval '1 ms' from ${POSITIONS.unnest()}
-      where m.message_id = i.message_id and m.state = 'waiting' and m.cycle = i.cycle and m.attempt = i.attempt`,
-    [...POSITIONS.values(messages.toSorted(byMessageId)), delay],
-  );
+  await change(pool, postpone(delay), messages);
 }
 
 /**
@@ -316,12 +292,8 @@ export const sweepOverdue = (
     });
     if (rows.length === 0) return 0;
     const messageOf = messageReader();
-    await publishAgain(rows.map((row) => messageOf(...row)));
-    await client.query(
-      // Some messages may have been attempted meanwhile and wait for a retry.
-      `update ingestion.messages m set due_at = now() from ${IDS.unnest()}
-        where m.message_id = i.message_id and m.due_at < now() - $2 * interval '1 ms'`,
-      [...IDS.values(rows.map(([messageId]) => messageId).sort()), overdue],
-    );
+    const messages = rows.map((row) => messageOf(...row));
+    await publishAgain(messages);
+    await change(client, markSwept(overdue), messages);
     return rows.length;
   });

@@ -1,9 +1,9 @@
 // Lets a message process its current content once more. `consumer/late-attempts.ts` decides when that is necessary.
 import type { Attempt, KeptMessage, Message } from '../../../messages/message.ts';
 import { bulkOf } from '../../bulk.ts';
-import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
-import { lookAgain } from '../scheduler/pending.ts';
-import { BEGINS_CYCLE, byMessageId } from './messages.ts';
+import type { Pool, PoolClient } from '../../pool.ts';
+import { change } from './change.ts';
+import { repeat } from './transitions.ts';
 
 const KEPT = bulkOf<Message>({
   message_id: ['uuid', ({ messageId }) => messageId],
@@ -36,41 +36,15 @@ export async function reportLateAttempts(pool: Pool, messageIds: readonly string
   );
 }
 
-const POSITIONS = bulkOf<KeptMessage>({
-  message_id: ['uuid', ({ messageId }) => messageId],
-  was: ['text', ({ state }) => state],
-  cycle: ['int4', ({ cycle }) => cycle],
-  attempt: ['int4', ({ attempt }) => attempt],
-});
-
 /**
  * Begins a new cycle with the same content, from the first step, and resolves with the IDs of the messages that have begun one. The others
  * have moved since they were read, or their bodies were not kept.
  */
 export async function beginRepeats(pool: Pool, messages: readonly KeptMessage[]): Promise<Set<string>> {
-  if (!messages.some(({ placement }) => placement)) return beginCycles(pool, messages);
-  return inTransaction(pool, async (client) => {
-    const begun = await beginCycles(client, messages);
-    await lookAgain(client, [...begun]);
-    return begun;
-  });
-}
-
-async function beginCycles(client: Pool | PoolClient, messages: readonly KeptMessage[]): Promise<Set<string>> {
-  const begun = await rowsOf<{ id: string }>(client, {
+  const begun = await change(pool, repeat, messages, {
     name: 'begin_repeats',
-    text: `
-      with begun as (
-        update ingestion.messages m set ${BEGINS_CYCLE}, revision = m.revision + 1, changed_at = now()
-          from (select i.* from ${POSITIONS.unnest()} join ingestion.message_bodies b using (message_id)
-                 where i.was = 'waiting' or b.kept_cycle = i.cycle order by message_id) i
-         where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and m.attempt = i.attempt
-        returning m.message_id
-      ), restarted as (
-        update ingestion.message_bodies b set progress = null from begun where b.message_id = begun.message_id and b.progress is not null
-      )
-      select message_id as id from begun`,
-    values: POSITIONS.values(messages.toSorted(byMessageId)),
+    also: `restarted as (
+      update ingestion.message_bodies b set progress = null from changed c where b.message_id = c.message_id and b.progress is not null)`,
   });
   return new Set(begun.map(({ id }) => id));
 }

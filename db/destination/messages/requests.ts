@@ -4,8 +4,10 @@ import { escapeUnicode } from '../../../messages/failure.ts';
 import { type Arrived, type MessageState, newMessage } from '../../../messages/message.ts';
 import { lacksCharacter } from '../../errors.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { change } from './change.ts';
 import { escapeMessage } from './encoding.ts';
 import { insertWaiting } from './messages.ts';
+import { reuseKey } from './transitions.ts';
 
 /** A request to store a message. */
 export interface AcceptedRequest {
@@ -115,7 +117,7 @@ async function storeRequest(
     // Later requests look for the current ID first, and may no longer know the former one.
     let messageId = currentId;
     if (requestId === currentId || !(await insert(currentId))) await insert((messageId = randomUUID()));
-    await client.query('update ingestion.messages set reused_as = $2 where message_id = $1', [requestId, messageId]);
+    await change(client, reuseKey, [{ messageId: requestId, latest: messageId }]);
     return { messageId };
   });
   if (accepted && 'messageId' in accepted) return accepted;

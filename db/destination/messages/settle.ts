@@ -1,5 +1,4 @@
 import type { QueryResult } from 'pg';
-import { causeKey } from '../../../messages/cause.ts';
 import type { Attempt } from '../../../messages/message.ts';
 import { keptTitleOf } from '../../../messages/title.ts';
 import { bulkOf, type Columns, columnsVia } from '../../bulk.ts';
@@ -9,9 +8,10 @@ import { runTogether, type Statement } from '../../together.ts';
 import { createSinks, type Sinks } from '../sinks/sinks.ts';
 import { copyBodies, dropBodies, keepBodies, keepProgress, replaceBodies } from './bodies.ts';
 import { eraseDeletedRows, isFollowedDeletion } from '../erasure/history.ts';
+import { byMessageId, copied, ID, setList } from './change.ts';
+import { ARRIVED, ERROR } from './columns.ts';
 import { failureLineOf, withFailure } from './failures.ts';
 import { acceptFollowUps } from './follow-ups.ts';
-import { ARRIVED, byMessageId, REPLACES_ARRIVED } from './messages.ts';
 import { keepForRepeats } from './repeats.ts';
 import type { PlanOptions } from '../sinks/sink.ts';
 import { noteSuccessors } from './stale-rows.ts';
@@ -120,25 +120,14 @@ async function beginWithTime(client: PoolClient): Promise<number> {
   return Number(clock?.rows[0]?.now);
 }
 
+const MESSAGE = columnsVia(({ message }: Attempt) => message, { ...ID, ...ARRIVED });
 const OUTCOME: Columns<Attempt> = {
   state: ['text', ({ outcome }) => outcome.state],
-  reason: ['text', ({ outcome }) => (outcome.state === 'dead' ? outcome.reason : undefined)],
-  error_kind: ['text', ({ outcome }) => outcome.error?.kind],
-  error_message: ['text', ({ outcome }) => outcome.error?.message],
-  error_stack: ['text', ({ outcome }) => outcome.error?.stack],
-  cause_key: [
-    'uuid',
-    ({ outcome }) =>
-      outcome.state === 'dead' ? causeKey(outcome.reason, outcome.error.kind, outcome.error.message) : undefined,
-  ],
+  ...columnsVia(({ outcome }: Attempt) => outcome, ERROR),
   title: ['text', ({ message, outcome }) => (outcome.state === 'dead' ? outcome.title : keptTitleOf(message))],
   failures: ['text', failureLineOf],
 };
-const FIRST_ATTEMPT: Columns<Attempt> = {
-  ...columnsVia(({ message }: Attempt) => message, ARRIVED),
-  ...OUTCOME,
-  attempt: ['int4', () => 1],
-};
+const FIRST_ATTEMPT: Columns<Attempt> = { ...MESSAGE, ...OUTCOME, attempt: ['int4', () => 1] };
 
 /** Milliseconds. If an attempt seems to have ended longer ago, the consumer's clock may have jumped, so its whole delay begins now. */
 const MAX_ELAPSED = 500;
@@ -216,7 +205,7 @@ function updateMessages(attempts: readonly Attempt[], began: number): Statement 
 }
 
 const REPLACED: Columns<Attempt> = {
-  ...columnsVia(({ message }: Attempt) => message, ARRIVED),
+  ...MESSAGE,
   was: ['text', ({ message }) => message.replaces?.state],
   cycle: ['int4', ({ message }) => message.replaces?.cycle],
   known: ['int8', ({ message }) => message.replaces?.version?.number ?? 0],
@@ -228,7 +217,7 @@ function replaceMessages(attempts: readonly Attempt[], began: number): Statement
   return {
     name: 'replace_messages',
     text: `
-      update ingestion.messages m set ${REPLACES_ARRIVED}, cycle = m.cycle + 1, attempt = 1, follows_failure = null, ${TAKES_OUTCOME}
+      update ingestion.messages m set ${setList(copied(ARRIVED))}, cycle = m.cycle + 1, attempt = 1, follows_failure = null, ${TAKES_OUTCOME}
         from ${rows.unnest()}
        where m.message_id = i.message_id and m.state = i.was and m.cycle = i.cycle and coalesce(m.version, 0) = i.known`,
     values: rows.values(attempts),

@@ -9,11 +9,11 @@ import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
 import { NO_GROUP, placeInScheduler } from '../../../messages/placement.ts';
 import type { KeptMessage, Message, Placement } from '../../../messages/message.ts';
-import { bulkOf } from '../../bulk.ts';
 import { lacksCharacter } from '../../errors.ts';
 import { inTransaction, isolateRefused, type Pool, rowsOf } from '../../pool.ts';
-import { byMessageId, joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
-import { PLACEMENT } from './pending.ts';
+import { byMessageId, change } from '../messages/change.ts';
+import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
+import { changeGroup } from '../messages/transitions.ts';
 
 export interface Placing {
   kinds: Kinds;
@@ -105,7 +105,6 @@ async function movesAmong(
   return moves;
 }
 
-const MOVES = bulkOf<Move>({ message_id: ['uuid', ({ messageId }) => messageId], ...PLACEMENT });
 const MOVED_AT_ONCE = 5_000;
 /** In milliseconds. The last statement takes as long as the lanes are large. */
 const LONGEST_REGROUPING = 30 * 60_000;
@@ -123,11 +122,7 @@ export async function moveMessages(pool: Pool, moves: readonly Move[]): Promise<
   ]);
   await inTransaction(pool, async (client) => {
     for (let start = 0; start < sorted.length; start += MOVED_AT_ONCE)
-      await client.query(
-        `update ingestion.messages m set lane = i.lane, group_key = coalesce(i.group_key, '') from ${MOVES.unnest()}
-          where m.message_id = i.message_id and m.lane is not null`,
-        MOVES.values(sorted.slice(start, start + MOVED_AT_ONCE)),
-      );
+      await change(client, changeGroup, sorted.slice(start, start + MOVED_AT_ONCE));
     const regroup = { text: 'select ingestion.regroup($1)', values: [lanes], query_timeout: LONGEST_REGROUPING };
     await client.query(regroup);
   });

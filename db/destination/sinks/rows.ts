@@ -6,7 +6,7 @@ import { checkRow } from '../../../messages/row.ts';
 import { RowLeftOutError } from '../../errors.ts';
 import { rowsOf } from '../../pool.ts';
 import { runTogether, type Statement } from '../../together.ts';
-import { byMessageId } from '../messages/messages.ts';
+import { byMessageId } from '../messages/change.ts';
 import { copyRows, FEWEST_COPIED, findPlainTable, type NewRows } from './copy-rows.ts';
 import { areSimple, describeColumns, jsonOf, type NewRow, simpleJsonOf } from './row-json.ts';
 import type { How, Plan, Sink } from './sink.ts';

@@ -1,0 +1,126 @@
+// Runs the transitions of `transitions.ts`, and adds the rules that all of them share.
+import type pg from 'pg';
+import type { Arrived, MessageState } from '../../../messages/message.ts';
+import { bulkOf, type Columns } from '../../bulk.ts';
+import { type Pool, rowsOf } from '../../pool.ts';
+import { replaceBodies } from './bodies.ts';
+
+export type Identified = Pick<Arrived, 'messageId'>;
+/** SQL expressions by column name. */
+type Assignments = Readonly<Record<string, string>>;
+
+/** A change of messages. In its SQL, `m` is the row before the change, and `i` has the columns of `input`. */
+export interface Transition<Item = Identified> {
+  /** Messages in other states are skipped. */
+  from: readonly MessageState[];
+  to?: keyof typeof ON_ENTRY;
+  input?: Columns<Item>;
+  where?: string;
+  /** Overrides the assignments that `to` implies. */
+  set?: Assignments;
+  /** Replaces the body, and deletes the progress of its steps. The caller must be in a transaction. */
+  body?: (item: Item) => Arrived;
+  /** By default, the same statement notifies the scheduler of each changed message that has a lane. */
+  notifies?: false;
+}
+
+export const cleared = (...columns: string[]): Assignments => Object.fromEntries(columns.map((name) => [name, 'null']));
+/** Assigns each of these columns its value in `i`. */
+export const copied = (columns: object): Assignments =>
+  Object.fromEntries(Object.keys(columns).map((name) => [name, `i.${name}`]));
+export const setList = (set: Assignments): string =>
+  Object.entries(set)
+    .map((pair) => pair.join(' = '))
+    .join(', ');
+
+const NO_ERROR = cleared('died_at', 'reason', 'error_kind', 'error_message', 'error_stack', 'cause_key');
+const GIVEN_UP = { due_at: 'null', died_at: 'coalesce(m.died_at, now())' };
+
+/** The columns that a message gets when it enters a state. Only `settle.ts` stores a message, or lets it wait again within its cycle. */
+const ON_ENTRY = {
+  waiting: {
+    ...NO_ERROR,
+    cycle: 'm.cycle + 1',
+    attempt: '0',
+    deaths: '0',
+    due_at: 'now()',
+    follows_failure: `nullif(m.error_kind is not null or (m.state = 'waiting' and m.follows_failure), false)`,
+  },
+  dead: GIVEN_UP,
+  discarded: GIVEN_UP,
+  deleted: { ...NO_ERROR, ...cleared('due_at', 'title', 'failures') },
+};
+
+/** Returns the UPDATE of a transition for the rows that meet `condition`. Unlike `change`, it does not write bodies or notify the scheduler. */
+export function updateOf(transition: Transition<never>, condition: string, input?: string): string {
+  const { from, to, where = 'true' } = transition;
+  const set: Assignments = { ...(to && { state: `'${to}'`, ...ON_ENTRY[to] }), ...transition.set };
+  // A new revision makes operations skip a message that they have read before the change.
+  const revised = 'state' in set && { revision: 'm.revision + 1', changed_at: 'now()' };
+  // With `m.state = ...`, the planner might read all messages in that state instead of using the primary key.
+  return `update ingestion.messages m set ${setList({ ...revised, ...set })} ${input ? `from ${input}` : ''}
+           where ${condition} and array_position('{${from.join()}}', m.state) is not null and (${where})`;
+}
+
+/** Returns the DELETE for the finished messages that meet `condition`. A trigger deletes their bodies and subtracts them from the totals. */
+export const deleteOf = (condition: string): string =>
+  `delete from ingestion.messages where ${condition} and state not in ('waiting', 'dead')`;
+
+/** Common table expressions that write no row, but fail unless the table is writable. */
+export const EMPTY_WRITES = `inserted as (insert into ingestion.messages select * from ingestion.messages where false),
+  updated as (update ingestion.messages set attempt = attempt where false)`;
+
+/** To avoid deadlocks, every process changes rows in this order. */
+export const byMessageId = (a: Identified, b: Identified): number => (a.messageId < b.messageId ? -1 : 1);
+
+export const ID: Columns<Identified> = { message_id: ['uuid', ({ messageId }) => messageId] };
+const IDS = bulkOf(ID);
+
+interface ChangeOptions {
+  /** Prepares the statement under this name. */
+  name?: string;
+  /** Common table expressions that write other tables. They see messages as they were before, and their IDs in `changed`. */
+  also?: string;
+  /** The parameters of `also`. */
+  values?: readonly unknown[];
+}
+
+/** Applies a transition in one statement, and resolves with the messages that it changed. They reach the scheduler in the order of `items`. */
+export async function change<Item extends Identified>(
+  client: Pool | pg.ClientBase,
+  transition: Transition<Item>,
+  items: readonly NoInfer<Item>[],
+  { name, also, values = [] }: ChangeOptions = {},
+): Promise<{ id: string; cycle: number; deaths: number }[]> {
+  if (items.length === 0) return [];
+  const { input, body, notifies = true } = transition;
+  const bulk = bulkOf<Item>({ ...ID, ...input });
+  const sorted = items.toSorted(byMessageId);
+  const parameters = [...values, ...bulk.values(sorted), ...(notifies ? IDS.values(items) : [])];
+  const update = input
+    ? updateOf(transition, 'm.message_id = i.message_id', bulk.unnest(values.length + 1))
+    : updateOf(transition, `m.message_id = any ($${values.length + 1}::uuid[])`);
+  // The function is volatile, so it sees the changed rows. `is true` makes PostgreSQL hash their IDs even where hash joins are disabled.
+  const notify = `ingestion.look_again(array(
+    select id from unnest($${parameters.length}::uuid[]) id where (id in (select message_id from changed where lane is not null)) is true))`;
+  const text = `
+    with changed as (${update} returning m.message_id, m.cycle, m.deaths, m.lane),
+         notified as materialized (select ${notifies ? notify : ''})${also ? `, ${also}` : ''}
+    select message_id as id, cycle, deaths from changed, notified`;
+  const changed = await rowsOf<{ id: string; cycle: number; deaths: number }>(client, {
+    ...(name && { name }),
+    text,
+    values: parameters,
+  });
+  if (body) await replaceBodies(client, changedAmong(sorted, changed).map(body));
+  return changed;
+}
+
+/** Returns the items that `change` has changed, in their original order. */
+export function changedAmong<Item extends Identified>(
+  items: readonly Item[],
+  changed: readonly { id: string }[],
+): Item[] {
+  const ids = new Set(changed.map(({ id }) => id));
+  return items.filter(({ messageId }) => ids.has(messageId));
+}

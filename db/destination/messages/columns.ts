@@ -1,0 +1,23 @@
+// The groups of columns that inserts, transitions and settlements have in common.
+import { causeKey } from '../../../messages/cause.ts';
+import type { Failure } from '../../../messages/failure.ts';
+import type { Arrived, DeadLetterReason } from '../../../messages/message.ts';
+import type { Columns } from '../../bulk.ts';
+
+/** The columns that the sender determines. A newer version replaces all of them. */
+export const ARRIVED: Columns<Arrived> = {
+  kind: ['text', ({ kind }) => kind],
+  source: ['text', ({ source }) => source],
+  version: ['int8', ({ version }) => version?.number],
+  content: ['uuid', ({ version }) => version?.digest],
+  row_key: ['text', ({ version }) => version?.key],
+};
+
+/** Only a dead letter has a reason and a cause. */
+export const ERROR: Columns<{ reason?: DeadLetterReason; error?: Failure | undefined }> = {
+  reason: ['text', ({ reason }) => reason],
+  error_kind: ['text', ({ error }) => error?.kind],
+  error_message: ['text', ({ error }) => error?.message],
+  error_stack: ['text', ({ error }) => error?.stack],
+  cause_key: ['uuid', ({ reason, error }) => reason && error && causeKey(reason, error.kind, error.message)],
+};
