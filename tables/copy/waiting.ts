@@ -1,10 +1,9 @@
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { KeptMessage } from '../../messages/message.ts';
-import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
-import { lookAgain } from '../../db/destination/scheduler/pending.ts';
+import { hasRow, inTransaction, type Pool, rowsOf } from '../../db/pool.ts';
+import { change } from '../../db/destination/messages/change.ts';
 import {
-  BEGINS_CYCLE,
   joinBodies,
   MESSAGE_COLUMNS,
   type MessageColumns,
@@ -12,6 +11,7 @@ import {
   readMessages,
   withLargeBody,
 } from '../../db/destination/messages/messages.ts';
+import { beginCycle } from '../../db/destination/messages/transitions.ts';
 import { TOTALS_NOW } from '../../db/destination/totals.ts';
 import type { Group } from './order.ts';
 import { writeCopies } from './write.ts';
@@ -85,19 +85,10 @@ export const writeAhead = (
     const ids = new Set(messages.map(({ messageId }) => messageId));
     const current = attempts.filter(({ message }) => ids.has(message.messageId));
     await writeCopies(client, current, { kinds, together: { parked } });
-    await beginCycles(client, messages);
+    await change(client, beginCycle, messages);
     await beforeCommit(messages);
     return messages;
   });
-
-async function beginCycles(client: PoolClient, messages: readonly KeptMessage[]): Promise<void> {
-  const ids = messages.map(({ messageId }) => messageId);
-  await client.query(
-    `update ingestion.messages m set ${BEGINS_CYCLE}, revision = m.revision + 1, changed_at = now() where message_id = any ($1::uuid[])`,
-    [ids],
-  );
-  if (messages.some(({ placement }) => placement)) await lookAgain(client, ids);
-}
 
 /** A row that was refused just before its table changed may be marked dead after that. So the cutoff moves by 30 s once that time has passed. */
 const REFUSED_BEFORE_CHANGE = `
@@ -124,7 +115,7 @@ export async function retryRefused(
     });
     const messageOf = messageReader();
     const messages = rows.map((row) => messageOf(...row));
-    await beginCycles(client, messages);
+    await change(client, beginCycle, messages);
     await beforeCommit(messages);
     return messages;
   });

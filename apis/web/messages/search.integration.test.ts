@@ -1,10 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import Type from 'typebox';
 import { expect, test } from 'vitest';
-import { BEGINS_CYCLE, insertAllWaiting, readMessages } from '../../../db/destination/messages/messages.ts';
+import { change } from '../../../db/destination/messages/change.ts';
+import { insertAllWaiting, readMessages } from '../../../db/destination/messages/messages.ts';
 import { receive } from '../../../db/destination/messages/receive.ts';
 import { type Place, searchMessages } from '../../../db/destination/messages/search.ts';
 import { settle } from '../../../db/destination/messages/settle.ts';
+import { beginCycle } from '../../../db/destination/messages/transitions.ts';
 import { receivedMessageOf } from '../../../messages/incoming.ts';
 import { contentOf } from '../../../messages/content.ts';
 import { defineKind } from '../../../messages/define-kind.ts';
@@ -136,13 +138,13 @@ test('a search that runs out of time or room continues where it has stopped', as
 });
 
 test('failed attempts outlast the attempt log and a redrive, and a success deletes them', async () => {
-  const { endput, attempt, get } = await setUp();
+  const { pool, endput, attempt, get } = await setUp();
   const message = messageOf('Welcome');
   const read = () => get<MessageDetails>(`/v0/messages/${message.messageId}`);
   await attempt(message, retry('first\nline'));
   expect(await read()).toMatchObject({ state: 'waiting', stack: 'Error\n    at handle' });
   await attempt(message, death('second', 'Welcome'));
-  await endput(`update messages m set ${BEGINS_CYCLE}`);
+  await change(pool, beginCycle, [message]);
   await attempt(message, death('x'.repeat(1000), 'Welcome'));
   const kept = { record: 'kept', duration_ms: 2.5, consumer: expect.stringContaining(':') as string };
   expect(await get(`/v0/dead-letters/${message.messageId}`)).toMatchObject({
@@ -154,7 +156,7 @@ test('failed attempts outlast the attempt log and a redrive, and a success delet
     ],
   });
 
-  await endput(`update messages m set ${BEGINS_CYCLE}`);
+  await change(pool, beginCycle, [message]);
   for (let n = 0; n < 25; n += 1) await attempt(message, retry('y'.repeat(1000)));
   const { history, timeline } = await read();
   expect([history, timeline.length, timeline[0]?.record]).toEqual(['expired', 25, 'expired']);

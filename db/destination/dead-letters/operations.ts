@@ -1,9 +1,10 @@
 import type { KeptMessage, Placement } from '../../../messages/message.ts';
-import { inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf, transactionOn } from '../../pool.ts';
+import { hasRow, inTransaction, LAST_ID, type Pool, type PoolClient, rowsOf, transactionOn } from '../../pool.ts';
 import { conditionOf, type DeadLetterFilter, type Death, firstLetters, type LetterState } from './dead-letters.ts';
 import { lookAgain } from '../scheduler/pending.ts';
-import { byMessageId } from '../messages/change.ts';
-import { BEGINS_CYCLE, joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
+import { change, changedAmong } from '../messages/change.ts';
+import { joinBodies, MESSAGE_COLUMNS, type MessageColumns, messageReader } from '../messages/messages.ts';
+import { assignGroup, discard, edit, redrive, rename, restore, sendAgain } from '../messages/transitions.ts';
 import { lettersOf, resetSending } from './sent-back.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { writeAudit } from '../access/users.ts';
@@ -120,10 +121,10 @@ const CHANGES: Record<StateChange, { to: OperationState; from: OperationState[] 
 export function changeOperation(
   pool: Pool,
   id: string,
-  change: StateChange,
+  action: StateChange,
   actor: string,
 ): Promise<{ operation: Operation; changed: boolean } | undefined> {
-  const { to, from } = CHANGES[change];
+  const { to, from } = CHANGES[action];
   return inTransaction(pool, async (client) => {
     await client.query('select from ingestion.operations where id = $1 for update', [id]);
     const operation = await readOperation(client, id);
@@ -134,7 +135,7 @@ export function changeOperation(
         where id = $1`,
       [id, to],
     );
-    await writeAudit(client, { actor, action: change, detail: { operation: id } });
+    await writeAudit(client, { actor, action, detail: { operation: id } });
     return { operation: { ...operation, state: to, waitsFor: null }, changed: true };
   });
 }
@@ -242,16 +243,11 @@ export async function readNextLetters(
   return rows.map(([revision, diedAt, ...columns]) => ({ ...messageOf(...columns), revision, diedAt }));
 }
 
-const WHAT: Record<Exclude<Action, 'rebuild'>, string> = {
-  redrive: BEGINS_CYCLE,
-  edit: `${BEGINS_CYCLE}, source = coalesce($5, m.source)`,
-  discard: `state = 'discarded'`,
-  restore: `state = 'dead'`,
-};
+const TRANSITIONS = { redrive, edit, discard, restore };
 
 /**
- * Resolves with the letters that it changed. Skips letters that were changed since they were read. `ownIds` maps letters to the IDs under
- * which they continue, and `placements` to the line and group in which they do.
+ * Applies an operation to dead letters, and resolves with those that it changed. Skips any that have changed since they were read. `ownIds`
+ * maps dead letters to the IDs under which they continue, and `placements` to their new lanes and groups.
  */
 export function actOn(
   client: PoolClient,
@@ -261,102 +257,66 @@ export function actOn(
   ownIds: ReadonlyMap<string, string> = new Map(),
   placements: ReadonlyMap<string, Placement> = new Map(),
 ): Promise<{ id: string; cycle: number }[]> {
-  const sorted = letters.toSorted(byMessageId);
+  async function apply(transition: typeof redrive) {
+    const selected = letters.map(({ messageId, revision }) => ({
+      messageId,
+      revision,
+      operation: id,
+      newSource: source ?? undefined,
+    }));
+    // Dead letters return to the scheduler in the order in which they died. If some of them move, it is notified of all of them afterward.
+    const mayMove = ownIds.size + placements.size > 0;
+    const changed = await change(client, mayMove ? { ...transition, notifies: false } : transition, selected, {
+      // If the clock was set back, a message may be selected twice.
+      also: `recorded as (
+        insert into ingestion.acts (operation, message_id, cycle, attempt, reason, error_kind, error_message, died_at, body_before)
+        select $1, m.message_id, m.cycle, m.attempt, m.reason, m.error_kind, m.error_message, m.died_at, b.body
+          from changed c join ${lettersOf({ again })} m using (message_id)
+               left join ingestion.message_bodies b on b.message_id = m.message_id and ${String(act === 'edit')}
+            on conflict do nothing)`,
+      values: [id],
+    });
+    const ids = changedAmong(letters, changed).map(({ messageId }) => messageId);
+    if (again) await resetSending(client, ids);
+    if (act === 'edit' && body !== null)
+      await client.query('update ingestion.message_bodies set body = $2 where message_id = any ($1)', [ids, body]);
+    if (!mayMove) return changed;
+    const placed = ids
+      .map((messageId) => ({ messageId, placement: placements.get(messageId) }))
+      .filter((one) => one.placement);
+    await change(client, assignGroup, placed);
+    const newIds = await renameLetters(client, ids, ownIds);
+    const currentId = (old: string) => newIds.get(old) ?? old;
+    await lookAgain(client, ids.map(currentId));
+    return changed.map((one) => ({ ...one, id: currentId(one.id) }));
+  }
+
   return transactionOn(client, async () => {
-    let changed: { id: string; cycle: number }[] = [];
     // The operation may have been paused or canceled while the broker was publishing.
-    const running = await client.query(
-      `select from ingestion.operations where id = $1 and state = 'running' for update`,
-      [id],
-    );
-    if (running.rowCount === 0) return changed;
-    if (act !== 'rebuild') {
-      // The statement sees the table as it was before, so each act records how its letter had died.
-      changed = await rowsOf(
-        client,
-        `with changed as (
-           update ingestion.messages m set ${WHAT[act]}, operation = $1, revision = m.revision + 1, changed_at = now()
-             from (select * from unnest($2::uuid[], $3::int[]) as i (message_id, revision) order by 1) i
-            where m.message_id = i.message_id and m.state = $4 and m.revision = i.revision
-           returning m.message_id, m.cycle
-         ), noted as (
-           insert into ingestion.acts (operation, message_id, cycle, attempt, reason, error_kind, error_message, died_at, body_before)
-           select $1, m.message_id, m.cycle, m.attempt, m.reason, m.error_kind, m.error_message, m.died_at, b.body
-             from changed c join ${lettersOf({ again })} m using (message_id)
-                  left join ingestion.message_bodies b on b.message_id = m.message_id and ${act === 'edit' ? 'true' : 'false'}
-           -- If the clock was set back, a message may be selected twice.
-           on conflict do nothing
-         )
-         select message_id as id, cycle from changed`,
-        [
-          id,
-          sorted.map(({ messageId }) => messageId),
-          sorted.map(({ revision }) => revision),
-          again ? 'stored' : TAKES[act],
-          ...(act === 'edit' ? [source] : []),
-        ],
-      );
-      const ids = changed.map((one) => one.id);
-      if (again) await resetSending(client, ids);
-      if (act === 'edit' && body !== null) {
-        await client.query('update ingestion.message_bodies set body = $2 where message_id = any ($1::uuid[])', [
-          ids,
-          body,
-        ]);
-      }
-    }
-    await placeLetters(
-      client,
-      changed.flatMap(({ id }) => (placements.has(id) ? { id, ...placements.get(id) } : [])),
-    );
-    const moved = await moveLetters(
-      client,
-      changed.flatMap(({ id: from }) => (ownIds.has(from) ? { from, to: ownIds.get(from) } : [])),
-    );
-    const changedIds = new Set(changed.map((one) => one.id));
-    // Letters that have left the line join it again in the order in which they died.
-    const inLine = letters.flatMap(({ messageId, placement }) =>
-      changedIds.has(messageId) && (placement || placements.has(messageId)) ? (moved.get(messageId) ?? messageId) : [],
-    );
-    if (inLine.length > 0) await lookAgain(client, inLine);
+    const isRunning = `select from ingestion.operations where id = $1 and state = 'running' for update`;
+    if (!(await hasRow(client, isRunning, [id]))) return [];
+    const changed = act === 'rebuild' ? [] : await apply(again ? sendAgain : TRANSITIONS[act]);
     const last = letters.at(-1);
     await client.query({
       name: 'note_taken',
       text: `update ingestion.operations set taken = taken + $2, after_died_at = $3, after_message_id = $4 where id = $1`,
       values: [id, act === 'rebuild' ? letters.length : changed.length, last?.diedAt, last?.messageId],
     });
-    return changed.map((one) => ({ ...one, id: moved.get(one.id) ?? one.id }));
+    return changed;
   });
 }
 
-/** A letter that still has a place in a group keeps it, because the messages behind it rely on that. */
-async function placeLetters(client: PoolClient, placements: readonly object[]): Promise<void> {
-  if (placements.length === 0) return;
-  await client.query(
-    `update ingestion.messages m set lane = i.lane, group_key = i."group"
-       from json_to_recordset($1) as i (id uuid, lane text, "group" text)
-      where m.message_id = i.id
-        and not exists (select from ingestion.line e where e.message_id = i.id and e.group_key <> '')`,
-    [JSON.stringify(placements)],
-  );
-}
-
-/** Gives letters other IDs, unless a message already has that ID. Resolves with the new IDs by the old ones. */
-async function moveLetters(client: PoolClient, moves: readonly object[]): Promise<Map<string, string>> {
-  if (moves.length === 0) return new Map();
-  const moved = await rowsOf<{ from: string; to: string }>(
-    client,
-    `with moved as (
-       update ingestion.messages m set message_id = i."to"
-         from (select distinct on ("to") * from json_to_recordset($1) as i ("from" uuid, "to" uuid)) i
-        where m.message_id = i."from" and not exists (select from ingestion.messages o where o.message_id = i."to")
-       returning i."from", i."to"
-     ), bodies as (update ingestion.message_bodies set message_id = "to" from moved where message_id = "from"),
-        acts as (update ingestion.acts set message_id = "to" from moved where message_id = "from")
-     select * from moved`,
-    [JSON.stringify(moves)],
-  );
-  return new Map(moved.map(({ from, to }) => [from, to]));
+/** Resolves with the new IDs by the old ones. If several dead letters claim the same ID, the first one gets it. */
+async function renameLetters(client: PoolClient, ids: readonly string[], ownIds: ReadonlyMap<string, string>) {
+  const oldIds = new Map(ids.toReversed().map((id) => [ownIds.get(id), id]));
+  const claims = [...oldIds].flatMap(([newId, messageId]) => (newId ? { messageId, newId } : []));
+  const renamed = await change(client, rename, claims, {
+    also: `moved as materialized (select ($1::jsonb ->> message_id::text)::uuid as old_id, message_id as new_id from changed),
+           bodies as (update ingestion.message_bodies set message_id = new_id from moved where message_id = old_id),
+           acts as (update ingestion.acts set message_id = new_id from moved where message_id = old_id)`,
+    values: [Object.fromEntries(claims.map(({ newId, messageId }) => [newId, messageId]))],
+  });
+  return new Map(renamed.map(({ id }) => [oldIds.get(id), id]));
 }
 
 /** Number of letters left to send in the current canary step. */

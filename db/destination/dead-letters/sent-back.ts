@@ -4,9 +4,9 @@ import { causeKey } from '../../../messages/cause.ts';
 import type { Query } from '../../../messages/steps.ts';
 import { bulkOf } from '../../bulk.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
-import { replaceBodies } from '../messages/bodies.ts';
+import { change } from '../messages/change.ts';
 import { escapeDead, writeOrEscape } from '../messages/encoding.ts';
-import { failureLineOf, withFailure } from '../messages/failures.ts';
+import { markDead } from '../messages/transitions.ts';
 
 /** Hashes in the form of UUIDs. */
 export interface LetterHashes {
@@ -117,61 +117,24 @@ export interface NextDeath extends Omit<SentLetter, 'cycle' | 'messageId'> {
 
 const DEATHS = bulkOf<NextDeath>({
   message_id: ['uuid', ({ before }) => before.messageId],
-  was: ['text', ({ before }) => before.state],
-  cycle: ['int4', ({ before }) => before.cycle],
-  attempt: ['int4', ({ before }) => before.attempt],
-  reason: ['text', ({ dead }) => dead.reason],
-  error_kind: ['text', ({ dead }) => dead.error.kind],
-  error_message: ['text', ({ dead }) => dead.error.message],
-  error_stack: ['text', ({ dead }) => dead.error.stack],
-  cause_key: ['uuid', ({ dead }) => causeKey(dead.reason, dead.error.kind, dead.error.message)],
-  title: ['text', ({ dead }) => dead.title],
-  failure: [
-    'text',
-    ({ before, dead }) =>
-      failureLineOf({
-        message: before,
-        outcome: { state: 'dead', ...dead },
-        endedAt: new Date(),
-        durationMs: undefined,
-      }),
-  ],
   body_hash: ['uuid', ({ hashes }) => hashes.body],
   id_hash: ['uuid', ({ hashes }) => hashes.id],
   death_hash: ['uuid', ({ hashes }) => hashes.death],
   route: ['bytea', ({ route }) => bytesOf(route)],
 });
 
-/**
- * Makes letters dead again, as the result of another attempt. An attempt that is still running can then no longer be settled. Resolves with
- * the IDs of the letters that it changed. The others have moved on since they were read.
- */
+/** Records that dead letters have died again, and resolves with their IDs. Skips any that have changed since they were read. */
 export const settleDeaths = (pool: Pool, deaths: readonly NextDeath[]): Promise<string[]> =>
   writeOrEscape(deaths, escapeDeath, (some) =>
     inTransaction(pool, async (client) => {
-      const rows = await rowsOf<[string]>(client, {
-        rowMode: 'array',
-        text: `
-          with given as (select * from ${DEATHS.unnest()} order by message_id), died as (
-            update ingestion.messages m
-               set state = 'dead', attempt = m.attempt + 1, deaths = 0, revision = m.revision + 1, changed_at = now(), due_at = null,
-                   died_at = now(), reason = g.reason, error_kind = g.error_kind, error_message = g.error_message,
-                   error_stack = g.error_stack, cause_key = g.cause_key, title = g.title,
-                   failures = ${withFailure('g.failure')}
-              from given g where m.message_id = g.message_id and m.state = g.was and m.cycle = g.cycle and m.attempt = g.attempt
-            returning m.message_id
-          )
-          update ingestion.sent_letters s set body_hash = g.body_hash, id_hash = g.id_hash, death_hash = g.death_hash, route = g.route
-            from died join given g using (message_id) where s.message_id = g.message_id returning s.message_id`,
+      const letters = some.map(({ before, arrived, dead }) => ({ ...before, arrived, dead }));
+      const died = await change(client, markDead, letters, {
+        also: `sent as (
+          update ingestion.sent_letters s set body_hash = i.body_hash, id_hash = i.id_hash, death_hash = i.death_hash, route = i.route
+            from changed join ${DEATHS.unnest()} using (message_id) where s.message_id = i.message_id)`,
         values: DEATHS.values(some),
       });
-      const ids = new Set(rows.flat());
-      // This also deletes the progress, so that the next redrive begins with sending.
-      await replaceBodies(
-        client,
-        some.map(({ arrived }) => arrived).filter(({ messageId }) => ids.has(messageId)),
-      );
-      return [...ids];
+      return died.map(({ id }) => id);
     }),
   );
 

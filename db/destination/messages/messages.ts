@@ -113,11 +113,6 @@ export function messageReader() {
   };
 }
 
-/** Changes a row of `messages m` so that it waits for the first attempt of a new cycle. */
-export const BEGINS_CYCLE = `state = 'waiting', cycle = m.cycle + 1, attempt = 0, deaths = 0, due_at = now(), died_at = null, reason = null,
-               error_kind = null, error_message = null, error_stack = null, cause_key = null,
-               follows_failure = nullif(m.error_kind is not null or (m.state = 'waiting' and m.follows_failure), false)`;
-
 /** In bytes. It is the most that RabbitMQ 4 delivers by default. */
 const LARGEST_BODY = 16 * 1024 * 1024;
 

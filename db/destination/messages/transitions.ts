@@ -112,10 +112,11 @@ export const adopt: Transition<Message> = {
   where: `${AT_POSITION} and m.lane is null`,
 };
 
-/** A redriven message that still has a position in its group keeps it, because the messages behind it rely on that. */
+/** A redriven message that still has a position in its group keeps it, because later ones rely on that. The caller must notify the scheduler. */
 export const assignGroup: Transition<Placed> = {
   ...PLACES,
   where: `not exists (select from ingestion.line e where e.message_id = i.message_id and e.group_key <> '')`,
+  notifies: false,
 };
 
 /** The caller must then run the SQL function `regroup`, which moves the entries of the scheduler. */
