@@ -8,15 +8,15 @@ import type { Pool } from '../pool.ts';
 import type { How } from './sinks/sink.ts';
 import type { Sinks } from './sinks/sinks.ts';
 import { tableOf } from './sinks/table.ts';
+import { EMPTY_WRITES } from './messages/change.ts';
 
 /** Statements that write no row are checked for tables, columns, permissions and read-only mode all the same. */
 
 /** Rejects with the database's error if the destination does not accept writes to our own tables. Writes nothing. */
 export async function probeDestination(database: Pool | pg.ClientBase): Promise<void> {
   await database.query(`
-    with m as (insert into ingestion.messages select * from ingestion.messages where false),
+    with ${EMPTY_WRITES},
          b as (insert into ingestion.message_bodies select * from ingestion.message_bodies where false),
-         u as (update ingestion.messages set attempt = attempt where false),
          p as (update ingestion.message_bodies set progress = progress where false)
     select pg_current_xact_id()`);
 }

@@ -95,22 +95,6 @@ export async function listCountedMessages(
 }
 
 /**
- * Replaces the digests of messages with one that no row has. Their next version is then processed even if its content has not changed.
- * Deletions that failed keep their null, which the balance relies on, so they have to be redriven at the desk.
- * A repair uses this instead of a rerun in the source, because its rows are scattered.
- */
-export async function forgetContents(pool: Pool, messageIds: readonly string[]): Promise<void> {
-  await pool.query(
-    `update ingestion.messages set content = '00000000-0000-0000-0000-000000000000'
-      where message_id in (select message_id from ingestion.messages
-                            where message_id = any ($1::uuid[]) and version is not null
-                              and (state in ('stored', 'deleted') or (state = 'dead' and content is not null))
-                            order by message_id for update)`,
-    [messageIds],
-  );
-}
-
-/**
  * Counts the waiting messages of some kinds, except scheduled ones. With `dueFor`, it only counts messages that are overdue by that many
  * milliseconds.
  */

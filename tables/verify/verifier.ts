@@ -1,5 +1,5 @@
 import { countSettled } from '../../db/destination/totals.ts';
-import { forgetContents, readVerifications, saveVerification } from './verifications.ts';
+import { readVerifications, saveVerification } from './verifications.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { inParts } from '../../runtime/parts.ts';
 import { type Comparison, openComparison, type Target } from './comparison.ts';
@@ -8,6 +8,8 @@ import { KEYS_AT_ONCE } from './protocol.ts';
 import { type Difference, emptyResult, isConclusive, type TableResult, unaccountedIn } from './result.ts';
 import { findOrphans, findSuspects } from './suspects.ts';
 import { confirmSuspects, differenceOf, type Examination, type FaultyRow } from './table.ts';
+import { change } from '../../db/destination/messages/change.ts';
+import { forgetContent } from '../../db/destination/messages/transitions.ts';
 
 interface VerifierOptions extends FlowOptions {
   /** Awaited after each step, with the counts so far. */
@@ -36,8 +38,8 @@ export function createVerifier(options: VerifierOptions) {
   async function requestRepair(target: Target, rows: readonly FaultyRow[]): Promise<void> {
     const readable = rows.filter(({ messageId }) => messageId !== undefined);
     for (const some of inParts(readable, KEYS_AT_ONCE)) {
-      const messageIds = some.flatMap(({ messageId }) => messageId ?? []);
-      await forgetContents(pool, messageIds);
+      const known = some.flatMap(({ messageId }) => (messageId ? { messageId } : []));
+      await change(pool, forgetContent, known);
       await target.source.publish({ table: target.table.table, keys: some.map(({ key }) => key) });
     }
   }

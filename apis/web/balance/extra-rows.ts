@@ -1,5 +1,6 @@
 import Type from 'typebox';
 import { describePrefix } from '../../../db/destination/prefix.ts';
+import { change } from '../../../db/destination/messages/change.ts';
 import {
   findOlder,
   findOnceTooLarge,
@@ -8,7 +9,8 @@ import {
   type StaleRow,
 } from '../../../db/destination/messages/stale-rows.ts';
 import type { Task } from '../../../runtime/tasks.ts';
-import { forgetContents, readVerifications } from '../../../tables/verify/verifications.ts';
+import { forgetContent } from '../../../db/destination/messages/transitions.ts';
+import { readVerifications } from '../../../tables/verify/verifications.ts';
 import { MAX_BODY_BYTES } from '../../../messages/body.ts';
 import { namesFor } from '../../../messages/message-kind.ts';
 import { lanesOf } from '../../../messages/lanes.ts';
@@ -173,10 +175,8 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
   async function repeatSuccessors(tables: readonly Named[]): Promise<void> {
     const rows = await findSuccessors(pool, source, tables.flatMap(kindsOf));
     if (rows.length === 0) return;
-    await forgetContents(
-      pool,
-      rows.map((row) => row.message_id),
-    );
+    const messages = rows.map((row) => ({ messageId: row.message_id }));
+    await change(pool, forgetContent, messages);
     const failed: string[] = [];
     for (const table of tables)
       if ((await request(table, rowsOf(table, rows))) === undefined) failed.push(...kindsOf(table));

@@ -1,10 +1,11 @@
 // Erases the content of messages in the destination. Their rows stay, so the books still balance and duplicates are still recognized.
-import { causeKey } from '../../../messages/cause.ts';
 import type { MessageState } from '../../../messages/message.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { holdRetention } from '../retention/step.ts';
 import { WITHOUT_HISTORY } from './history.ts';
 import { followsRow } from './lineage.ts';
+import { change } from '../messages/change.ts';
+import { erase } from '../messages/transitions.ts';
 
 export interface EraseCommand {
   messageIds: readonly string[];
@@ -46,8 +47,6 @@ export interface Erasure {
 /** For so long after a change or a report of a late attempt, a consumer that is cut off may still run one. It is RabbitMQ's default limit for a delivery. */
 export const LATE_ATTEMPT_WINDOW = '30 minutes';
 
-/** All erased letters have the same cause. */
-const CAUSE = causeKey('erased', 'erased', 'erased');
 /** Stands for every cycle of a message that has no row. */
 const LAST_CYCLE = 2 ** 31 - 1;
 
@@ -79,7 +78,8 @@ export const eraseMessages = (
     } while (generation.length > 0);
     if (!by || named.size + messages.length === 0) return { request: undefined, messages, followUps };
 
-    const erased = messages.filter((one) => !one.pending).map(({ messageId }) => messageId);
+    const erasable = messages.filter((one) => !one.pending);
+    const erased = erasable.map(({ messageId }) => messageId);
     const known = new Set(messages.map(({ messageId }) => messageId));
     const unknown = messageIds.filter((id) => !known.has(id));
     const detail = { comment: by.comment, total: erased.length, message_ids: [...erased, ...unknown] };
@@ -91,7 +91,8 @@ export const eraseMessages = (
     await askToClean(client, request, messages, unknown);
     await client.query(`with ${WITHOUT_HISTORY} select`, [[...known]]);
     await eraseDifferences(client, erased);
-    await eraseRows(client, erased, by.actor, erased.length < messages.length);
+    const keepsKeys = erased.length < messages.length;
+    await change(client, erase(by.actor, keepsKeys), erasable, { also: WITHOUT_BODIES, values: [erased] });
     await eraseRemarks(client, erased);
     await leaveLines(client, erased);
     return { request, messages, followUps };
@@ -164,33 +165,15 @@ async function eraseDifferences(client: PoolClient, messageIds: readonly string[
   );
 }
 
-/** An attempt in flight can no longer be settled, because its message no longer waits. With `keepsKeys`, the same selection finds them again. */
-async function eraseRows(
-  client: PoolClient,
-  messageIds: readonly string[],
-  actor: string,
-  keepsKeys: boolean,
-): Promise<void> {
-  const ifUnfinished = (value: string) => `case when state not in ('stored', 'deleted') then ${value} end`;
-  await client.query(
-    `with bodies as (delete from ingestion.message_bodies where message_id = any ($1::uuid[])),
-          -- A letter that was sent back must still be recognized if it dies again. Its route is JSON that begins with its queue.
-          routes as (update ingestion.sent_letters set route = coalesce(substr(route, 1, nullif(position('","' in route), 0)) || '}', route)
-                      where message_id = any ($1::uuid[]))
-     update ingestion.messages
-        set erased_cycle = cycle, revision = revision + 1, title = ${ifUnfinished(`'(erased)'`)},
-            error_stack = null, failures = null, owner = null,
-            group_key = case when $4 then group_key when lane is not null then '' end,
-            -- The key of a row that exists is needed to notice if its source loses it. The books need to know that there was a key.
-            row_key = case when content is null and row_key is not null and not $4 then '{}' else row_key end,
-            state = coalesce(${ifUnfinished(`'discarded'`)}, state), due_at = null, died_at = ${ifUnfinished('coalesce(died_at, now())')},
-            changed_at = case when state in ('waiting', 'dead') then now() else changed_at end,
-            reason = ${ifUnfinished(`'erased'`)}, error_kind = ${ifUnfinished(`'erased'`)},
-            error_message = ${ifUnfinished(`'erased by ' || $2`)}, cause_key = ${ifUnfinished('$3::uuid')}
-      where message_id = any ($1::uuid[])`,
-    [messageIds, actor, CAUSE, keepsKeys],
-  );
-}
+/**
+ * A dead letter that was sent back must still be recognized if it dies again, so its route keeps the queue. The route is JSON in UTF-8, which
+ * the database may be unable to decode. The pattern matches the bytes of `{"queue":"` and all up to a quote (22) that no backslash (5c) escapes.
+ */
+const WITHOUT_BODIES = `
+  bodies as (delete from ingestion.message_bodies where message_id = any ($1::uuid[])),
+  routes as (
+    update ingestion.sent_letters set route = coalesce(decode(substring(encode(route, 'hex') from '^.{20}(?:5c..|(?!22|5c)..)*22'), 'hex') || '}', route)
+     where message_id = any ($1::uuid[]))`;
 
 /**
  * An operation may have selected the messages by words of their titles, which it needs until it is finished. Its comment goes if it has only

@@ -3,6 +3,8 @@ import { ERASED_TEXT } from '../../../messages/erased.ts';
 import type { KeptMessage, Message } from '../../../messages/message.ts';
 import { bulkOf } from '../../bulk.ts';
 import type { PoolClient } from '../../pool.ts';
+import { change } from '../messages/change.ts';
+import { eraseEarlierVersions } from '../messages/transitions.ts';
 
 /** Two common table expressions for a statement whose first parameter is a list of message IDs. */
 export const WITHOUT_HISTORY = `
@@ -29,23 +31,13 @@ export const isFollowedDeletion = ({ content, version }: Message): boolean =>
  * failed. Call it in the transaction that has replaced them, with the messages as they were before.
  */
 export async function eraseDeletedRows(client: PoolClient, rows: readonly KeptMessage[]): Promise<void> {
-  if (rows.length === 0) return;
-  await client.query({
+  await change(client, eraseEarlierVersions, rows, {
     name: 'erase_deleted_rows',
-    text: `
-      with ${WITHOUT_HISTORY}, deleted as (
+    also: `${WITHOUT_HISTORY}, deleted as (
         select *, message_id in (table acts) or was = 'discarded' as has_died from ${DELETED.unnest()}
-      ), superseded as (
-        -- A deletion that has been attempted has overwritten these columns itself. A discarded letter stays discarded.
-        update ingestion.messages
-           set title = case when state = 'discarded' then kind end, error_stack = null, failures = null,
-               error_message = case when state = 'discarded' then '${ERASED_TEXT}' end,
-               cause_key = case when state = 'discarded' then md5(concat_ws(e'\\n', reason, error_kind, '${ERASED_TEXT}'))::uuid end
-         where message_id = any ($1::uuid[]) and (state = 'discarded' or attempt = 0)
-      )
-      insert into ingestion.erasures (message_id, cycle, request, has_died)
-      select message_id, cycle, 0, has_died from deleted where has_died or failures > 0
-          on conflict do nothing`,
+      ), requested as (
+        insert into ingestion.erasures (message_id, cycle, request, has_died)
+        select message_id, cycle, 0, has_died from deleted where has_died or failures > 0 on conflict do nothing)`,
     values: DELETED.values(rows),
   });
 }

@@ -2,7 +2,8 @@
 import type pg from 'pg';
 import type { Attempt } from '../../../messages/message.ts';
 import { hasRow, type Pool, rowsOf, transactionOn } from '../../pool.ts';
-import { RETIRES } from './retire.ts';
+import { change, updateOf } from './change.ts';
+import { retireReplaced } from './transitions.ts';
 
 interface Replacement {
   source: string;
@@ -19,14 +20,8 @@ export async function fenceOutdated(
   { source, table, kinds, version }: Replacement,
 ): Promise<void> {
   const values = [source, kinds, version];
-  if (
-    await hasRow(
-      client,
-      'select from ingestion.replaced_keys where source = $1 and kind = any ($2) and version >= $3',
-      values,
-    )
-  )
-    return;
+  const isFenced = 'select from ingestion.replaced_keys where source = $1 and kind = any ($2) and version >= $3';
+  if (await hasRow(client, isFenced, values)) return;
   await transactionOn(client, async () => {
     await client.query(`set local lock_timeout to '1500ms'; lock table ingestion.replaced_keys`);
     await client.query(
@@ -46,9 +41,7 @@ export async function retireOutdated(client: pg.ClientBase, { source, kinds, ver
       `with page as materialized (
          select message_id, source, kind from ingestion.messages where message_id > $4 order by message_id limit 10000
        ), retired as (
-         update ingestion.messages set ${RETIRES}
-          where message_id = any (array(select message_id from page where source = $1 and kind = any ($2)))
-            and version < $3 and state <> 'waiting' and (state <> 'deleted' or content is not null)
+         ${updateOf(retireReplaced, 'message_id = any (array(select message_id from page where source = $1 and kind = any ($2))) and version < $3')}
        )
        select message_id as id from page order by message_id desc limit 1`,
       [source, kinds, version, after],
@@ -59,9 +52,9 @@ export async function retireOutdated(client: pg.ClientBase, { source, kinds, ver
 
 /** A row that its source could not send dies without being written, so it may do that after the others were retired. */
 export async function retireOutdatedLetters(pool: Pool): Promise<void> {
-  await pool.query(`
-    update ingestion.messages m set ${RETIRES} where died_at is not null and kind = any (array(select kind from ingestion.replaced_keys))
-       and version < (select version from ingestion.replaced_keys r where (r.source, r.kind) = (m.source, m.kind))`);
+  const isOutdated = `died_at is not null and kind = any (array(select kind from ingestion.replaced_keys))
+    and version < (select version from ingestion.replaced_keys r where (r.source, r.kind) = (m.source, m.kind))`;
+  await pool.query(updateOf(retireReplaced, isOutdated));
 }
 
 /** A statement that finds a row if some of the attempts are outdated. Undefined if none of them can be. */
@@ -93,8 +86,7 @@ export async function withoutOutdated(
     : [];
   const isOutdated = ({ message: { source, kind, version } }: Attempt) =>
     fences.some((one) => one.source === source && one.kind === kind && version && version.number < one.version);
-  const ids = attempts.filter(isOutdated).map(({ message }) => message.messageId);
-  if (settled && ids.length > 0)
-    await client.query(`update ingestion.messages set ${RETIRES} where message_id = any ($1::uuid[])`, [ids]);
+  const outdated = attempts.filter(isOutdated).map(({ message }) => message);
+  if (settled) await change(client, retireReplaced, outdated);
   return attempts.filter((attempt) => !isOutdated(attempt));
 }

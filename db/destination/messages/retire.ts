@@ -2,6 +2,8 @@ import { FILTERED } from '../../../messages/content.ts';
 import { CodedError } from '../../../runtime/logger.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { forgetHeartbeats } from '../retention/horizons.ts';
+import { change } from './change.ts';
+import { retire } from './transitions.ts';
 
 /** The messages to retire. */
 export interface Retired {
@@ -12,12 +14,6 @@ export interface Retired {
 
 /** Messages that are looked at together. */
 const PAGE = 10_000;
-
-/** Takes a row of `messages` out of the books. Without content, it continues with the next version of its row if that is published again. */
-export const RETIRES = `state = 'deleted', version = coalesce(version, 0), content = null, died_at = null, reason = null, error_kind = null,
-  error_message = null, cause_key = null, revision = revision + 1, changed_at = now()`;
-
-const IS_FILTERED = `(state = 'deleted' and content = '${FILTERED}')`;
 
 /**
  * Takes messages out of the books, as if their source had deleted the rows and the destination had kept them. Resolves with their number.
@@ -34,16 +30,10 @@ export async function retireMessages(pool: Pool, retired: Retired, isDryRun = fa
     );
   if (isDryRun) return counts.stored + counts.deleted + counts.discarded + (await retireForgotten(pool, retired, true));
   let done = 0;
-  for await (const page of pagesOf(pool, retired)) {
-    const { rowCount } = await pool.query(
-      // A repeat of a kept body would bring its message back into the books.
-      `with released as (update ingestion.message_bodies set kept_cycle = null where message_id = any ($1::uuid[]) and kept_cycle is not null)
-       update ingestion.messages set ${RETIRES}
-        where message_id = any ($1::uuid[]) and (state in ('stored', 'discarded') or ${IS_FILTERED})`,
-      [page.map(({ id }) => id)],
-    );
-    done += rowCount ?? 0;
-  }
+  // Repeating a kept body would bring its message back into the balance.
+  const also = `released as (
+    update ingestion.message_bodies set kept_cycle = null where message_id = any (array(select message_id from changed)) and kept_cycle is not null)`;
+  for await (const page of pagesOf(pool, retired)) done += (await change(pool, retire, page, { also })).length;
   if (!retired.includes) await forgetHeartbeats(pool, retired.source);
   // This comes last, because retention may delete messages in the meantime.
   return done + (await retireForgotten(pool, retired, false));
@@ -85,24 +75,24 @@ export async function forgetReceived(pool: Pool, source: string): Promise<void> 
 }
 
 interface Found {
-  id: string;
+  messageId: string;
   state: 'stored' | 'deleted' | 'discarded' | 'waiting' | 'dead';
   key: string | null;
 }
 
 /** There is no index on the source, so each statement reads a limited range of all messages. */
 async function* pagesOf(pool: Pool, { source, includes }: Retired): AsyncGenerator<Found[]> {
-  const isIncluded = ({ id, key }: Found) =>
-    !includes || (key !== null && includes(id, Object.values(JSON.parse(key) as Record<string, string>)));
+  const isIncluded = ({ messageId, key }: Found) =>
+    !includes || (key !== null && includes(messageId, Object.values(JSON.parse(key) as Record<string, string>)));
   for (let after: string | undefined = '00000000-0000-0000-0000-000000000000'; after !== undefined;) {
     const rows: (Found & { counts: boolean })[] = await rowsOf(
       pool,
-      `select message_id as id, state, row_key as key, source = $1 and (state <> 'deleted' or ${IS_FILTERED}) as counts
+      `select message_id as "messageId", state, row_key as key, source = $1 and (state <> 'deleted' or content = '${FILTERED}') as counts
          from ingestion.messages where message_id > $2 order by message_id limit ${PAGE}`,
       [source, after],
     );
     const found = rows.filter((row) => row.counts && isIncluded(row));
     if (found.length > 0) yield found;
-    after = rows[PAGE - 1]?.id;
+    after = rows[PAGE - 1]?.messageId;
   }
 }

@@ -172,6 +172,7 @@ export const followVersion: Transition<Superseded> = {
 /**
  * Replaces the digest with one that no row has, so that the next version is processed even if its content has not changed. A deletion that
  * failed keeps its null, which the balance relies on, so it has to be redriven at the desk.
+ * A repair uses this instead of a rerun in the source, because its rows are scattered.
  */
 export const forgetContent: Transition = {
   from: ['stored', 'deleted', 'dead'],

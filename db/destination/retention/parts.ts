@@ -5,6 +5,7 @@ import { IS_EDITED } from '../dead-letters/dead-letters.ts';
 import { RELINK_FOLLOW_UPS } from '../erasure/lineage.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { HORIZON } from './horizons.ts';
+import { deleteOf } from '../messages/change.ts';
 
 /** All times are in milliseconds, and null means forever. */
 export interface Rules {
@@ -40,14 +41,12 @@ const inPages = (row: string) => `${row}.ctid >= $1::tid and ${row}.ctid < $2::t
 const ago = (milliseconds: string) => `now() - (${milliseconds}) * interval '1 ms'`;
 const AUDIT_BEGINS = ago('select audit from given');
 
-/** Deletes the rows that meet a condition. Rows that others have locked are left for the next pass, so retention never waits for them. */
-const deleteWhere = (table: string, row: string, condition: string, joins = '') => `
-  gone as (
-    delete from ingestion.${table} where ctid = any (array(
-      select ${row}.ctid from ingestion.${table} ${row} ${joins}
-       where ${inPages(row)} and ${condition} for update of ${row} skip locked
-    )) returning *
-  )`;
+/** Selects the rows that meet a condition. Rows that others have locked are left for the next pass, so retention never waits for them. */
+const unlocked = (table: string, row: string, condition: string, joins = '') => `ctid = any (array(
+  select ${row}.ctid from ingestion.${table} ${row} ${joins} where ${inPages(row)} and ${condition} for update of ${row} skip locked))`;
+
+const deleteWhere = (table: Exclude<Part, 'messages'>, row: string, condition: string) =>
+  `gone as (delete from ingestion.${table} where ${unlocked(table, row, condition)} returning *)`;
 
 /** An edit contains a body of its message. */
 const blankEdits = (acts: string) => `
@@ -85,7 +84,7 @@ const STATEMENTS: Record<Part, string> = {
   // A trigger deletes their bodies and subtracts them from the totals. They are added back without a cause, which hides them from the desk.
   messages: `
     horizons as materialized (select lane, source, ${HORIZON} as at from ingestion.horizons h),
-    ${deleteWhere('messages', 'm', IS_OLD_MESSAGE, 'left join rules r using (kind)')},
+    gone as (${deleteOf(unlocked('messages', 'm', IS_OLD_MESSAGE, 'left join rules r using (kind)'))} returning *),
     its_acts as (delete from ingestion.acts where message_id = any (array(select message_id from gone)) returning operation),
     ${blankEdits('its_acts')}, ${WITH_MESSAGE.join(', ')},
     ${RELINK_FOLLOW_UPS},

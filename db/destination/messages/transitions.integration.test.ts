@@ -1,0 +1,367 @@
+import { randomUUID } from 'node:crypto';
+import { describe, expect, test } from 'vitest';
+import { causeKey } from '../../../messages/cause.ts';
+import { FILTERED } from '../../../messages/content.ts';
+import { ERASED_TEXT } from '../../../messages/erased.ts';
+import type { KeptMessage, MessageState } from '../../../messages/message.ts';
+import { openEndput } from '../../../test/harness/databases.ts';
+import { rowsOf } from '../../pool.ts';
+import { eraseMessages } from '../erasure/erase.ts';
+import { change, deleteOf, type Transition } from './change.ts';
+import { readMessages } from './messages.ts';
+import * as transitions from './transitions.ts';
+
+const { pool } = await openEndput();
+
+type Row = Record<string, unknown>;
+const STATES = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
+const [OLD, NEW] = [randomUUID(), randomUUID()];
+const PAST = '2020-01-01T00:00:00Z';
+const uuidOf = (hex: string) => hex.replace(/^(\w{8})(\w{4})(\w{4})(\w{4})/, '$1-$2-$3-$4-');
+
+/** Nearly every column has a value, so that a transition cannot clear or keep one unnoticed. */
+const rowIn = (state: MessageState): Row => ({
+  ...{ kind: 'old', source: 'old', state, cycle: 2, attempt: 3, revision: 7, deaths: 1, title: 'old', owner: 'old' },
+  ...{ operation: OLD, request_hash: OLD, reused_as: OLD, version: 5, content: OLD, row_key: 'old', erased_cycle: 0 },
+  ...{ lane: 'old', group_key: 'old', first_seen_at: PAST, changed_at: PAST, follows_failure: false, failures: 'old' },
+  ...{ error_kind: 'transient', error_message: 'old', error_stack: 'old' },
+  ...(state === 'waiting' && { due_at: PAST }),
+  ...((state === 'dead' || state === 'discarded') && { died_at: PAST, reason: 'attempts_exhausted', cause_key: OLD }),
+});
+
+async function insert(row: Row): Promise<KeptMessage> {
+  const id = randomUUID();
+  await pool.query(
+    `with m as (insert into messages select * from json_populate_record(null::messages, $1))
+     insert into message_bodies (message_id, body, progress, kept_cycle) values ($2, 'old', '{}', $3)`,
+    [{ ...row, message_id: id }, id, row.kept_cycle ?? row.cycle],
+  );
+  return (await readMessages(pool, [id])).get(id) ?? expect.unreachable();
+}
+
+/** Reads the whole row, its body, and the lanes that were notified. Times become `past`, `now` or `future`. */
+async function read(id: string): Promise<Row | undefined> {
+  const [row] = await rowsOf<Row>(
+    pool,
+    `select m.*, m.version::int, encode(b.body, 'escape') as body, b.progress,
+            array(select lane from arrivals where message_id = $1) as notified
+       from messages m left join message_bodies b using (message_id) where message_id = $1`,
+    [id],
+  );
+  const when = (time: Date) => ['past', 'now', 'future'][1 + Math.sign(Math.round((+time - Date.now()) / 3_600_000))];
+  return (
+    row &&
+    Object.fromEntries(Object.entries(row).map(([name, value]) => [name, value instanceof Date ? when(value) : value]))
+  );
+}
+
+const placement = { lane: 'new', group: '' };
+const version = { number: 6, digest: NEW, key: 'new' };
+const newer = (message: KeptMessage) => ({
+  ...message,
+  kind: 'new',
+  source: 'new',
+  version,
+  placement,
+  body: () => Buffer.from('new'),
+});
+const dead = {
+  reason: 'invalid_message',
+  error: { kind: 'invalid_message', message: 'new', stack: 'new' },
+  title: 'new',
+} as const;
+/** Has the input of every transition. */
+const itemOf = (message: KeptMessage) => ({
+  ...message,
+  ...{ arrived: newer(message), dead, placement, revision: 7, operation: NEW, newSource: 'new', latest: NEW },
+});
+const apply = (transition: Transition<ReturnType<typeof itemOf>>) => (message: KeptMessage) =>
+  change(pool, transition, [itemOf(message)]);
+
+interface Case {
+  run: (message: KeptMessage) => Promise<unknown>;
+  given?: Row;
+  /** The columns that change, by the state before. Nothing may change in other states. */
+  changes: Partial<Record<MessageState, Row>>;
+  /** If another process makes one of these assignments after the message was read, nothing may change. */
+  unless?: string[];
+}
+const from = (states: readonly MessageState[], row: Row) => Object.fromEntries(states.map((state) => [state, row]));
+
+const MOVED = ['cycle = 3', 'attempt = 4'];
+const REVISED = { revision: 8, changed_at: 'now' };
+const NOTIFIED = { notified: ['old'] };
+const NO_ERROR = {
+  died_at: null,
+  reason: null,
+  error_kind: null,
+  error_message: null,
+  error_stack: null,
+  cause_key: null,
+};
+const NEW_CYCLE = {
+  ...REVISED,
+  ...NO_ERROR,
+  ...NOTIFIED,
+  state: 'waiting',
+  cycle: 3,
+  attempt: 0,
+  deaths: 0,
+  due_at: 'now',
+  follows_failure: true,
+};
+const NEW_BODY = { body: 'new', progress: null };
+const PLACED = { lane: 'new', group_key: '' };
+const NEW_VERSION = {
+  ...REVISED,
+  ...NEW_BODY,
+  ...PLACED,
+  kind: 'new',
+  source: 'new',
+  version: 6,
+  content: NEW,
+  row_key: 'new',
+  notified: ['new'],
+};
+const RETIRED = { ...REVISED, ...NO_ERROR, state: 'deleted', content: null, title: null, failures: null };
+const ERASED = { revision: 8, erased_cycle: 2, error_stack: null, failures: null, owner: null };
+
+function erased(keys: Row): Case['changes'] {
+  const cause = { reason: 'erased', error_kind: 'erased', cause_key: uuidOf(causeKey('erased', 'erased', 'erased')) };
+  const discarded = {
+    ...ERASED,
+    ...keys,
+    ...cause,
+    state: 'discarded',
+    title: '(erased)',
+    error_message: 'erased by ann',
+  };
+  return {
+    ...from(['stored', 'deleted'], { ...ERASED, ...keys, ...NO_ERROR, title: null }),
+    waiting: { ...discarded, ...REVISED, due_at: null, died_at: 'now' },
+    dead: { ...discarded, ...REVISED },
+    discarded,
+  };
+}
+
+const action = (transition: typeof transitions.redrive, state: MessageState, row: Row): Case => ({
+  run: apply(transition),
+  changes: { [state]: { ...REVISED, ...NOTIFIED, ...row, operation: NEW } },
+  unless: ['revision = 8'],
+});
+
+const CASES: Record<string, Case> = {
+  countCrash: { run: apply(transitions.countCrash), changes: { waiting: { deaths: 2 } }, unless: MOVED },
+  uncountCrash: {
+    run: apply(transitions.uncountCrash),
+    changes: { waiting: { deaths: 0 } },
+    unless: [...MOVED, 'deaths = 0'],
+  },
+  postpone: {
+    run: apply(transitions.postpone(86_400_000.5)),
+    changes: { waiting: { due_at: 'future' } },
+    unless: MOVED,
+  },
+  markSwept: {
+    run: apply(transitions.markSwept(60_000)),
+    changes: { waiting: { ...NOTIFIED, due_at: 'now' } },
+    unless: [`due_at = now() + '1 day'`],
+  },
+  beginCycle: { run: apply(transitions.beginCycle), changes: from(['waiting', 'dead'], NEW_CYCLE) },
+  'beginCycle without a lane or an error': {
+    run: apply(transitions.beginCycle),
+    given: { lane: null, error_kind: null },
+    changes: from(['waiting', 'dead'], { ...NEW_CYCLE, follows_failure: null, notified: [] }),
+  },
+  repeat: { run: apply(transitions.repeat), changes: from(['waiting', 'stored', 'deleted'], NEW_CYCLE), unless: MOVED },
+  'repeat without a kept body': {
+    run: apply(transitions.repeat),
+    given: { kept_cycle: 1 },
+    changes: { waiting: NEW_CYCLE },
+  },
+  markDead: {
+    run: apply(transitions.markDead),
+    changes: from(STATES, {
+      ...{ ...REVISED, ...NOTIFIED, ...NEW_BODY, state: 'dead', attempt: 4, deaths: 0, due_at: null, died_at: 'now' },
+      ...{ reason: dead.reason, error_kind: 'invalid_message', error_message: 'new', error_stack: 'new', title: 'new' },
+      cause_key: uuidOf(causeKey(dead.reason, 'invalid_message', 'new')),
+      failures: expect.stringMatching(/^old\n\[2,4,.*"new"/),
+    }),
+    unless: [...MOVED, 'erased_cycle = cycle'],
+  },
+  reuseKey: { run: apply(transitions.reuseKey), changes: from(STATES, { reused_as: NEW }) },
+  adopt: {
+    run: apply(transitions.adopt),
+    given: { lane: null, group_key: null },
+    changes: { waiting: { ...PLACED, notified: ['new'] } },
+    unless: [...MOVED, `lane = 'other'`],
+  },
+  assignGroup: { run: apply(transitions.assignGroup), changes: { waiting: PLACED } },
+  changeGroup: { run: apply(transitions.changeGroup), changes: from(STATES, PLACED), unless: ['lane = null'] },
+  raiseVersion: {
+    run: (message) => change(pool, transitions.raiseVersion, [newer(message)]),
+    given: { content: NEW },
+    changes: from(STATES, { kind: 'new', source: 'new', version: 6 }),
+    unless: ['version = 6', 'content = null'],
+  },
+  beginVersion: {
+    run: apply(transitions.beginVersion),
+    changes: from(['waiting', 'stored', 'deleted', 'dead'], { ...NEW_CYCLE, ...NEW_VERSION }),
+    unless: [...MOVED, 'version = 7'],
+  },
+  'beginVersion after an erasure': {
+    run: apply(transitions.beginVersion),
+    given: { reason: 'erased' },
+    changes: from(STATES, { ...NEW_CYCLE, ...NEW_VERSION, title: null }),
+  },
+  followVersion: {
+    run: apply(transitions.followVersion),
+    changes: { discarded: NEW_VERSION },
+    unless: [...MOVED, 'version = 7', `reason = 'erased'`, `state = 'dead'`],
+  },
+  forgetContent: {
+    run: apply(transitions.forgetContent),
+    changes: from(['stored', 'deleted', 'dead'], { content: uuidOf('0'.repeat(32)) }),
+    unless: ['version = null'],
+  },
+  'forgetContent of a deletion': {
+    run: apply(transitions.forgetContent),
+    given: { content: null },
+    changes: from(['stored', 'deleted'], { content: uuidOf('0'.repeat(32)) }),
+  },
+  retire: {
+    run: apply(transitions.retire),
+    given: { version: null },
+    changes: from(['stored', 'discarded'], { ...RETIRED, version: 0 }),
+  },
+  'retire of a filtered row': {
+    run: apply(transitions.retire),
+    given: { content: FILTERED },
+    changes: from(['stored', 'deleted', 'discarded'], RETIRED),
+  },
+  retireReplaced: {
+    run: apply(transitions.retireReplaced),
+    changes: from(['stored', 'deleted', 'dead', 'discarded'], RETIRED),
+  },
+  redrive: action(transitions.redrive, 'dead', NEW_CYCLE),
+  edit: action(transitions.edit, 'dead', { ...NEW_CYCLE, source: 'new' }),
+  sendAgain: action(transitions.sendAgain, 'stored', NEW_CYCLE),
+  discard: action(transitions.discard, 'dead', { state: 'discarded' }),
+  restore: action(transitions.restore, 'discarded', { state: 'dead' }),
+  rename: {
+    async run({ messageId }) {
+      const newId = randomUUID();
+      await change(pool, transitions.rename, [{ messageId, newId }]);
+      // Moves the row back to where the test reads it.
+      await pool.query(`update messages set message_id = $1, owner = owner || ' renamed' where message_id = $2`, [
+        messageId,
+        newId,
+      ]);
+    },
+    changes: { waiting: { owner: 'old renamed' } },
+  },
+  'rename to an ID that is taken': {
+    run: async ({ messageId }) =>
+      change(pool, transitions.rename, [{ messageId, newId: (await insert(rowIn('stored'))).messageId }]),
+    changes: {},
+  },
+  erase: { run: apply(transitions.erase('ann', false)), changes: erased({ group_key: '' }) },
+  'erase of a deleted row': {
+    run: apply(transitions.erase('ann', false)),
+    given: { content: null },
+    changes: erased({ group_key: '', row_key: '{}' }),
+  },
+  'erase that keeps the keys': {
+    run: apply(transitions.erase('ann', true)),
+    given: { content: null },
+    changes: erased({}),
+  },
+  eraseEarlierVersions: {
+    run: apply(transitions.eraseEarlierVersions),
+    given: { attempt: 0, title: 'secret' },
+    changes: {
+      waiting: { title: null, error_message: null, error_stack: null, failures: null },
+      discarded: {
+        title: 'old',
+        error_message: ERASED_TEXT,
+        error_stack: null,
+        failures: null,
+        cause_key: uuidOf(causeKey('attempts_exhausted', 'transient', ERASED_TEXT)),
+      },
+    },
+  },
+  'the SQL function cancel_message': {
+    run: ({ messageId }) => pool.query(`select cancel_message($1, 2, 3, 'ann', null, null, $2)`, [messageId, NEW]),
+    given: { error_stack: null },
+    changes: {
+      waiting: {
+        ...REVISED,
+        state: 'discarded',
+        due_at: null,
+        died_at: 'now',
+        reason: 'canceled',
+        error_kind: 'canceled',
+        error_message: 'canceled by ann',
+        cause_key: NEW,
+      },
+    },
+  },
+  'the SQL function run_message_now': {
+    async run({ messageId }) {
+      await pool.query(`update messages set due_at = due_at + '100 years' where message_id = $1`, [messageId]);
+      await pool.query(`select run_message_now($1, 2, 3, 'ann', null, 'new')`, [messageId]);
+    },
+    changes: { waiting: { ...NOTIFIED, due_at: 'now' } },
+  },
+};
+
+test('the table has every transition', () => {
+  expect(Object.keys(transitions).filter((name) => !(name in CASES))).toEqual([]);
+});
+
+describe.each(Object.entries(CASES))('%s', (_name, { run, given, changes, unless = [] }) => {
+  test.each(STATES)('changes exactly the expected columns of a %s message', async (state) => {
+    for (const concurrent of [undefined, ...(changes[state] ? unless : [])]) {
+      const message = await insert({ ...rowIn(state), ...given });
+      const id = message.messageId;
+      if (concurrent) await pool.query(`update messages set ${concurrent} where message_id = $1`, [id]);
+      const before = await read(id);
+      await run(message);
+      expect(await read(id), concurrent).toEqual(concurrent ? before : { ...before, ...changes[state] });
+    }
+  });
+});
+
+test('the scheduler is notified of the changed messages in the order of the list', async () => {
+  const messages = [];
+  for (let n = 0; n < 20; n += 1) messages.push(await insert({ ...rowIn(n % 4 ? 'dead' : 'stored'), lane: 'ordered' }));
+  await change(pool, transitions.redrive, messages.map(itemOf));
+  expect(await rowsOf(pool, `select message_id as id from arrivals where lane = 'ordered' order by at, n`)).toEqual(
+    messages.filter(({ state }) => state === 'dead').map(({ messageId }) => ({ id: messageId })),
+  );
+});
+
+test.each(STATES)('a %s message is only deleted if that state is final', async (state) => {
+  const { messageId } = await insert(rowIn(state));
+  await pool.query(deleteOf('message_id = $1'), [messageId]);
+  expect((await read(messageId)) !== undefined).toBe(state === 'waiting' || state === 'dead');
+});
+
+test.each(['orders', '', ',', 'a",', 'a","b', 'a\\', 'B ¢ 注文 😀'])(
+  'an erasure keeps only the queue %j of a route',
+  async (queue) => {
+    for (const route of [{ queue }, { queue, routingKey: 'ann' }]) {
+      const { messageId } = await insert({ ...rowIn('stored'), version: null, row_key: null });
+      await pool.query('insert into sent_letters values ($1, 1, $1, $1, $1, $2)', [
+        messageId,
+        Buffer.from(JSON.stringify(route)),
+      ]);
+      const by = { actor: 'ann', comment: 'test' };
+      await eraseMessages(pool, { messageIds: [messageId], orphans: [], backlogged: [], withFollowUps: false, by });
+      const [row] = await rowsOf<{ route: Buffer }>(pool, 'select route from sent_letters where message_id = $1', [
+        messageId,
+      ]);
+      expect(row?.route.toString()).toBe(JSON.stringify({ queue }));
+    }
+  },
+);
