@@ -1,5 +1,6 @@
 import { forgetChunks, joinChunks, keepChunk } from '../tables/copy/chunks.ts';
-import { insertAllWaiting, readMessages } from '../db/destination/messages/messages.ts';
+import { insertAllWaiting } from '../db/destination/messages/accept.ts';
+import { readMessages } from '../db/destination/messages/messages.ts';
 import type { Message } from '../messages/message.ts';
 import type { AttemptsContext } from './attempt.ts';
 import { type Delivery, readJoined } from './deliveries.ts';

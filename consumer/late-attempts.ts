@@ -1,7 +1,8 @@
 // A kind with `onDelete` mirrors a table in another service, which may not compare versions. If an attempt for older content calls that
 // service after the attempt for the current content has, the service is wrong. So a consumer that cannot rule this out repeats the current
 // content in a new cycle. This ends, because an attempt for the current content causes no repeat, and a redelivery causes at most one.
-import { insertAllWaiting, readMessages } from '../db/destination/messages/messages.ts';
+import { insertAllWaiting } from '../db/destination/messages/accept.ts';
+import { readMessages } from '../db/destination/messages/messages.ts';
 import { beginRepeats, reportLateAttempts } from '../db/destination/messages/repeats.ts';
 import type { Pool } from '../db/pool.ts';
 import type { Kinds } from '../messages/message-kind.ts';

@@ -2,7 +2,8 @@
 // they wait in the destination without using up attempts, and a ticket takes them to their lane.
 import type { ConsumeMessage } from 'amqplib';
 import { CONFIRM_INTERVAL, readKinds, type RegisteredKind, registerKinds } from '../db/destination/kinds.ts';
-import { insertAllWaiting, postponeMessages, withLargeBody } from '../db/destination/messages/messages.ts';
+import { insertAllWaiting } from '../db/destination/messages/accept.ts';
+import { postponeMessages, withLargeBody } from '../db/destination/messages/messages.ts';
 import type { Pool } from '../db/pool.ts';
 import { fieldsOf, parsedOf } from '../messages/body.ts';
 import { contentOf, mayNeedOtherKind } from '../messages/content.ts';

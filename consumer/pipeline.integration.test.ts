@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { insertAllWaiting } from '../db/destination/messages/messages.ts';
+import { insertAllWaiting } from '../db/destination/messages/accept.ts';
 import { inTransaction, rowsOf } from '../db/pool.ts';
 import { TransientError, Unavailable } from '../messages/failure.ts';
 import { BrokerUnavailableError } from '../rabbitmq/connection.ts';

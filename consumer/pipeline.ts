@@ -1,5 +1,5 @@
 import type { ConsumeMessage } from 'amqplib';
-import { insertAllWaiting } from '../db/destination/messages/messages.ts';
+import { insertAllWaiting } from '../db/destination/messages/accept.ts';
 import type { Lane } from '../messages/lanes.ts';
 import type { Attempt, Message } from '../messages/message.ts';
 import { nextStep } from '../messages/steps.ts';

@@ -1,7 +1,7 @@
 import type { ConsumeMessage } from 'amqplib';
+import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { expectCrash, takeCrashBack } from '../../db/destination/messages/crashes.ts';
 import { readPausedLanes } from '../../db/destination/lanes.ts';
-import { insertAllWaiting } from '../../db/destination/messages/messages.ts';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
 import type { Lane } from '../../messages/lanes.ts';
 import type { Attempt, Message } from '../../messages/message.ts';

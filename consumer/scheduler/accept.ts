@@ -1,5 +1,6 @@
 // Messages that belong in the line can also arrive through the queue of a lane. The consumer then only accepts them, and runs them later.
-import { adoptMessages, insertAllWaiting, withLargeBody } from '../../db/destination/messages/messages.ts';
+import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
+import { adoptMessages, withLargeBody } from '../../db/destination/messages/messages.ts';
 import type { Pool } from '../../db/pool.ts';
 import { contentOf } from '../../messages/content.ts';
 import type { Kinds } from '../../messages/message-kind.ts';

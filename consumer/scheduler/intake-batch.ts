@@ -1,6 +1,6 @@
 // Places the messages of an intake queue in the line, in the order of their deliveries. No handler runs here.
 import type { ConsumeMessage } from 'amqplib';
-import { insertAllWaiting } from '../../db/destination/messages/messages.ts';
+import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
 import { refusalOf } from '../../db/errors.ts';
 import { isolateRefused } from '../../db/pool.ts';

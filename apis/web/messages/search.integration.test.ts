@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import Type from 'typebox';
 import { expect, test } from 'vitest';
+import { insertAllWaiting } from '../../../db/destination/messages/accept.ts';
 import { change } from '../../../db/destination/messages/change.ts';
-import { insertAllWaiting, readMessages } from '../../../db/destination/messages/messages.ts';
+import { readMessages } from '../../../db/destination/messages/messages.ts';
 import { receive } from '../../../db/destination/messages/receive.ts';
 import { type Place, searchMessages } from '../../../db/destination/messages/search.ts';
 import { settle } from '../../../db/destination/messages/settle.ts';

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { registerLanes as declareLanes } from '../../../db/destination/lanes.ts';
 import { registerRules } from '../../../db/destination/scheduler/rules.ts';
 import { pollLane } from '../../../db/destination/scheduler/poll.ts';
-import { insertAllWaiting } from '../../../db/destination/messages/messages.ts';
+import { insertAllWaiting } from '../../../db/destination/messages/accept.ts';
 import { readTotals } from '../../../db/destination/totals.ts';
 import { countWaiting } from '../../../tables/verify/verifications.ts';
 import { defineKind } from '../../../messages/define-kind.ts';

@@ -1,8 +1,8 @@
 import type { Message } from '../../../messages/message.ts';
 import { inTransaction, type Pool } from '../../pool.ts';
+import { insertWaiting } from './accept.ts';
 import { change } from './change.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
-import { insertWaiting } from './messages.ts';
 import { countCrash, uncountCrash } from './transitions.ts';
 
 /**

@@ -6,9 +6,8 @@ import type { Position } from '../../../messages/steps.ts';
 import { bulkOf } from '../../bulk.ts';
 import { isTableError } from '../../errors.ts';
 import { type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { countFitting, countReceived, insertWaiting } from './accept.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
-import { insertWaiting } from './messages.ts';
-import { countFitting, SLOTS } from './receive.ts';
 import { readUnknownMessages } from '../totals.ts';
 
 type Child = Arrived & Pick<FollowUp, 'sentAt' | 'options'> & { parent: Message; call: number };
@@ -86,8 +85,7 @@ const LINK_AND_COUNT = `
        set parent_id = excluded.parent_id, cycle = excluded.cycle, attempt = excluded.attempt, call = excluded.call,
            deleted_ancestors = null, deleted_groups = null, follows_row = null
   )
-  insert into ingestion.received_totals as t (source, slot, received, duplicates, ignored) values ($1, pg_backend_pid() % ${SLOTS}, $2, $3, 0)
-      on conflict (source, slot) do update set received = t.received + excluded.received, duplicates = t.duplicates + excluded.duplicates`;
+  ${countReceived('values ($1::text, $2::int, $3::int, 0, null::jsonb)')}`;
 
 /** The parent or a follow-up of a message. The position is that of the attempt that has sent the follow-up. */
 export interface Relative extends Position {

@@ -6,9 +6,10 @@ import { openEndput } from '../../../test/harness/databases.ts';
 import { dead, stored, waiting } from '../../../test/harness/settlements.ts';
 import { createPool } from '../../pool.ts';
 import type { Attempt, KeptMessage } from '../../../messages/message.ts';
+import { insertAllWaiting } from './accept.ts';
 import { expectCrash, takeCrashBack } from './crashes.ts';
 import { forgetBodies } from './bodies.ts';
-import { insertAllWaiting, readMessages, sweepOverdue } from './messages.ts';
+import { readMessages, sweepOverdue } from './messages.ts';
 import { settle } from './settle.ts';
 
 const dueIn = (message: KeptMessage | undefined) => (message?.dueAt?.getTime() ?? NaN) - Date.now();

@@ -2,21 +2,18 @@ import { isAscii } from 'node:buffer';
 import { MAX_BODY_BYTES, MAX_KEPT_BYTES } from '../../../messages/body.ts';
 import type { FailureKind } from '../../../messages/failure.ts';
 import { NO_GROUP } from '../../../messages/placement.ts';
-import type { Arrived, DeadLetterReason, KeptMessage, Message, MessageState } from '../../../messages/message.ts';
+import type { DeadLetterReason, KeptMessage, Message, MessageState } from '../../../messages/message.ts';
 import type { Progress } from '../../../messages/steps.ts';
-import { keptTitleOf } from '../../../messages/title.ts';
 import { rememberingAll } from '../../../runtime/remembering.ts';
-import { bulkOf, type Columns } from '../../bulk.ts';
-import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClient } from '../../pool.ts';
+import { bulkOf } from '../../bulk.ts';
+import { inTransaction, type Pool, rowsOf, takesLock, withClient } from '../../pool.ts';
 import { selectionOf } from '../../selection.ts';
 import { runTogether, type Statement } from '../../together.ts';
-import { keepBodies } from './bodies.ts';
-import { byMessageId, change, ID } from './change.ts';
+import { insertAllWaiting } from './accept.ts';
+import { change } from './change.ts';
 import { CLAIMED_IDS } from './claims.ts';
-import { ARRIVED } from './columns.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
 import { adopt, markSwept, postpone } from './transitions.ts';
-import { addPendingEntries, PLACEMENT, PLACED_VALUES } from '../scheduler/pending.ts';
 
 const MESSAGE = selectionOf<MessageColumns>([
   ['m.message_id', 'text'],
@@ -204,50 +201,6 @@ export async function withLargeBody<Some extends Message>(pool: Pool, message: S
   await withClient(pool, (client) => runTogether(client, [setIds([messageId]), copy]));
   return { ...message, body: () => body, content: undefined };
 }
-
-/** The additional fields are for messages that arrived by HTTP. */
-type Waiting = Arrived & { owner?: string | undefined; requestHash?: string; title?: string | undefined };
-const REQUESTED: Columns<Waiting> = {
-  ...ID,
-  ...ARRIVED,
-  owner: ['text', ({ owner }) => owner],
-  request_hash: ['uuid', ({ requestHash }) => requestHash],
-  title: ['text', (message) => message.title ?? keptTitleOf(message)],
-};
-const WAITING = bulkOf<Waiting>({ ...REQUESTED, ...PLACEMENT });
-const REQUESTED_NAMES = Object.keys(REQUESTED).join(', ');
-
-/**
- * Inserts messages that wait for their first attempt, and leaves those that exist as they are. Resolves with the IDs of the new ones.
- * Those with a placement join the line in the order of the list. `client` must be in a transaction.
- */
-export async function insertWaiting(client: PoolClient, messages: readonly Waiting[]): Promise<string[]> {
-  const distinct = withoutRepeats(messages);
-  const sorted = distinct.toSorted(byMessageId);
-  const inserted = await rowsOf<{ message_id: string }>(client, {
-    name: 'insert_waiting',
-    text: `
-      insert into ingestion.messages (${REQUESTED_NAMES}, state, lane, group_key, due_at)
-      select ${REQUESTED_NAMES}, 'waiting', ${PLACED_VALUES} from ${WAITING.unnest()}
-      on conflict (message_id) do nothing returning message_id`,
-    values: WAITING.values(sorted),
-  });
-  const ids = new Set(inserted.map((row) => row.message_id));
-  const fresh = distinct.filter(({ messageId }) => ids.has(messageId));
-  await keepBodies(client, fresh);
-  await addPendingEntries(client, fresh);
-  return fresh.map(({ messageId }) => messageId);
-}
-
-/** Keeps the first of the messages that have the same ID. */
-function withoutRepeats<Some extends Arrived>(messages: readonly Some[]): Some[] {
-  const seen = new Set<string>();
-  return messages.filter(({ messageId }) => !seen.has(messageId) && seen.add(messageId));
-}
-
-/** Runs `insertWaiting` in its own transaction. */
-export const insertAllWaiting = (pool: Pool, messages: readonly Arrived[]): Promise<string[]> =>
-  writeOrEscape(messages, escapeMessage, (some) => inTransaction(pool, (client) => insertWaiting(client, some)));
 
 /** Hands waiting messages over to the scheduler, and resolves with their IDs. Skips messages that have changed since they were read. */
 export async function adoptMessages(pool: Pool, messages: readonly Message[]): Promise<string[]> {

@@ -4,9 +4,9 @@ import { escapeUnicode } from '../../../messages/failure.ts';
 import { type Arrived, type MessageState, newMessage } from '../../../messages/message.ts';
 import { lacksCharacter } from '../../errors.ts';
 import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { insertWaiting } from './accept.ts';
 import { change } from './change.ts';
 import { escapeMessage } from './encoding.ts';
-import { insertWaiting } from './messages.ts';
 import { reuseKey } from './transitions.ts';
 
 /** A request to store a message. */

@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { type Attempt, newMessage, type Outcome } from '../../../messages/message.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
-import { insertAllWaiting, readMessages } from '../messages/messages.ts';
+import { insertAllWaiting } from '../messages/accept.ts';
+import { readMessages } from '../messages/messages.ts';
 import { settle } from '../messages/settle.ts';
 import { lookAgain } from './pending.ts';
 import { type GrantedLease, pollLane, type PollRequest } from './poll.ts';

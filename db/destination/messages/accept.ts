@@ -1,0 +1,123 @@
+// Inserts messages before their first attempt, with their bodies and their pending entries for the scheduler. Existing messages never change.
+import type { ReceivedMessage } from '../../../messages/incoming.ts';
+import type { Arrived } from '../../../messages/message.ts';
+import { keptTitleOf } from '../../../messages/title.ts';
+import { bulkOf, type Columns, columnsVia } from '../../bulk.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
+import { addPendingEntries, pendingEntriesOf, PLACED_VALUES, PLACEMENT } from '../scheduler/pending.ts';
+import { topTypesOf } from '../totals.ts';
+import { keepBodies } from './bodies.ts';
+import { byMessageId, changedAmong, ID } from './change.ts';
+import { ARRIVED, ERROR } from './columns.ts';
+import { escapeMessage, writeOrEscape } from './encoding.ts';
+
+/** The limits of one statement. A single body may be larger. */
+const BYTES_AT_ONCE = 16 * 1024 * 1024;
+const MESSAGES_AT_ONCE = 2_000;
+
+/** Returns how many of the first messages fit into a statement. At least one does. */
+export function countFitting(messages: readonly Pick<Arrived, 'body'>[]): number {
+  let bytes = 0;
+  const end = messages.findIndex(({ body }, n) => (bytes += body()?.length ?? 0) > BYTES_AT_ONCE || n === MESSAGES_AT_ONCE);
+  return end < 0 ? messages.length : Math.max(1, end);
+}
+
+const namesOf = (columns: object) => Object.keys(columns).join(', ');
+
+/** `rows` has `columns` and the columns of a placement. To avoid deadlocks, it must be sorted by message ID. */
+const insertOf = (columns: object, rows: string, isDead = 'false') => `
+  insert into ingestion.messages (${namesOf(columns)}, lane, group_key, state, due_at, died_at)
+  select ${namesOf(columns)}, new_lane, new_group, case when ${isDead} then 'dead' else 'waiting' end,
+         case when not ${isDead} then due_at end, case when ${isDead} then now() end
+    from (select ${PLACED_VALUES}, * from ${rows}) placed (new_lane, new_group, due_at)
+      on conflict (message_id) do nothing returning message_id as id`;
+
+/** The additional fields are for messages that arrived by HTTP. */
+type Waiting = Arrived & { owner?: string | undefined; requestHash?: string; title?: string | undefined };
+const REQUESTED: Columns<Waiting> = {
+  ...ID,
+  ...ARRIVED,
+  owner: ['text', ({ owner }) => owner],
+  request_hash: ['uuid', ({ requestHash }) => requestHash],
+  title: ['text', (message) => message.title ?? keptTitleOf(message)],
+};
+const WAITING = bulkOf<Waiting>({ ...REQUESTED, ...PLACEMENT });
+const INSERT_WAITING = { name: 'insert_waiting', text: insertOf(REQUESTED, WAITING.unnest()) };
+
+/**
+ * Resolves with the IDs of the messages that are new. If an ID is repeated, the first message counts. Messages with a placement reach the
+ * scheduler in the order of the list. `client` must be in a transaction.
+ */
+export async function insertWaiting(client: PoolClient, messages: readonly Waiting[]): Promise<string[]> {
+  const seen = new Set<string>();
+  const distinct = messages.filter(({ messageId }) => !seen.has(messageId) && seen.add(messageId));
+  const values = WAITING.values(distinct.toSorted(byMessageId));
+  const fresh = changedAmong(distinct, await rowsOf(client, { ...INSERT_WAITING, values }));
+  await keepBodies(client, fresh);
+  await addPendingEntries(client, fresh);
+  return fresh.map(({ messageId }) => messageId);
+}
+
+/** Runs `insertWaiting` in its own transaction. */
+export const insertAllWaiting = (pool: Pool, messages: readonly Arrived[]): Promise<string[]> =>
+  writeOrEscape(messages, escapeMessage, (some) => inTransaction(pool, (client) => insertWaiting(client, some)));
+
+/** The counters of a source are spread over this many rows, so that connections rarely wait for each other. */
+const SLOTS = 8;
+
+/** Returns SQL that adds the rows of a query to the counters of their sources. To avoid deadlocks, it must be the last write of its transaction. */
+export const countReceived = (counts: string): string => `
+  insert into ingestion.received_totals as t (source, received, duplicates, ignored, ignored_types, slot)
+  select *, pg_backend_pid() % ${SLOTS} from (${counts}) counts order by 1
+      on conflict (source, slot) do update
+     set received = t.received + excluded.received, duplicates = t.duplicates + excluded.duplicates, ignored = t.ignored + excluded.ignored,
+         ignored_types = case when excluded.ignored_types is null then t.ignored_types else
+           ${topTypesOf('select * from jsonb_each_text(t.ignored_types) union all select * from jsonb_each_text(excluded.ignored_types)')} end`;
+
+/** A message that is not a candidate is only counted, because it is ignored or known to be a duplicate. */
+interface Received {
+  message: ReceivedMessage;
+  messageId: string;
+  isCandidate: boolean;
+}
+
+const RECEIVED: Columns<Received> = {
+  message_id: ['uuid', ({ messageId, isCandidate }) => (isCandidate ? messageId : undefined)],
+  kind: ['text', ({ message }) => message.kind],
+  source: ['text', ({ message }) => message.source],
+  title: ['text', ({ message }) => message.dead?.title ?? message.keptTitle],
+  ...columnsVia(({ message }: Received) => message.dead ?? {}, ERROR),
+};
+
+function statementOf(isPlaced: boolean) {
+  const bulk = bulkOf<Received>({
+    ...RECEIVED,
+    ignored: ['int4', ({ message }) => Number(message.isIgnored)],
+    ignored_type: ['text', ({ message }) => message.ignoredType],
+    traceparent: ['text', ({ message }) => message.traceparent],
+    body: ['bytea', ({ message, isCandidate }) => (isCandidate ? message.body() : undefined)],
+    ...(isPlaced && columnsVia(({ message }: Received) => message, PLACEMENT)),
+  });
+  const placement = Object.entries(PLACEMENT).map(([name, [type]]) => (isPlaced ? name : `null::${type} as ${name}`));
+  const isNew = '(message_id in (table inserted)) is true';
+  // The bodies are not part of `given`, which PostgreSQL keeps in a temporary store.
+  const text = `
+    with given as (select ${namesOf(RECEIVED)}, ignored, ignored_type, ${placement.join(', ')} from ${bulk.unnest()}),
+    inserted as (${insertOf(RECEIVED, 'given where message_id is not null order by message_id', '(reason is not null)')}),
+    bodies as (
+      insert into ingestion.message_bodies (message_id, traceparent, body, is_received)
+      select message_id, traceparent, body, true from ${bulk.unnest()} where ${isNew} on conflict (message_id) do nothing
+    ), counted as (${countReceived(`
+      select source, sum(new), count(*) - sum(new) - sum(ignored), sum(ignored),
+             ${topTypesOf('select ignored_type, 1 from given where source = g.source and ignored_type is not null')}
+        from (select source, ignored, (${isNew})::int as new from given) g group by source`)}
+    )${isPlaced ? `, pending as (${pendingEntriesOf(`(select * from given where ${isNew}) a`)})` : ''}
+    table inserted`;
+  const name = isPlaced ? 'receive_placed' : 'receive';
+  return (received: readonly Received[]) => ({ name, rowMode: 'array', text, values: bulk.values(received) });
+}
+const [plain, placed] = [statementOf(false), statementOf(true)];
+
+/** Returns a single statement that inserts and counts the messages of webhooks and queues. Its rows are the IDs of the new messages. */
+export const receiveStatement = (received: readonly Received[]) =>
+  (received.some(({ message }) => message.placement) ? placed : plain)(received);
