@@ -1,4 +1,4 @@
-// What the consumers have recently done with each kind. Each one reports its own numbers, so a reader only adds them up.
+// Stores the recent activity of consumers by kind. Each consumer reports its own numbers, so a reader only adds them up.
 import { type Pool, rowsOf } from '../pool.ts';
 
 export interface Activity {
@@ -15,7 +15,7 @@ export interface Activity {
   oldestAt: Date | null;
 }
 
-/** The numbers of a consumer that has not reported for so long no longer count. It is idle or gone. */
+/** The numbers of a consumer that has not reported for this long no longer count, because it is idle or gone. */
 const IS_CURRENT = `seen_at > now() - interval '15 s'`;
 
 export async function reportActivity(pool: Pool, consumer: string, activities: readonly Activity[]): Promise<void> {

@@ -30,7 +30,7 @@ export interface WaitingCount {
   dueSince: Date | null;
 }
 
-/** Reads the messages whose time has come. The numbers of the others follow from the totals. */
+/** Reads only the messages that are due, and derives the other counts from the totals. */
 export const countWaiting = (pool: Pool): Promise<WaitingCount[]> =>
   rowsOf(pool, {
     name: 'count_waiting_by_kind',
@@ -52,7 +52,7 @@ export const countWaiting = (pool: Pool): Promise<WaitingCount[]> =>
        group by kind`,
   });
 
-export type TopCause = Pick<Death, 'reason' | 'errorKind' | 'errorMessage'> & {
+type TopCause = Pick<Death, 'reason' | 'errorKind' | 'errorMessage'> & {
   kind: string;
   causeKey: string;
   letters: number;

@@ -26,7 +26,7 @@ export interface LaneState {
   checkpoint: number;
   reached: number;
   hasIntake: boolean;
-  /** Whether a turn of its line would find something to do. */
+  /** Whether a poll of the scheduler would find something to do. */
   hasWork: boolean;
 }
 
@@ -100,7 +100,7 @@ export const pauseLane = (
     return (await readLanes(client)).find((lane) => lane.name === name);
   });
 
-/** Notes that messages in these lanes are waiting for their turn. */
+/** Records that these lanes have a backlog. */
 export async function reportBacklogs(pool: Pool, names: readonly string[]): Promise<void> {
   await pool.query(
     `update ingestion.lanes set backlog_at = now()
@@ -123,7 +123,7 @@ export async function reportCheckpoint(pool: Pool, lane: string, checkpoint: num
   );
 }
 
-/** Replaces the holds of a consumer. */
+/** Replaces the list of lanes that a consumer has put on hold because a service is unavailable. */
 export async function reportHolds(
   pool: Pool,
   consumer: string,

@@ -3,7 +3,7 @@ import { TEXT_SETTINGS } from '../exact-text.ts';
 import { createPool, type Pool, type PoolClient, type PoolOptions, rowsOf, withClient } from '../pool.ts';
 
 /** Releases the locks of a client within half a minute after its machine fails, its network breaks or its process hangs. */
-const SOON_NOTICED =
+const DEAD_CLIENT_TIMEOUTS =
   'set tcp_keepalives_idle to 10; set tcp_keepalives_interval to 5; set tcp_keepalives_count to 3; set tcp_user_timeout to 25000; ' +
   "set idle_in_transaction_session_timeout to '15s'; set lock_timeout to '20s'";
 
@@ -16,18 +16,19 @@ const BY_INDEX = 'set enable_seqscan to off; set jit to off';
  * at 100,000 rows: 60 µs per row instead of 8.
  */
 export const createDestinationPool = (url: string, options: PoolOptions): pg.Pool =>
-  createPool(url, { ...options, prepare: (client) => client.query(`${SOON_NOTICED}; ${BY_INDEX}`) });
+  createPool(url, { ...options, prepare: (client) => client.query(`${DEAD_CLIENT_TIMEOUTS}; ${BY_INDEX}`) });
 
-/** A pool for the statements of users, which are planned as in any other connection. */
+/** A pool for user-supplied statements, which are planned as in any other connection. */
 export const createUserPool = (url: string, options: PoolOptions): pg.Pool =>
-  createPool(url, { ...options, prepare: (client) => client.query(SOON_NOTICED) });
+  createPool(url, { ...options, prepare: (client) => client.query(DEAD_CLIENT_TIMEOUTS) });
 
-/** A pool for the `store` of kinds, which may keep a transaction waiting for `timeout` milliseconds. */
+/** A pool for `store` functions, which may keep a transaction waiting for `timeout` milliseconds. */
 export const createStorePool = (url: string, options: PoolOptions, timeout: number): pg.Pool =>
   createPool(url, {
     ...options,
     queryTimeout: timeout + 30_000,
-    prepare: (client) => client.query(`${SOON_NOTICED}; set idle_in_transaction_session_timeout to ${timeout + 5_000}`),
+    prepare: (client) =>
+      client.query(`${DEAD_CLIENT_TIMEOUTS}; set idle_in_transaction_session_timeout to ${timeout + 5_000}`),
   });
 
 /** Allows only nested-loop joins on indexes, so that no statement reads a whole table. */
@@ -35,17 +36,17 @@ export const createWebPool = (url: string, options: PoolOptions): pg.Pool =>
   createPool(url, {
     ...options,
     prepare: (client) =>
-      client.query(`${SOON_NOTICED}; ${BY_INDEX}; set enable_hashjoin to off; set enable_mergejoin to off`),
+      client.query(`${DEAD_CLIENT_TIMEOUTS}; ${BY_INDEX}; set enable_hashjoin to off; set enable_mergejoin to off`),
   });
 
 /**
- * For commands, which may count rows for up to a minute. Do not use it for the worker, which would wait as long for a server that
+ * A pool for the commands of operators, which may count rows for up to a minute. Do not use it for the worker, which would wait as long for a server that
  * hangs.
  */
 export const createCountingPool = (url: string, options: PoolOptions): pg.Pool =>
   createWebPool(url, { statementTimeout: 60_000, queryTimeout: 120_000, ...options });
 
-/** For `verify`. Values have the same texts as in a source, and a policy that would hide rows causes an error. */
+/** A pool for `verify`. Values are formatted as in a source, and a policy that would hide rows causes an error. */
 export function createVerifyPool(url: string, options: PoolOptions): pg.Pool {
   const settings = {
     ...TEXT_SETTINGS,
@@ -55,7 +56,7 @@ export function createVerifyPool(url: string, options: PoolOptions): pg.Pool {
     jit: 'off',
   };
   const sets = Object.entries(settings).map(([name, value]) => `set ${name} to '${value}'`);
-  return createPool(url, { ...options, prepare: (client) => client.query([SOON_NOTICED, ...sets].join('; ')) });
+  return createPool(url, { ...options, prepare: (client) => client.query([DEAD_CLIENT_TIMEOUTS, ...sets].join('; ')) });
 }
 
 /**

@@ -63,7 +63,7 @@ async function findSteps(client: pg.Client, kinds: Kinds): Promise<Steps> {
   if (await tableExists(client, 'public.source_identity')) throw new CodedError('ENDPUT_IS_A_SOURCE', IS_A_SOURCE);
   const own = ownTables(released);
   const steps: Step[][] = [await findOwnSteps(client, own)];
-  // Earlier releases may still migrate the table of a kind after the upgrade, and do not know the new list.
+  // Earlier releases may still migrate the table of a kind after the upgrade, and record that only in schema public.
   const run = new Set([...(await listRun(client, SCHEMA)), ...(released.has(own.released.first) ? released : [])]);
   for (const kind of kinds.values()) steps.push(...(await findStepsOfKind(client, kind, run)));
   return steps.filter(({ length }) => length > 0);
@@ -75,7 +75,7 @@ async function findStepsOfKind(client: pg.Client, kind: AnyKind, run: ReadonlySe
     client,
     `select current_setting('search_path') as path`,
   );
-  // New tables go to schema public. Files may also use what the user finds without naming its schema, and what is ours.
+  // New tables go to schema public. Files may also use unqualified names from the user's search path and from our schema.
   const searchPath = `public, ${path}, ${SCHEMA}`;
   const after = () => keepSearchPath(client);
   const runSchema = (file: URL) => runFile(client, file, searchPath).then(after);
@@ -92,8 +92,8 @@ async function findStepsOfKind(client: pg.Client, kind: AnyKind, run: ReadonlySe
 }
 
 /**
- * Functions that an SQL file has created run in any session. Those that use our tables without naming the schema keep the `search_path`
- * of the file.
+ * Pins the `search_path` of functions that an SQL file has just created, if they use our tables without naming the schema. They may be
+ * called from sessions with any other path.
  */
 async function keepSearchPath(client: pg.Client): Promise<void> {
   const functions = await rowsOf<{ name: string }>(

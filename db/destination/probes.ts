@@ -10,7 +10,7 @@ import type { Sinks } from './sinks/sinks.ts';
 import { tableOf } from './sinks/table.ts';
 import { EMPTY_WRITES } from './messages/change.ts';
 
-/** Statements that write no row are checked for tables, columns, permissions and read-only mode all the same. */
+// PostgreSQL checks tables, columns, permissions and read-only mode even if a statement writes no row.
 
 /** Rejects with the database's error if the destination does not accept writes to our own tables. Writes nothing. */
 export async function probeDestination(database: Pool | pg.ClientBase): Promise<void> {

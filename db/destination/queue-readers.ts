@@ -1,13 +1,13 @@
 // Chooses the one consumer that reads a queue. A row is used instead of a session's lock, which a connection pooler would not keep.
 import { hasRow, type Pool } from '../pool.ts';
 
-export interface QueueReader {
+interface QueueReader {
   source: string;
   /** A UUID. */
   reader: string;
 }
 
-/** Makes it the reader for `duration` ms from now. Resolves with false if the time of another one has not run out. */
+/** Takes or renews the lease on a queue for `duration` ms. Resolves with false if another reader holds it. */
 export const claimQueue = (pool: Pool, { source, reader }: QueueReader, duration: number): Promise<boolean> =>
   hasRow(
     pool,

@@ -27,7 +27,7 @@ export interface Total {
 /** The totals and the changes that have not been added to them yet. Together they are exact at every commit. */
 export const TOTALS_NOW = '(select * from ingestion.totals union all select * from ingestion.totals_changes)';
 
-/** `withSteps`: kinds whose attempts count steps. Their totals have no attempt. Without `kinds`, it counts all messages. */
+/** Counts the messages of `kinds`, or all. The kinds in `withSteps` are not broken down by attempt, because each step counts as one. */
 export const readTotals = (
   pool: Pool,
   withSteps: readonly string[] = [],
@@ -70,7 +70,7 @@ export const topTypesOf = (query: string): string => `
   (select jsonb_object_agg(type, events)
      from (select type, sum(n::bigint) as events from (${query}) counts (type, n) group by 1 order by 2 desc, 1 limit ${MAX_IGNORED_TYPES}) top)`;
 
-/** Reads the books of the named sources, and of all that have received something. A single statement sees a single snapshot. */
+/** Reads the balance of the named sources, and of all that have received something. A single statement sees a single snapshot. */
 export const readReceivedBalance = (pool: Pool, sources: readonly string[]): Promise<ReceivedBook[]> =>
   rowsOf(pool, {
     name: 'read_received_books',
@@ -133,7 +133,7 @@ export interface PluginTotals {
 export const pluginTotalsOf = (kinds: Kinds): Promise<PluginTotals[]> =>
   Promise.all(pluginsOf(kinds).flatMap(({ totals }) => totals?.() ?? []));
 
-/** Adds the latest changes to the totals. Resolves with true if those of a plugin may have changed, also while another process folds them. */
+/** Adds the latest changes to the totals. Resolves with true if a plugin's totals may have changed, or if another process folds them. */
 export const foldTotals = (pool: Pool, ofPlugins: readonly PluginTotals[] = []): Promise<boolean> =>
   inTransaction(pool, async (client) => {
     if (!(await takesLock(client, LOCK))) return ofPlugins.length > 0;
@@ -144,7 +144,7 @@ export const foldTotals = (pool: Pool, ofPlugins: readonly PluginTotals[] = []):
   });
 
 /**
- * Does the same for a consumer, and resolves with true if more changes may be waiting. Recent changes of plugins are left to the web
+ * Folds the totals in a consumer, and resolves with true if more changes may be waiting. Recent changes of plugins are left to the web
  * processes, because folding them is how a web process learns that it has to update its feed.
  */
 export const foldUnattended = (pool: Pool, ofPlugins: readonly PluginTotals[]): Promise<boolean> =>

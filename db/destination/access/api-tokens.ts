@@ -21,7 +21,7 @@ const SELECT = `
 export const listTokens = (pool: Pool): Promise<ApiToken[]> =>
   rowsOf(pool, `${SELECT} order by lower(name), created_at`);
 
-/** Finds a token by its hash. If it is valid, this also notes its use, at most once a minute. */
+/** Finds a token by its hash. If it is valid, this also records its use, at most once a minute. */
 export async function useToken(pool: Pool, hash: Buffer): Promise<ApiToken | undefined> {
   const text = `
     with used as (
@@ -32,7 +32,7 @@ export async function useToken(pool: Pool, hash: Buffer): Promise<ApiToken | und
   return (await rowsOf<ApiToken>(pool, { name: 'use_token', text, values: [hash] }))[0];
 }
 
-/** Returns false if a valid token has this name, even in another case. An expired one gives up its name. */
+/** Returns false if a valid token has this name, ignoring case. The name of an expired token can be reused. */
 export async function addToken(client: PoolClient, hash: Buffer, token: NewToken): Promise<boolean> {
   const { name, role, expiresAt } = token;
   await client.query(

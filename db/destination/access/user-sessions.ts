@@ -15,26 +15,26 @@ export interface UserSession {
   /** Waits for all statements. Rejects if writes were lost, or would be: with an `OpenTransactionError` if `commit` is missing. */
   finish: () => Promise<void>;
   /**
-   * Rolls back an open transaction and gives up the connection. Later statements still run, so that a handler can clean up, unless they
-   * depend on what was given up.
+   * Rolls back an open transaction and releases the connection. Later statements still run, so that a handler can clean up, unless they
+   * depend on that transaction or on the state of the connection.
    */
   end: () => void;
 }
 
 export interface SessionOptions {
-  /** A statement that is still waiting for its turn when this is aborted never runs. */
+  /** A statement that is still queued when this is aborted never runs. */
   signal?: AbortSignal;
   /** Handles the error of a statement. `again` repeats it on a new connection, and is undefined if it depends on earlier statements. */
   recover?: <Rows>(error: unknown, again: (() => Promise<Rows>) | undefined) => Promise<Rows>;
 }
 
-/** A bug in the code of a user. */
+/** User code has left a transaction open. */
 export class OpenTransactionError extends TypeError {
   override readonly name = 'OpenTransactionError';
 }
 
 /**
- * Runs the SQL of users on connections that our own statements never use. Hundreds of attempts share a few connections, so a session holds
+ * Runs user-supplied SQL on connections that our own statements never use. Hundreds of attempts share a few connections, so a session holds
  * one only while its statements follow each other without a pause, while its transaction is open, or once it has changed the state of the
  * connection. Every connection is reset before another session gets it.
  */
@@ -43,7 +43,7 @@ export function createUserSessions(url: string, options: Omit<PoolOptions, 'prep
   const open = (sessionOptions: SessionOptions = {}) => openSession(borrow, sessionOptions);
   return {
     open,
-    /** Runs `work` in a session of its own. */
+    /** Runs `work` in a new session. */
     async use<T>(work: (query: Query) => Promise<T> | T): Promise<T> {
       const session = open();
       try {
@@ -83,11 +83,11 @@ function createLender(url: string, options: Omit<PoolOptions, 'prepare'>) {
       await client.query(isInTransaction(client) ? `rollback; ${reset}` : reset);
     });
   // If hundreds of sessions waited in the pool, their timeouts would look like an outage of the destination.
-  const inTurn = pLimit(options.max ?? CONNECTIONS);
-  /** Resolves with undefined if the connection is no longer wanted when its turn comes. */
+  const limit = pLimit(options.max ?? CONNECTIONS);
+  /** Resolves with undefined if the connection is no longer wanted by the time one is free. */
   const borrow = (isWanted: () => boolean) =>
     new Promise<Loan | undefined>((resolve, reject) => {
-      inTurn(async () => {
+      limit(async () => {
         if (isWanted()) await lendTo(resolve);
         else resolve(undefined);
       }).catch(reject);
@@ -97,7 +97,7 @@ function createLender(url: string, options: Omit<PoolOptions, 'prepare'>) {
 
 /** Returns the statements that restore what was set on a new connection: by us, or by a pooler, which sets the encoding that way. */
 export async function readSessionSettings(client: pg.ClientBase): Promise<string[]> {
-  // `set` is much faster than the function, but it would take a list of schemas for a single name.
+  // `set` is much faster than the function, but it would mistake a list of schemas for a single name.
   const settings = await rowsOf<{ statement: string }>(
     client,
     `select format(case name when 'search_path' then 'select pg_catalog.set_config(%L, %L, false)' else 'set %s to %L' end,
@@ -140,7 +140,7 @@ function openSession(borrow: ReturnType<typeof createLender>['borrow'], options:
     const { client } = loan;
     let results: pg.QueryResult<object>[];
     try {
-      // A text with several statements has several results.
+      // A query with several statements has several results.
       results = [await withApplicationParsers(client, () => client.query<object>(text, [...values]))].flat();
     } catch (error) {
       // The error arrives before the status of the transaction, so an empty statement waits for that.

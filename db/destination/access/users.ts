@@ -20,7 +20,7 @@ export const USER_NAME = '^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$';
 
 const SELECT = `select name, role, password_hash as "passwordHash", created_at as "createdAt", disabled_at as "disabledAt" from ingestion.users`;
 
-/** Finds a user whose name may be spelled in another case. If earlier releases stored several such names, the exact one wins. */
+/** Finds a user by name, ignoring case. If earlier releases stored several such names, the exact one wins. */
 export async function findUser(client: Client, name: string): Promise<User | undefined> {
   const text = `${SELECT} where lower(name) = lower($1) order by name <> $1, created_at limit 1`;
   return (await rowsOf<User>(client, { name: 'find_user', text, values: [name] }))[0];
@@ -32,7 +32,7 @@ export const listUsers = (client: Client): Promise<User[]> =>
 export const hasUsers = (client: Client): Promise<boolean> =>
   hasRow(client, `select from ingestion.users where role <> 'customer' limit 1`);
 
-/** Returns false if the name is taken, even in another case. Locks the users until the transaction ends. */
+/** Returns false if the name is taken, ignoring case. Locks the users until the transaction ends. */
 export async function addUser(
   client: PoolClient,
   { name, role, passwordHash }: Pick<User, 'name' | 'role' | 'passwordHash'>,
@@ -60,7 +60,7 @@ export const changeUser = (
     [name, passwordHash, role, disabled],
   );
 
-/** Removes customers with this name in any case. */
+/** Removes customers with this name, ignoring case. */
 export async function removeCustomers(client: Client, name: string): Promise<void> {
   await client.query(`delete from ingestion.users where lower(name) = lower($1) and role = 'customer'`, [name]);
 }
@@ -156,7 +156,7 @@ export const readAudit = (client: Pool, limit: number, before: string | undefine
     [limit, before],
   );
 
-/** Deletes at most `limit` refusals. All other entries are kept forever. */
+/** Deletes at most `limit` audit entries of refused requests and logins. */
 export async function forgetRefusals(client: Pool, before: Date, limit: number): Promise<void> {
   await client.query(
     `delete from ingestion.audit where id in (

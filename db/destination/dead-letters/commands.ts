@@ -18,24 +18,24 @@ export interface Command {
   rate: number | null;
   maxDeadShare: number | null;
   body?: Buffer;
-  /** Selects among the letters that were sent back to another program and count as stored. */
+  /** Selects among the dead letters that were sent back to another program and count as stored. */
   again?: boolean;
 }
 
-/** An operation lists its largest kinds. Messages of unknown kinds can have any number of names. */
+/** An operation lists only its most frequent kinds, because senders can invent any number of unknown ones. */
 const MAX_KINDS = 1_000;
 
-const conditionFor = (act: Action, { filter, messageIds }: Selection) =>
-  conditionOfAction(act, { ...filter, message_ids: messageIds }, 1);
+const conditionFor = (action: Action, { filter, messageIds }: Selection) =>
+  conditionOfAction(action, { ...filter, message_ids: messageIds }, 1);
 
 /**
- * Resolves with undefined without starting an operation if no letter matches. `pool` needs a timeout that allows counting the
- * letters.
+ * Resolves with undefined without starting an operation if no dead letter matches. `pool` needs a timeout that allows counting the
+ * dead letters.
  */
 export const startOperation = (pool: Pool, command: Command): Promise<Operation | undefined> =>
   inTransaction(pool, async (client) => {
     if (!command.again) return insertOperation(client, command);
-    // Release 1.3.0 would apply a filter to the dead letters.
+    // Store IDs instead of the filter, which a worker of release 1.3.0 would apply to the messages that are still dead.
     const { sql, values } = conditionFor(command.act, command.selection);
     const text = `select message_id as id from ${lettersOf(command)} m where ${sql}`;
     const messageIds = (await rowsOf<{ id: string }>(client, text, values)).map(({ id }) => id);
@@ -55,7 +55,7 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
     .sort((a, b) => b.letters - a.letters)
     .slice(0, MAX_KINDS)
     .map(({ kind }) => kind);
-  // Releases before 1.3.0 would ignore `kinds` and act on the letters of all kinds. An empty list of IDs makes them skip every letter.
+  // Releases before 1.3.0 would ignore `kinds` and act on the dead letters of all kinds. An empty list of IDs makes them skip every dead letter.
   const storedIds = filter?.kinds ? [] : messageIds;
   await client.query(
     `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again)
@@ -86,7 +86,7 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
   return readOperation(client, id);
 }
 
-/** The state of a canceled message is `canceled` here, and that of an erased letter `erased`. */
+/** Reports canceled and erased messages as `canceled` and `erased` instead of `discarded`. */
 export async function readStates(pool: Pool, messageIds: readonly string[]): Promise<Map<string, string>> {
   const text = `select message_id, case when reason in ('canceled', 'erased') then reason else state end as state
                   from ingestion.messages where message_id = any ($1::uuid[])`;
@@ -114,7 +114,7 @@ export type EditRefusal =
   | { refused: 'copy'; of: string }
   | { refused: 'stored'; as: string };
 
-/** Also refuses an edit if the row is stored, or the message known, under another ID, because it would be stored twice. */
+/** Refuses an edit if the row or the message already exists under another ID, because it would be stored twice. */
 export const startEdit = (pool: Pool, edit: Edit): Promise<Operation | EditRefusal> =>
   inTransaction<Operation | EditRefusal>(pool, async (client) => {
     const { messageId, body, actor, comment } = edit;
@@ -138,7 +138,7 @@ async function refusalOf(
   if (letter.state !== TAKES.edit) return { refused: 'state', state: letter.state, cycle: letter.cycle };
   if (letter.cycle !== cycle) return { refused: 'cycle', state: letter.state, cycle: letter.cycle };
   if (otherId !== undefined && rows.length > 1) return { refused: 'copy', of: otherId };
-  // A letter cannot take its place to another group.
+  // A dead letter that holds a position in its group cannot move to another group.
   const inOtherGroup = `select from ingestion.line where message_id = $1 and group_key not in ('', $2)`;
   if (await hasRow(client, inOtherGroup, [messageId, group])) return { refused: 'group' };
   const names = Object.keys(row.identity);
@@ -160,7 +160,7 @@ export interface Preview {
 
 type Selecting = Pick<Command, 'act' | 'selection' | 'again'>;
 
-/** The IDs of the first letters of a kind that a command would select. */
+/** The IDs of the first dead letters of a kind that a command would select. */
 export async function readSelected(pool: Pool, command: Selecting, kind: string, limit: number): Promise<string[]> {
   const { sql, values } = conditionFor(command.act, command.selection);
   const text = `select m.message_id from ${lettersOf(command)} m where ${sql} and m.kind = $${values.length + 1}
@@ -168,19 +168,19 @@ export async function readSelected(pool: Pool, command: Selecting, kind: string,
   return (await rowsOf<{ message_id: string }>(pool, text, [...values, kind])).map(({ message_id: id }) => id);
 }
 
-/** Describes the letters that a command would select now. Aborting `givenUp` cancels the query in the database too. */
-export const previewCommand = (pool: Pool, command: Selecting, givenUp: AbortSignal): Promise<Preview> =>
+/** Describes the dead letters that a command would select now. Aborting `signal` cancels the query in the database too. */
+export const previewCommand = (pool: Pool, command: Selecting, signal: AbortSignal): Promise<Preview> =>
   inTransaction(pool, async (client) => {
     let ending: Promise<unknown> | undefined;
     const end = () => {
       const { processID } = client as PoolClient & { processID?: number };
       ending = pool.query('select pg_cancel_backend($1)', [processID]).catch(() => undefined);
     };
-    givenUp.addEventListener('abort', end, { once: true });
+    signal.addEventListener('abort', end, { once: true });
     try {
       return await readPreview(client, command);
     } finally {
-      givenUp.removeEventListener('abort', end);
+      signal.removeEventListener('abort', end);
       await ending;
     }
   });

@@ -14,7 +14,7 @@ export interface DeadLetterFilter {
   kinds?: readonly string[];
   reason?: DeadLetterReason;
   cause_key?: string;
-  /** Beginnings of words in the title. Operations store their filter, and workers of earlier releases would ignore any other name. */
+  /** Prefixes of words in the title. Operations store their filter, and workers of earlier releases only recognize this field name. */
   product?: string;
   /** Time range of the death in ISO 8601. The end is exclusive. */
   died_from?: string;
@@ -26,7 +26,7 @@ type Condition = DeadLetterFilter & { message_ids?: readonly string[] | null | u
 const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => string> = {
   state: (value) => `m.state = ${value}`,
   source: (value) => `m.source = ${value}`,
-  // With `any`, the index would not return the letters in the order of their death.
+  // With `any`, the index would not return the dead letters in the order of their death.
   kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
   reason: (value) => `m.reason = ${value}`,
   cause_key: (value) => `m.cause_key = ${value}::uuid`,
@@ -36,7 +36,7 @@ const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => s
   message_ids: (value) => `m.message_id = any (${value}::uuid[])`,
 };
 
-export interface LetterCondition {
+interface LetterCondition {
   sql: string;
   values: unknown[];
   /** The condition without the words of the title. Undefined if it has none. */
@@ -56,14 +56,14 @@ export function conditionOf(asked: Condition, first: number): LetterCondition {
   };
 }
 
-/** Words count as common if one in this many letters has them. */
+/** Words count as common if one in this many dead letters has them. */
 const COMMON = 20;
 
 /**
- * Returns a query for `died_at` and `message_id` of the first `limit` letters in the order of death. `range` is a further condition.
+ * Returns a query for `died_at` and `message_id` of the first `limit` dead letters in the order of death. `range` is a further condition.
  *
- * The planner cannot tell common words from rare ones, and would split the titles of all letters in search of a rare one. So the query tries
- * the nearest letters, and uses the index of words if too few of them match.
+ * The planner cannot tell common words from rare ones, and would split the titles of all dead letters in search of a rare one. So the query tries
+ * the nearest dead letters, and uses the index of words if too few of them match.
  */
 export function firstLetters(
   { sql, withoutWords }: LetterCondition,
@@ -106,7 +106,7 @@ export interface DeadLetterRow extends Death {
 }
 
 /** A position in the order of death. `died` is in microseconds since 1970, as a string because a `Date` would round it. */
-export interface LetterPlace {
+interface LetterPlace {
   died: string;
   messageId: string;
 }
@@ -146,7 +146,7 @@ export async function findDeadLetter(
 
 type LetterCount = Pick<DeadLetterRow, 'kind' | 'source' | 'state' | 'reason'> & { letters: number };
 
-/** Counts the letters that can be opened, of the given kinds or of all. In the totals, those that retention has deleted have no cause. */
+/** Counts the dead letters of the given kinds, or of all. Skips totals without a cause, whose messages retention has deleted. */
 export const countLetters = (pool: Pool, kinds?: readonly string[]): Promise<LetterCount[]> =>
   rowsOf(pool, {
     name: 'count_letters',
@@ -160,7 +160,7 @@ export interface LetterGroup {
   causeKey: string;
   cause: string;
   letters: number;
-  /** Its letters by source and kind. */
+  /** The counts by source and kind. */
   parts: { source: string; kind: string; letters: number }[];
   reason: DeadLetterReason;
   errorKind: string;
@@ -169,14 +169,14 @@ export interface LetterGroup {
   example: { messageId: string; title: string | null; errorMessage: string };
 }
 
-export interface GroupPlace {
+interface GroupPlace {
   letters: number;
   causeKey: string;
 }
 
 type CountedGroup = Pick<LetterGroup, 'causeKey' | 'letters' | 'parts'>;
 
-/** Largest first. Reads the totals, unless the filter contains times or words. In that case it counts the matching letters. */
+/** Largest first. Reads the totals, unless the filter contains times or words. In that case it counts the matching dead letters. */
 export async function readLetterGroups(
   pool: Pool,
   filter: DeadLetterFilter,
@@ -201,7 +201,7 @@ export async function readLetterGroups(
   return described.filter((group) => group !== undefined);
 }
 
-/** Returns undefined if the last letter has just left the group. */
+/** Returns undefined if the last dead letter has just left the group. */
 async function describeGroup(
   pool: Pool,
   group: CountedGroup,
@@ -225,7 +225,7 @@ async function describeGroup(
   );
 }
 
-/** What happened to a dead letter, with the death that preceded it. */
+/** An entry in the history of a dead letter, with the death that preceded it. */
 export interface LetterEvent extends Death {
   at: Date;
   actor: string;
@@ -234,12 +234,12 @@ export interface LetterEvent extends Death {
   operationId: string | null;
   comment: string | null;
   diedAt: Date;
-  /** Both have at most `MAX_SHOWN_BYTES`. */
+  /** Both bodies are truncated to `MAX_SHOWN_BYTES`. */
   bodyBefore: Buffer | null;
   bodyAfter: Buffer | null;
 }
 
-/** Number of bytes that are read of a body, because a dead letter may have any size. */
+/** Limits how much of a body is read, because a dead letter may have any size. */
 export const MAX_SHOWN_BYTES = 1_048_576;
 
 export type LetterDetails = KeptMessage & {
@@ -289,7 +289,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
   const [title, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
   const message = messageReader()(...columns);
   if (events.length === 0 && message.state !== 'dead' && message.state !== 'discarded') return undefined;
-  // An update leaves its body in the next event that replaces it, or in the message.
+  // The body after an update is saved by the next event that replaced it. Without such an event, it is the current body.
   let bodyAfter = message.body() ?? null;
   for (const event of events.toReversed()) {
     if (event.act === 'update') event.bodyAfter = bodyAfter;
@@ -298,7 +298,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
   return { ...message, title, causeKey, errorStack, firstSeenAt, bodyBytes, events };
 }
 
-/** An edit is current if operators have begun all cycles since, because a new version would have begun one, too. */
+/** SQL for whether `messages m` still has an edited body. Every later cycle must come from an operator, and none from a new version. */
 export const IS_EDITED = `
   m.operation is not null and exists (
     select from (select a.cycle, o.act, count(*) over (order by a.cycle desc) as cycles

@@ -12,7 +12,7 @@ import { countBlockedOf } from '../scheduler/blocked.ts';
 
 /** Actions on dead letters. `rebuild` only refills `dlq_queue` and does not change them. */
 export type Action = 'redrive' | 'edit' | 'discard' | 'restore' | 'rebuild';
-export type OperationState = 'running' | 'paused' | 'stopped' | 'cancelled' | 'done';
+type OperationState = 'running' | 'paused' | 'stopped' | 'cancelled' | 'done';
 
 export const TAKES: Record<Action, LetterState> = {
   redrive: 'dead',
@@ -22,17 +22,20 @@ export const TAKES: Record<Action, LetterState> = {
   rebuild: 'dead',
 };
 
-/** The condition on `messages m` for the letters that an act takes. A canceled or erased message must never run, so it cannot be restored. */
+/** The condition on `messages m` for the dead letters that an action selects. A canceled or erased message must never run, so it cannot be restored. */
 export function conditionOfAction(
-  act: Action,
+  action: Action,
   asked: Parameters<typeof conditionOf>[0],
   first: number,
 ): ReturnType<typeof conditionOf> {
-  const { sql, ...rest } = conditionOf({ ...asked, state: TAKES[act] }, first);
-  return { sql: act === 'restore' ? `${sql} and coalesce(m.reason, '') not in ('canceled', 'erased')` : sql, ...rest };
+  const { sql, ...rest } = conditionOf({ ...asked, state: TAKES[action] }, first);
+  return {
+    sql: action === 'restore' ? `${sql} and coalesce(m.reason, '') not in ('canceled', 'erased')` : sql,
+    ...rest,
+  };
 }
 
-export const isSentAgain = (act: Action): boolean => act === 'redrive' || act === 'edit';
+export const isSentAgain = (action: Action): boolean => action === 'redrive' || action === 'edit';
 
 export interface Operation {
   id: string;
@@ -42,12 +45,12 @@ export interface Operation {
   waitsFor: string | null;
   actor: string;
   comment: string | null;
-  /** The kinds of the letters that matched at the start. */
+  /** The kinds of the dead letters that matched at the start. */
   kinds: string[];
   filter: DeadLetterFilter | null;
   messageIds: string[] | null;
   body: Buffer | null;
-  /** It takes stored letters of other programs, and sends them back once more. */
+  /** Whether it selects dead letters that were already sent back to another program, and sends them once more. */
   again?: boolean;
   /** Messages per second. */
   rate: number | null;
@@ -68,7 +71,7 @@ export interface Operation {
   deadAgain: number;
 }
 
-/** The totals count the messages that are stored or in progress since the operation. All others died again. */
+/** The totals say how many messages of an operation are stored or waiting. The rest have died again. */
 const SELECT = `
   select o.id, o.act, o.state, o.waits_for as "waitsFor", o.actor, o.comment, o.kinds, o.filter, o.message_ids as "messageIds", o.body,
          o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
@@ -140,10 +143,10 @@ export function changeOperation(
   });
 }
 
-export type ActedState = 'sent' | 'stored' | 'dead_again' | 'marked';
+type ActedState = 'sent' | 'stored' | 'dead_again' | 'marked';
 
 /** A message that an operation changed, and how it had died before. */
-export interface ActedMessage extends Death {
+interface ActedMessage extends Death {
   messageId: string;
   state: ActedState;
   at: Date;
@@ -191,7 +194,7 @@ export async function noteWaiting(client: PoolClient, id: string, reason: string
   await client.query(text, [id, reason]);
 }
 
-/** Starts a rebuild. Consumers publish the letters that die from now on. */
+/** Starts a rebuild. Consumers publish the dead letters that die from now on. */
 export async function beginRebuild(client: PoolClient, id: string): Promise<void> {
   await client.query('update ingestion.operations set until = clock_timestamp() where id = $1', [id]);
 }
@@ -208,13 +211,13 @@ export type TakenLetter = KeptMessage & { revision: number; diedAt: string };
 
 const ofOperation = (value: string) => `(select ${value} from ingestion.operations where id = $1)`;
 /**
- * The letters that operation `$1` has not reached. With a join or an `or`, each step would scan the index from its beginning. Before the first
+ * The dead letters that operation `$1` has not reached. With a join or an `or`, each step would scan the index from its beginning. Before the first
  * step, any ID will do.
  */
 const REMAINING = `m.died_at <= ${ofOperation('until')} and (m.died_at, m.message_id) >
   (${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
 
-/** Returns the next letters in the order of death: at least one, and no more than fit into `bytes` bytes. Empty at the end. */
+/** Returns the next dead letters in the order of death: at least one, and no more than fit into `bytes` bytes. Empty at the end. */
 export async function readNextLetters(
   client: PoolClient,
   operation: Operation,
@@ -319,13 +322,13 @@ async function renameLetters(client: PoolClient, ids: readonly string[], ownIds:
   return new Map(renamed.map(({ id }) => [oldIds.get(id), id]));
 }
 
-/** Number of letters left to send in the current canary step. */
+/** Number of dead letters left to send in the current canary step. */
 export const leftOfCanary = ({ canaryStep, canaryTaken, taken }: Operation): number =>
   canaryStep === null ? Infinity : canaryStep - (taken - canaryTaken);
 
 /**
  * Once all messages of a canary step have an outcome, starts the next step, or stops the operation if too many died again. Messages that wait
- * behind another dead letter do not count, and a step that has no others is repeated. Resolves with false while it has to wait.
+ * behind another dead letter do not count, and a step with only such messages is repeated. Resolves with false while it has to wait.
  */
 export async function judgeCanary(client: PoolClient, operation: Operation): Promise<boolean> {
   const { id, taken, canaryTaken, canaryDead, deadAgain, underWay, maxDeadShare } = operation;

@@ -17,14 +17,14 @@ export interface LetterHashes {
   death: string;
 }
 
-/** The queue of a letter, and how it had arrived there, as far as that is known. */
+/** The queue of a dead letter, and how it had arrived there, as far as that is known. */
 export interface Route {
   queue: string;
   /** Why we believe that this is its queue: a header names it, it is its routing key, it has expired there, or nothing confirms it. */
   basis?: 'named' | 'routingKey' | 'expiry' | 'guess' | undefined;
   exchange?: string | undefined;
   routingKey?: string | undefined;
-  /** The further routing keys in the header `CC`. */
+  /** The additional routing keys in the header `CC`. */
   cc?: readonly string[] | undefined;
 }
 
@@ -39,7 +39,7 @@ export interface SentLetter {
 /** An erasure relies on the queue being first. */
 const bytesOf = ({ queue, ...rest }: Route): Buffer => Buffer.from(JSON.stringify({ queue, ...rest }));
 
-/** Also keeps the body for `keepFor` ms. Resolves with the cycle of the message, or with undefined unless it waits after a redrive. */
+/** Records a send, and keeps the body for `keepFor` ms. Resolves with the cycle, or with undefined unless the message is being redriven. */
 export async function noteSending(
   query: Query,
   { messageId, hashes, route }: Omit<SentLetter, 'cycle'>,
@@ -61,7 +61,7 @@ export async function noteSending(
   return row?.cycle;
 }
 
-/** Reads the letters of some kinds that have one of these IDs, or the same AMQP message ID and body as one of `alike`. */
+/** Reads the dead letters of some kinds that have one of these IDs, or the same AMQP message ID and body as one of `alike`. */
 export async function readSentLetters(
   pool: Pool,
   kinds: readonly string[],
@@ -89,8 +89,8 @@ export async function readSentLetters(
 const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it again';
 
 /**
- * The stored letters that can be sent again, in the form of rows of `messages` that have died when they were stored. Filters for dead
- * letters therefore apply to them.
+ * The messages that were sent back and can be sent again. They are stored, but this query presents them as dead, so that the filters for
+ * dead letters apply to them.
  */
 const SENT_BACK = `(
   select message_id, m.source, m.kind, m.title, m.cycle, m.attempt, 'dead' as state, m.changed_at as died_at, 'attempts_exhausted' as reason,
@@ -98,17 +98,17 @@ const SENT_BACK = `(
          '${causeKey('attempts_exhausted', 'transient', ASKED_AGAIN)}'::uuid as cause_key
     from ingestion.messages m join ingestion.message_bodies b using (message_id) where m.state = 'stored' and b.kept_until > now())`;
 
-/** The table from which a command or an operation takes its letters. */
+/** The table from which a command or an operation takes its dead letters. */
 export const lettersOf = ({ again }: { again?: boolean }): string => (again ? SENT_BACK : 'ingestion.messages');
 
-/** Lets the next cycle of these letters begin with sending. */
+/** Deletes the progress, so that the next cycle begins with the step that sends the message. */
 export async function resetSending(client: PoolClient, messageIds: readonly string[]): Promise<void> {
   const text = `update ingestion.message_bodies set progress = null, kept_until = 'infinity' where message_id = any ($1::uuid[])`;
   await client.query(text, [messageIds]);
 }
 
 export interface NextDeath extends Omit<SentLetter, 'cycle' | 'messageId'> {
-  /** The letter as it was read. */
+  /** The dead letter as it was read. */
   before: KeptMessage;
   /** Its new body. */
   arrived: Arrived;

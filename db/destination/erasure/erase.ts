@@ -1,4 +1,4 @@
-// Erases the content of messages in the destination. Their rows stay, so the books still balance and duplicates are still recognized.
+// Erases the content of messages in the destination. Their rows stay, so the balance still holds and duplicates are still recognized.
 import type { MessageState } from '../../../messages/message.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { holdRetention } from '../retention/step.ts';
@@ -24,14 +24,14 @@ export interface FoundMessage {
   /** The state before the erasure. */
   state: MessageState;
   cycle: number;
-  /** A follow-up that was not named itself. */
+  /** True if it was only selected as a follow-up of another message. */
   isFollowUp: boolean;
-  /** The destination has not heard of the deletion of its source row. */
+  /** True if it has a source row whose deletion has not reached the destination. */
   rowExists: boolean;
   isRow: boolean;
   /**
-   * Why only its history is erased. Any change of a source row may remove data where the row was copied to, and so may its follow-ups, or its
-   * repeat after a late attempt.
+   * If set, only the history is erased, because the message may still have to run. A change of a source row, its follow-ups, or its repeat
+   * after a late attempt may be what removes the data from other systems.
    */
   pending: 'change' | 'follow-up' | 'repeat' | null;
 }
@@ -44,7 +44,7 @@ export interface Erasure {
   followUps: string[];
 }
 
-/** For so long after a change or a report of a late attempt, a consumer that is cut off may still run one. It is RabbitMQ's default limit for a delivery. */
+/** How long a disconnected consumer may still run a late attempt after a change or its last report. This is RabbitMQ's default delivery timeout. */
 export const LATE_ATTEMPT_WINDOW = '30 minutes';
 
 /** Stands for every cycle of a message that has no row. */
@@ -94,7 +94,7 @@ export const eraseMessages = (
     const keepsKeys = erased.length < messages.length;
     await change(client, erase(by.actor, keepsKeys), erasable, { also: WITHOUT_BODIES, values: [erased] });
     await eraseRemarks(client, erased);
-    await leaveLines(client, erased);
+    await releaseGroups(client, erased);
     return { request, messages, followUps };
   });
 
@@ -152,7 +152,7 @@ async function askToClean(
   );
 }
 
-/** The results of `verify` name the keys of some rows. */
+/** Removes the keys of erased rows from the examples in the results of `verify`. */
 async function eraseDifferences(client: PoolClient, messageIds: readonly string[]): Promise<void> {
   await client.query(
     `update ingestion.verifications v set result = jsonb_set(result, '{examples}', (
@@ -176,8 +176,8 @@ const WITHOUT_BODIES = `
      where message_id = any ($1::uuid[]))`;
 
 /**
- * An operation may have selected the messages by words of their titles, which it needs until it is finished. Its comment goes if it has only
- * concerned erased messages. The audit log repeats both.
+ * Erases the title filter of finished operations on these messages, and the comment of operations whose messages are all erased. Does the
+ * same in the audit log. A running operation still needs its filter.
  */
 async function eraseRemarks(client: PoolClient, messageIds: readonly string[]): Promise<void> {
   const changed = await rowsOf<{ id: string; comment: string | null; title: string | null }>(
@@ -204,8 +204,8 @@ async function eraseRemarks(client: PoolClient, messageIds: readonly string[]): 
   );
 }
 
-/** Releases their groups at once, even if no consumer runs. A message with a lease leaves when that ends. */
-async function leaveLines(client: PoolClient, messageIds: readonly string[]): Promise<void> {
+/** Unblocks the groups of these messages at once, even if no consumer runs. A leased message leaves the scheduler when its lease ends. */
+async function releaseGroups(client: PoolClient, messageIds: readonly string[]): Promise<void> {
   const lanes = await rowsOf<{ lane: string }>(
     client,
     `select lane collate "C" from ingestion.messages where message_id = any ($1::uuid[]) and lane is not null

@@ -1,11 +1,11 @@
-// Finds the messages that an erasure is about where no index helps. Each of these statements may take seconds in a large destination.
+// Finds messages to erase by criteria that have no index. Each of these statements may take seconds in a large destination.
 import { UUID_TEXT } from '../../../messages/body.ts';
 import { inTransaction, type Pool, rowsOf } from '../../pool.ts';
 import { hashOfGroup } from './lineage.ts';
 
-/** Finds the ID that a body claims, if it is a single message that begins with its envelope. JavaScript and PostgreSQL read it alike. */
+/** Finds the ID that a body claims, if it is a single message that begins with its envelope. The pattern works in JavaScript and PostgreSQL. */
 export const CLAIMED_ID = String.raw`^\s*\{[^{]*"message_id"\s*:\s*"(${UUID_TEXT})"`;
-/** The number of bytes in which to look for it. */
+/** How many bytes at the start of a body are searched for that ID. */
 export const ENVELOPE_BYTES = 512;
 
 const scan = (pool: Pool, text: string, values: unknown[]): Promise<string[]> =>

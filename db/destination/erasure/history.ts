@@ -22,13 +22,13 @@ const DELETED = bulkOf<KeptMessage>({
   failures: ['int4', (row) => Number(row.error !== undefined || row.attempt > 1 || row.followsFailure === true)],
 });
 
-/** A row that only leaves a filter has a digest. */
+/** Whether a message deletes its row in the destination, too. A row that has only stopped matching a filter has a digest, and does not count. */
 export const isFollowedDeletion = ({ content, version }: Message): boolean =>
   content !== undefined && 'deletion' in content && content.deletion.isFollowed && version?.digest === undefined;
 
 /**
- * Removes what the destination has of the earlier versions of deleted rows, and lets a web process clean the other stores of those that have
- * failed. Call it in the transaction that has replaced them, with the messages as they were before.
+ * Erases the earlier versions of deleted rows in the destination. If a version had failed, a web process then cleans the other stores.
+ * Call it in the transaction that has replaced them, with the messages as they were before.
  */
 export async function eraseDeletedRows(client: PoolClient, rows: readonly KeptMessage[]): Promise<void> {
   await change(client, eraseEarlierVersions, rows, {

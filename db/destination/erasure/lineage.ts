@@ -1,4 +1,4 @@
-// SQL for what a follow-up descends from. Retention saves this in its link when it deletes an ancestor.
+// SQL for the ancestry of follow-ups. When retention deletes an ancestor, it saves that ancestry in the follow-up's row of `follow_ups`.
 
 /** A chain of follow-ups can be endless, so a link keeps only this many ancestors and groups from each of its ends. */
 const KEPT_PER_END = 50;

@@ -9,13 +9,13 @@ export interface PendingErasure {
   has_died: boolean;
 }
 
-/** `isUrgent`: an operator waits for one of them. Undefined if none is due. */
+/** Resolves with undefined if no erasure is due. `isUrgent` means that an operator is waiting for one. */
 export async function readDue(pool: Pool): Promise<{ isUrgent: boolean } | undefined> {
   const text = `select bool_or(request > 0 and not is_cleaned) as "isUrgent" from ingestion.erasures where due_at <= now() having count(*) > 0`;
   return (await rowsOf<{ isUrgent: boolean }>(pool, { name: 'read_due_erasures', text }))[0];
 }
 
-/** Those that an operator waits for come first. */
+/** Erasures that an operator is waiting for come first. */
 export const takeDue = (client: PoolClient, limit: number): Promise<PendingErasure[]> =>
   rowsOf(
     client,
@@ -27,7 +27,7 @@ export const takeDue = (client: PoolClient, limit: number): Promise<PendingErasu
 const TAKEN = `json_to_recordset($1) as i (message_id uuid, cycle integer, request bigint)`;
 const IS_TAKEN = `(e.message_id, e.cycle, e.request) = (i.message_id, i.cycle, i.request)`;
 
-/** Makes them due again after `delay` ms if this was their first cleaning, and deletes the others. */
+/** Each erasure is cleaned twice. After the first time it is due again in `delay` ms, and after the second it is deleted. */
 export async function noteCleaned(client: PoolClient, taken: readonly PendingErasure[], delay: number): Promise<void> {
   await client.query(
     `with finished as (delete from ingestion.erasures e using ${TAKEN} where ${IS_TAKEN} and is_cleaned)
@@ -37,7 +37,7 @@ export async function noteCleaned(client: PoolClient, taken: readonly PendingEra
   );
 }
 
-/** Makes them due again after `delay` ms. */
+/** Records why the erasures failed, and retries them after `delay` ms. */
 export async function noteProblem(
   client: PoolClient,
   taken: readonly PendingErasure[],
@@ -50,7 +50,7 @@ export async function noteProblem(
   );
 }
 
-/** Counts the messages of a request that have not been cleaned once. Undefined if there is no such request. */
+/** Counts the messages of a request that are waiting for their first cleanup. Undefined if there is no such request. */
 export async function readProgress(
   pool: Pool,
   request: number,
@@ -64,7 +64,7 @@ export async function readProgress(
 
 export const hasPending = (pool: Pool): Promise<boolean> => hasRow(pool, 'select from ingestion.erasures limit 1', []);
 
-/** Finds those of some messages that were erased, or whose source row was deleted. */
+/** Reads the last erased cycle of each message that was erased, or whose source row was deleted. */
 export async function readErasedCycles(pool: Pool, messageIds: readonly string[]): Promise<ErasedCycles> {
   const rows = await rowsOf<[string, number]>(pool, {
     name: 'read_erased_cycles',

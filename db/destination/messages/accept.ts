@@ -18,7 +18,9 @@ const MESSAGES_AT_ONCE = 2_000;
 /** Returns how many of the first messages fit into a statement. At least one does. */
 export function countFitting(messages: readonly Pick<Arrived, 'body'>[]): number {
   let bytes = 0;
-  const end = messages.findIndex(({ body }, n) => (bytes += body()?.length ?? 0) > BYTES_AT_ONCE || n === MESSAGES_AT_ONCE);
+  const end = messages.findIndex(
+    ({ body }, n) => (bytes += body()?.length ?? 0) > BYTES_AT_ONCE || n === MESSAGES_AT_ONCE,
+  );
   return end < 0 ? messages.length : Math.max(1, end);
 }
 

@@ -41,7 +41,7 @@ export const replaceBodies = writeBodies(
   'update set traceparent = excluded.traceparent, body = excluded.body, progress = null',
 );
 
-/** Deletes the bodies of older versions, which must not pass for those of newer ones. */
+/** Deletes the bodies of older versions, which must not be mistaken for those of newer ones. */
 export async function dropBodies(client: PoolClient, messages: readonly WithBody[]): Promise<void> {
   if (messages.length === 0) return;
   await client.query({

@@ -3,13 +3,13 @@ import type { Message } from '../../../messages/message.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
 /** Migration 0035 describes the fields. */
-export type ClaimsRow = Record<'attempts' | 'disconnected', string[]>;
+type ClaimsRow = Record<'attempts' | 'disconnected', string[]>;
 
 /** Names the next attempt of a message. Two versions of a row have the same position until one of them is settled. */
 export const claimOf = ({ messageId, cycle, attempt, version }: Message): string =>
   `${messageId} ${cycle} ${attempt} ${version?.digest ?? ''}`;
 
-/** The claims of a consumer that has died end soon after its connection. Those of one that hangs or is cut off last `until` their time. */
+/** The claims of a consumer that has died end soon after its connection. If it hangs or is unreachable, they expire at `until`. */
 const CURRENT = `
   select attempts, disconnected from ingestion.claims
    where until > now() and (seen_at > now() - interval '2 s' or exists (select from pg_catalog.pg_stat_get_activity(backend)))`;

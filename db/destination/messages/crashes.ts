@@ -6,7 +6,7 @@ import { escapeMessage, writeOrEscape } from './encoding.ts';
 import { countCrash, uncountCrash } from './transitions.ts';
 
 /**
- * Counts a crash of the process before it runs a message from the quarantine. The message's settlement resets the counter. Resolves with the
+ * Counts a crash in advance, before the process runs a quarantined message. Settling the message resets the counter. Resolves with the
  * number of earlier crashes, or undefined if the message has moved on.
  */
 export async function expectCrash(pool: Pool, message: Message): Promise<number | undefined> {
@@ -19,7 +19,7 @@ export async function expectCrash(pool: Pool, message: Message): Promise<number 
   return row && row.deaths - 1;
 }
 
-/** Takes the crash back if the process returns the message for another reason. */
+/** Undoes `expectCrash` if the process survives, but requeues the message without settling it. */
 export async function takeCrashBack(pool: Pool, message: Message): Promise<void> {
   await change(pool, uncountCrash, [message]);
 }

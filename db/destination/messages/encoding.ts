@@ -4,14 +4,14 @@ import { keptTitleOf } from '../../../messages/title.ts';
 import { lacksCharacter } from '../../errors.ts';
 
 /**
- * A destination with an encoding such as LATIN1 lacks most characters. Our own tables have to take every message all the same, or a single one
+ * A destination with an encoding such as LATIN1 lacks most characters. Our own tables must still accept every message, or a single one
  * would stop its lane.
  */
 
-/** Escapes the texts of an item, and with `withNames` also the names of its kind and source, under which it is counted. */
+/** Escapes the strings of an item, and with `withNames` also the names of its kind and source, under which it is counted. */
 type Escape<Item> = (item: Item, withNames: boolean) => Item;
 
-/** Writes items. If the database lacks a character, they are split until its item stands alone, and that one is escaped. */
+/** Writes items. If the database lacks a character, the batch is split until the offending item is found, and only that one is escaped. */
 export async function writeOrEscape<Item, Result>(
   items: readonly Item[],
   escape: Escape<Item>,
@@ -35,7 +35,7 @@ export async function writeOrEscape<Item, Result>(
   );
 }
 
-/** The key of a version is JSON, so it keeps its meaning. */
+/** Escaping does not change the meaning of a version's key, because that is JSON. */
 export function escapeMessage<Some extends Omit<Arrived, 'messageId' | 'body'>>(
   message: Some,
   withNames: boolean,
@@ -63,7 +63,7 @@ export const escapeDead = (dead: Dead): Dead => ({
   title: dead.title && escapeUnicode(dead.title),
 });
 
-/** The row stays as it is, so the database refuses it if it has the character. */
+/** The handler's row is not escaped, so the database still refuses it if it contains an unsupported character. */
 export const escapeAttempt: Escape<Attempt> = (attempt, withNames) => {
   const outcome = { ...attempt.outcome };
   if (outcome.error) outcome.error = escapeFailure(outcome.error);

@@ -1,5 +1,5 @@
 // Column `failures` of a message has its latest failed attempts. The statement that settles an attempt writes the row anyway, so this
-// history needs no write of its own, and a success clears it.
+// history needs no extra write, and a success clears it.
 import { type StepRecord, stepRecordOf } from '../../../messages/attempt-record.ts';
 import { escapeUnicode, type Failure, type FailureKind, storableError } from '../../../messages/failure.ts';
 import type { Attempt, Message } from '../../../messages/message.ts';
@@ -67,7 +67,7 @@ function stepOf(message: Message): string {
 export const withFailure = (line: string): string =>
   `case when ${line} is null then m.failures else right(concat(m.failures, ${line}), ${LONGEST_HISTORY}) end`;
 
-/** The columns of a message that only people need. */
+/** The columns of a message that are only read for display. */
 export interface Trail {
   title: string | undefined;
   errorStack: string | undefined;

@@ -5,7 +5,7 @@ import { HTTP_SOURCE, idOfKey, idOfReceived, idOfRequest, numberOfRow } from '..
 import { type Pool, rowsOf } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';
 
-/** Each user has idempotency keys of their own, so each one adds an ID to look up. */
+/** Idempotency keys are scoped by user, so each user adds an ID to look up. */
 const MAX_OWNERS = 5_000;
 
 /**
@@ -16,7 +16,7 @@ export async function findByKey(pool: Pool, kinds: Kinds, key: string): Promise<
   return findExisting(pool, await possibleIdsOf(pool, kinds, key));
 }
 
-/** The IDs that a message with this key would have, for each kind and source in the books. `only` limits the names of the kinds. */
+/** The IDs that a message with this key would have, for each kind and source in the totals. `only` limits the names of the kinds. */
 export async function possibleIdsOf(
   pool: Pool,
   kinds: Kinds,
@@ -39,7 +39,7 @@ export async function possibleIdsOf(
   return [...new Set(candidates)];
 }
 
-/** Resolves with those of the IDs that a message has, and with the messages that have used their idempotency keys again. */
+/** Resolves with the candidate IDs that exist, and the IDs of later messages that have reused their idempotency keys. */
 export async function findExisting(pool: Pool, candidates: readonly string[]): Promise<string[]> {
   const rows = await rowsOf<(string | null)[]>(pool, {
     rowMode: 'array',

@@ -83,7 +83,7 @@ export function messageReader() {
     erasedCycle: number | null,
   ) => {
     now ??= Date.now();
-    // The driver may overwrite the bytes, so they need a copy. A text is cheaper to collect than a buffer that outlives an attempt.
+    // The driver may overwrite the bytes, so they need a copy. A string is cheaper to collect than a buffer that outlives an attempt.
     const text = bytes?.toString('latin1');
     return {
       messageId,
@@ -110,7 +110,7 @@ export function messageReader() {
   };
 }
 
-/** In bytes. It is the most that RabbitMQ 4 delivers by default. */
+/** The default size limit of RabbitMQ 4, in bytes. */
 const LARGEST_BODY = 16 * 1024 * 1024;
 
 /** Table `message_bodies` with the size of each body. Bodies above the limits, which are in bytes, are null, and so are large rows (see `limitOfKept`). */
@@ -121,7 +121,7 @@ const bodiesUpTo = (largest: number, largestReceived: number): string => `
               when encode(substring(body for 51), 'escape') <> '{"message_id":"' || message_id then body end as body
     from ingestion.message_bodies`;
 
-/** Joins the bodies of `messages m` as `b`. Larger ones than these limits are left for `withLargeBody`. */
+/** Joins the bodies of `messages m` as `b`. Bodies above these limits are left for `withLargeBody`. */
 export const joinBodies = (largest = LARGEST_BODY, largestReceived = MAX_BODY_BYTES): string =>
   `left join (${bodiesUpTo(largest, largestReceived)}) b on b.message_id = m.message_id`;
 
@@ -208,7 +208,7 @@ export async function adoptMessages(pool: Pool, messages: readonly Message[]): P
   return adopted.map(({ id }) => id);
 }
 
-/** Makes the next attempt of messages due after `delay` ms. Those that have moved on stay as they are. */
+/** Makes the next attempt of messages due after `delay` ms. Skips messages that have changed since they were read. */
 export async function postponeMessages(pool: Pool, messages: readonly Message[], delay: number): Promise<void> {
   const fresh = messages.filter(({ state }) => state === 'new');
   if (fresh.length > 0) await insertAllWaiting(pool, fresh);
@@ -218,7 +218,7 @@ export async function postponeMessages(pool: Pool, messages: readonly Message[],
 /**
  * Passes messages that are overdue by more than `overdue` ms to `publishAgain`, and then sets their due time to now, so that the next
  * sweep skips them. `except` are kinds of messages that have a reason to be late. Resolves with the number of messages, which is 0 while
- * another process sweeps. Messages of the line are left out, because they need no tickets, and so are those whose attempts are running.
+ * another process sweeps. Skips running attempts, and messages in the scheduler, which need no tickets.
  */
 export const sweepOverdue = (
   pool: Pool,

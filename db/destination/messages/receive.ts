@@ -90,7 +90,7 @@ async function readKnown(pool: Pool, messages: readonly ReceivedMessage[]): Prom
 }
 
 /**
- * Returns a function that receives one message. Those that come while a transaction is open share the next one. It rejects if the
+ * Returns a function that receives one message. Messages that arrive while a transaction is open share the next one. It rejects if the
  * destination is unavailable.
  */
 export function createReceiver(pool: Pool): (message: ReceivedMessage) => Promise<Receipt> {

@@ -27,7 +27,7 @@ export async function keepForRepeats(client: PoolClient, settled: readonly Attem
   });
 }
 
-/** Keeps erasures and retention from deleting what has to be repeated once these attempts end. The next report covers locked rows. */
+/** Protects the bodies from erasure and retention, because they run again once these attempts end. Locked rows wait for the next report. */
 export async function reportLateAttempts(pool: Pool, messageIds: readonly string[]): Promise<void> {
   await pool.query(
     `update ingestion.message_bodies set late_attempt_at = now() where message_id = any (array(

@@ -1,4 +1,4 @@
-// Once the key of a copy has been replaced, the messages of its earlier keys are outdated: they are never written, and leave the books.
+// Once the key of a copy has been replaced, the messages of its earlier keys are outdated: they are never written, and leave the balance.
 import type pg from 'pg';
 import type { Attempt } from '../../../messages/message.ts';
 import { hasRow, type Pool, rowsOf, transactionOn } from '../../pool.ts';
@@ -14,7 +14,7 @@ interface Replacement {
   version: number;
 }
 
-/** Once this resolves, no transaction writes a row with a lower version. The lock waits for those that have already checked their rows. */
+/** Once this resolves, no transaction writes a row with a lower version. The lock waits for transactions that have already checked their rows. */
 export async function fenceOutdated(
   client: pg.ClientBase,
   { source, table, kinds, version }: Replacement,
@@ -32,7 +32,7 @@ export async function fenceOutdated(
   });
 }
 
-/** Retires the outdated messages of a copy. Those that are waiting follow with their next attempt. */
+/** Retires the outdated messages of a copy. Waiting messages are retired by their next attempt. */
 export async function retireOutdated(client: pg.ClientBase, { source, kinds, version }: Replacement): Promise<void> {
   for (let after: string | undefined = '00000000-0000-0000-0000-000000000000'; after !== undefined;) {
     // There is no index on the kind, so each statement reads a limited range of all messages.
@@ -50,7 +50,7 @@ export async function retireOutdated(client: pg.ClientBase, { source, kinds, ver
   }
 }
 
-/** A row that its source could not send dies without being written, so it may do that after the others were retired. */
+/** Retires outdated dead letters. A row that its source could not send dies without passing the fence, possibly after `retireOutdated` ran. */
 export async function retireOutdatedLetters(pool: Pool): Promise<void> {
   const isOutdated = `died_at is not null and kind = any (array(select kind from ingestion.replaced_keys))
     and version < (select version from ingestion.replaced_keys r where (r.source, r.kind) = (m.source, m.kind))`;

@@ -10,7 +10,7 @@ import { escapeMessage } from './encoding.ts';
 import { reuseKey } from './transitions.ts';
 
 /** A request to store a message. */
-export interface AcceptedRequest {
+interface AcceptedRequest {
   /** Derived from the idempotency key, or from the body. The first message with this key has it as its ID. */
   requestId: string;
   /** Other IDs that the same request may have had, for example under the aliases of its kind. */
@@ -19,7 +19,7 @@ export interface AcceptedRequest {
   /** The body as the client sent it, and as it is processed. */
   requested: (messageId: string) => Buffer;
   completed: (messageId: string) => Buffer;
-  /** The time that the client asked for, in its own words. A repetition has to ask for the same. */
+  /** The time that the client asked for, exactly as it was sent. A repetition has to ask for the same. */
   when?: string | undefined;
   owner: string | undefined;
   title: string | undefined;

@@ -6,18 +6,18 @@ import { change } from './change.ts';
 import { retire } from './transitions.ts';
 
 /** The messages to retire. */
-export interface Retired {
+interface Retired {
   source: string;
   /** Selects the messages of some tables, by the values of their keys. By default, all messages of the source are retired. */
   includes?: (messageId: string, key: readonly string[]) => boolean;
 }
 
-/** Messages that are looked at together. */
+/** How many messages one statement reads. */
 const PAGE = 10_000;
 
 /**
- * Takes messages out of the books, as if their source had deleted the rows and the destination had kept them. Resolves with their number.
- * Rejects with a `CodedError`, and changes nothing, while some of them wait for an attempt or are dead letters. Can be repeated.
+ * Takes messages out of the balance, as if their source had deleted the rows and the destination had kept them. Resolves with their number.
+ * Rejects with a `CodedError`, and changes nothing, while some of them wait for an attempt or are dead letters. It is idempotent.
  */
 export async function retireMessages(pool: Pool, retired: Retired, isDryRun = false): Promise<number> {
   const counts = { stored: 0, deleted: 0, discarded: 0, waiting: 0, dead: 0 };
@@ -56,7 +56,7 @@ async function retireForgotten(pool: Pool, { source, includes }: Retired, isDryR
   return row?.messages ?? 0;
 }
 
-/** Forgets the descriptions of a source's tables, and what comparisons have found in them. `table` and `kind` limit that. */
+/** Forgets the descriptions of a source's tables, and their results of `verify`. `table` and `kind` narrow the selection. */
 export async function forgetTables(
   pool: Pool,
   { source, table, kind }: { source: string; table?: string; kind?: string | undefined },
@@ -69,7 +69,7 @@ export async function forgetTables(
   );
 }
 
-/** Deletes the counters of a webhook or queue. If it receives messages again, its books start at zero. */
+/** Deletes the counters of a webhook or queue. If it receives messages again, its balance starts at zero. */
 export async function forgetReceived(pool: Pool, source: string): Promise<void> {
   await pool.query('delete from ingestion.received_totals where source = $1', [source]);
 }

@@ -26,7 +26,7 @@ export interface Filter {
 }
 const FILTER = '($1::text[] is null or m.kind = any ($1)) and ($2::text is null or m.state = $2)';
 
-/** Reads those of the messages that pass the filter, in the order of the IDs. */
+/** Reads the given messages if they pass the filter, in the order of the IDs. */
 export const readFound = (pool: Pool, ids: readonly string[], { kinds, state }: Filter): Promise<Found[]> =>
   rowsOf(
     pool,
@@ -49,7 +49,7 @@ export interface Search extends Filter {
   /** A title has to contain all of them. Without words, every message matches. */
   words: readonly string[];
   group: string | undefined;
-  /** The values of a row's key, and the kinds whose keys may be searched. By default, all may. */
+  /** The values of a row's key, and the kinds whose keys may be searched. By default, all kinds are. */
   row: { values: readonly string[]; kinds: readonly string[] | undefined };
   except: readonly string[];
 }
@@ -60,7 +60,7 @@ export interface Place {
   item: number;
 }
 
-export interface Searched {
+interface Searched {
   found: (Found & { matched: 'title' | 'group' | 'key' })[];
   /** Undefined at the beginning of the table. */
   next: Place | undefined;

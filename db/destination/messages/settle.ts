@@ -66,7 +66,7 @@ async function write(
   const others = sorted.filter(({ message }) => message.state !== 'new');
   const attempts = [...first, ...newer, ...others];
   const unfinished = unfinishedOf(first);
-  // COPY cannot compute due times, so they need a round trip of their own.
+  // COPY cannot compute due times, so they need an extra round trip.
   const now = unfinished.length > 0 ? await beginWithTime(client) : undefined;
   const moves: Statement[] = [];
   if (first.length > 0) {
@@ -129,7 +129,7 @@ const OUTCOME: Columns<Attempt> = {
 };
 const FIRST_ATTEMPT: Columns<Attempt> = { ...MESSAGE, ...OUTCOME, attempt: ['int4', () => 1] };
 
-/** Milliseconds. If an attempt seems to have ended longer ago, the consumer's clock may have jumped, so its whole delay begins now. */
+/** If an attempt seems to have ended more than this many ms ago, the consumer's clock may have jumped, so its whole delay begins now. */
 const MAX_ELAPSED = 500;
 
 /** Milliseconds from `began` until the next attempt. A delay counts from the end of the attempt, as it does for the ticket. */

@@ -9,8 +9,8 @@ export interface StaleRow {
   key: Record<string, string>;
 }
 
-/** Messages that are looked at together. */
-const LOOKED_AT = 20_000;
+/** How many messages one statement reads. */
+const PAGE_SIZE = 20_000;
 const FIRST = '00000000-0000-0000-0000-000000000000';
 
 /** Yields the rows of a source whose version is lower than the one that `versions` has for their kind. */
@@ -22,11 +22,11 @@ export async function* findOlder(
   const text = `
     with page as materialized (
       select message_id, source, kind, version, content, row_key from ingestion.messages
-       where message_id > $3 order by message_id limit ${LOOKED_AT}
+       where message_id > $3 order by message_id limit ${PAGE_SIZE}
     )
     select (select coalesce(json_agg(json_build_object('message_id', message_id, 'kind', kind, 'key', row_key::json, 'version', version)), '[]')
               from page where source = $1 and version < ($2::jsonb ->> kind)::bigint and content is not null and row_key is not null) as rows,
-           (select message_id from page order by message_id offset ${LOOKED_AT - 1}) as last`;
+           (select message_id from page order by message_id offset ${PAGE_SIZE - 1}) as last`;
   for (let after: string | null = FIRST; after !== null;) {
     const values: unknown[] = [source, JSON.stringify(Object.fromEntries(versions)), after];
     const [page] = await rowsOf<{ rows: (StaleRow & { version: number })[]; last: string | null }>(pool, text, values);
@@ -41,15 +41,18 @@ export async function* findOnceTooLarge(pool: Pool, source: string): AsyncGenera
     select message_id, kind, row_key::json as key from ingestion.messages
      where source = $1 and died_at is not null and row_key is not null and state = 'dead' and message_id > $2
        and error_message ~ 'has [0-9]+ bytes as JSON, which do not fit|has [0-9]{6} bytes in UTF-8, which do not fit'
-     order by message_id limit ${LOOKED_AT}`;
+     order by message_id limit ${PAGE_SIZE}`;
   for (let after: string | undefined = FIRST; after !== undefined;) {
     const rows: StaleRow[] = await rowsOf(pool, text, [source, after]);
     yield rows;
-    after = rows[LOOKED_AT - 1]?.message_id;
+    after = rows[PAGE_SIZE - 1]?.message_id;
   }
 }
 
-/** Call it in the transaction that settles the attempts. After a deletion, no attempt for the previous spelling of its key can follow. */
+/**
+ * Records rows that live on under another spelling of a deleted key, to be published again. Call it in the transaction that settles the
+ * deletions, because only then can no attempt for the old spelling follow.
+ */
 export async function noteSuccessors(client: PoolClient, attempts: readonly Attempt[]): Promise<void> {
   const ids: string[] = [];
   for (const { outcome } of attempts)
@@ -71,11 +74,11 @@ export const findSuccessors = (pool: Pool, source: string, kinds: readonly strin
     `select message_id, kind, row_key::json as key, noted_at::text from ingestion.successors s,
             lateral (select kind, row_key from ingestion.messages
                       where message_id = s.message_id and source = $1 and kind = any ($2) and state <> 'waiting' offset 0) m
-      limit ${LOOKED_AT}`,
+      limit ${PAGE_SIZE}`,
     [source, kinds],
   );
 
-/** Keeps those that have been noted again since they were read. */
+/** Keeps rows that have been recorded again since they were read. */
 export async function forgetSuccessors(pool: Pool, rows: readonly Successor[]): Promise<void> {
   await pool.query(
     'delete from ingestion.successors where (message_id, noted_at) in (select * from unnest($1::uuid[], $2::timestamptz[]))',

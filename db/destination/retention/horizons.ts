@@ -1,14 +1,14 @@
-// Retention must not delete a message while a copy of it can still be delivered. A round ends when the source and the queues of a lane have
-// passed on all that they had at its start. A copy takes at most four rounds: source, intake queue, lane and quarantine.
+// Retention must not delete a message while a duplicate of it can still be delivered. A round ends when the source and the queues of a lane have
+// passed on all that they had at its start. A duplicate takes at most four rounds: source, intake queue, lane and quarantine.
 import { type Pool, rowsOf } from '../../pool.ts';
 
 const ROUNDS = 4;
-/** For a row `h` of table `horizons`. No copy is left of the messages that had finished by this time. */
+/** SQL for the horizon of a row `h` of table `horizons`. Messages that had finished by this time can no longer be redelivered. */
 export const HORIZON = `coalesce(h.rounds[${ROUNDS + 1}], '-infinity')`;
 /** The deliveries of a consumer that has stopped reporting are back in their queue after this time. */
 const REPORT_LIFETIME = '2 min';
 
-/** The source will not repeat what it had delivered before `at`, in milliseconds since 1970. */
+/** Records that the source will not repeat what it had delivered before `at`, in milliseconds since 1970. */
 export async function noteHeartbeat(pool: Pool, { source, at }: { source: string; at: number }): Promise<void> {
   await pool.query(
     `insert into ingestion.heartbeats as b values ($1, to_timestamp(least($2::float8 / 1000, date_part('epoch', now()))))
@@ -28,7 +28,7 @@ export interface Passage {
   isBlocked: boolean;
 }
 
-export interface Horizon {
+interface Horizon {
   lane: string;
   source: string;
   /** Milliseconds since the horizon. Null until there is one. */

@@ -9,14 +9,14 @@ import { deleteOf } from '../messages/change.ts';
 
 /** All times are in milliseconds, and null means forever. */
 export interface Rules {
-  /** One entry for each name and alias of the kinds. `history` applies to the acts of messages that have succeeded. */
+  /** One entry for each name and alias of the kinds. `history` applies to the actions on messages that have succeeded. */
   kinds: ({ kind: string; lane: string } & Record<'stored' | 'deleted' | 'discarded' | 'history', number | null>)[];
   /** For discarded messages of kinds that no consumer knows. */
   unknown: number | null;
   audit: number | null;
 }
 
-/** The tables, in the order of a pass. An operation goes after its acts. */
+/** The tables, in the order of a pass. An operation is deleted after its actions. */
 export const PARTS = ['messages', 'acts', 'operations', 'audit', 'commands', 'descriptions'] as const;
 export type Part = (typeof PARTS)[number];
 
@@ -48,7 +48,7 @@ const unlocked = (table: string, row: string, condition: string, joins = '') => 
 const deleteWhere = (table: Exclude<Part, 'messages'>, row: string, condition: string) =>
   `gone as (delete from ingestion.${table} where ${unlocked(table, row, condition)} returning *)`;
 
-/** An edit contains a body of its message. */
+/** Clears the edited bodies that the operations of deleted actions still contain. */
 const blankEdits = (acts: string) => `
   edits as (
     update ingestion.operations set body = null where id = any (array(select distinct operation from ${acts})) and body is not null
@@ -61,7 +61,7 @@ const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters'].map(
 
 /**
  * A message with a version stays as long as its source has the row, because the next snapshot would process and count it again. That includes
- * the rows outside a filter, whose messages are `deleted` but have a content.
+ * the rows outside a filter, whose messages are `deleted` but have a digest.
  */
 const AGE_OF_MESSAGE = `
   case when m.state = 'deleted' then case when m.content is null then r.deleted end
@@ -98,7 +98,7 @@ const STATEMENTS: Record<Part, string> = {
       on conflict (kind, source, state, attempt, reason) do update set messages = f.messages + excluded.messages
     )`,
 
-  // Without the acts of a current edit, `verify` would report the row as different.
+  // Without the actions of a current edit, `verify` would report the row as different.
   acts: `
     ${deleteWhere(
       'acts',

@@ -6,7 +6,7 @@ const PAGES = 128;
 /** The pause after a step, as a multiple of its duration. Deleting has to keep up with new messages, but mere reading is not urgent. */
 const RESTS = { deleting: 3, reading: 20 };
 const LONGEST_REST = '5 s';
-/** The position of rules that no consumer has used for so long is deleted. */
+/** The cursor of a pass is deleted if no consumer has used its rules for this long. */
 const ABANDONED = '7 days';
 const LOCK = 'order-ingestion retention';
 

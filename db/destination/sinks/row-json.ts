@@ -14,11 +14,11 @@ export interface NewRow {
 
 /** A column that a kind names. */
 export interface Column {
-  /** As the kind spells it. */
+  /** The name as the kind spells it. */
   given: string;
-  /** As the table spells it, without quotes. */
+  /** The name as the table spells it, without quotes. */
   name: string;
-  /** The type of its values or their elements, below all domains. Undefined unless it matters. */
+  /** The type of its values or their elements, with domains resolved. Undefined if the type needs no special handling. */
   type?: 'json' | 'bytea' | 'composite' | undefined;
   isArray?: boolean;
 }
@@ -27,7 +27,7 @@ export interface Column {
 export const unquoted = (given: string): string =>
   given.startsWith('"') ? given.slice(1, -1).replaceAll('""', '"') : given;
 
-/** Whether rows can be written without looking at the table, which is a large part of the speed. */
+/** Whether rows can be written without reading the table's column types, which is much faster. */
 export const areSimple = (columns: readonly string[], rows: readonly NewRow[]): boolean =>
   !columns.some((given) => /["A-Z]/.test(given)) &&
   rows.every(({ row }) => columns.every((given) => isSimple(row[given])));
@@ -125,25 +125,25 @@ function nestedOf(value: unknown, write: (scalar: unknown) => string): string {
   return objectOf(Object.entries(value).map(([name, field]) => [name, nestedOf(field, write)]));
 }
 
-/** A value within a JSON document. */
+/** Serializes a value within a JSON document. */
 function inDocument(value: unknown, column: Column): string {
   if (typeof value === 'number' && !Number.isFinite(value))
     throw refusal(column, `${value}, which JSON cannot represent`);
   return typeof value === 'bigint' ? String(value) : JSON.stringify(value);
 }
 
-/** A value that the type of its column parses. */
+/** Serializes a value that PostgreSQL parses as the type of its column. */
 function inColumn(value: unknown): string {
   if (Buffer.isBuffer(value)) return `"\\\\x${value.toString('hex')}"`;
   const text = textOfScalar(value);
   return JSON.stringify(text ?? value);
 }
 
-/** The input for PostgreSQL of a boolean, a number, a bigint or a date. Undefined for other values. */
+/** Formats a boolean, a number, a bigint or a date for PostgreSQL. Undefined for other values. */
 export function textOfScalar(value: unknown): string | undefined {
   if (typeof value === 'number' || typeof value === 'boolean' || typeof value === 'bigint') return String(value);
   if (!(value instanceof Date)) return undefined;
-  // Like `pg`, this writes local time. It reads `date` and `timestamp` as local time, too, so UTC would move them.
+  // Like `pg`, this writes local time. The driver reads `date` and `timestamp` as local time, too, so UTC would shift them.
   const offset = -Math.round(value.getTimezoneOffset());
   const local = new Date(value.getTime() + offset * 60_000).toJSON() as string | null;
   const zone = new Date(Math.abs(offset) * 60_000).toISOString().slice(11, 16);

@@ -35,10 +35,10 @@ interface Write {
 }
 
 /**
- * Its checks find out into which tables the rows can be copied. Without them, all rows are inserted from JSON. Writing rejects with a
+ * The checks of the plan find out which tables allow COPY. Without them, all rows are inserted from JSON. Writing rejects with a
  * `RowLeftOutError` if a rule or trigger suppressed a row, or if a column cannot hold its value.
  */
-export function planRows(attempts: readonly Attempt[]): Plan {
+function planRows(attempts: readonly Attempt[]): Plan {
   const writes = writesOf(attempts);
   const large = writes.filter(({ how, rows }) => how === 'insert' && rows.length >= FEWEST_COPIED);
   const keyed = new Set(writes.flatMap(({ kind }) => (kind.key ? tableOf(kind) : [])));

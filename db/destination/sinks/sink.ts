@@ -22,7 +22,7 @@ export interface Sink<Kind extends AnyKind = AnyKind> {
 }
 
 export interface PlanOptions {
-  /** All kinds of the consumer. No foreign key may change the tables of the copies among them. */
+  /** All kinds of the consumer. A write must not cascade through a foreign key into the table of a copy. */
   kinds: Kinds;
   /** If true, the writes may fail with a unique violation for a row that exists. The caller then repeats them without this option. */
   mayCopy?: boolean;

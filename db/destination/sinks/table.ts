@@ -37,7 +37,7 @@ export async function findTableSteps(
   return [{ name: `table ${table} of message kind ${name}`, run, grant }];
 }
 
-/** A table that the user finds in another schema is probably the one that was meant. */
+/** Rejects if the search path has a table of this name in another schema, because the user probably meant that one. */
 async function refuseElsewhere(client: pg.Client, { name, table }: TableKind): Promise<void> {
   const text = 'select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass($1)';
   const [found] = await rowsOf<{ schema: string }>(client, text, [table]);

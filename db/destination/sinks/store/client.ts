@@ -10,7 +10,7 @@ interface Lender {
 }
 
 /**
- * The parts of a pool and of its clients that query builders use. Drizzle takes a plain object for its options, and only calls `connect` for a
+ * The parts of a pool and of its clients that query builders use. Drizzle mistakes a plain object for its options, and only calls `connect` for a
  * transaction if the name of the class contains "Pool".
  */
 class LentPool {
@@ -64,11 +64,11 @@ export interface Loan {
   client: StoreClient;
   /** The errors of its statements, even if `store` has caught them. */
   errors: unknown[];
-  /** Set if `store` has tried what it must not do. The attempt then fails, even if `store` has caught the error. */
+  /** Set if `store` has tried something forbidden, such as ending our transaction. The attempt then fails, even if `store` has caught the error. */
   misuse: Error | undefined;
   /** Whether `store` has changed when constraints are checked, which lasts until the end of the transaction. */
   hasSetConstraints: boolean;
-  /** Says why the writes differ from what `store` has committed, if they may. */
+  /** Returns an error message if `store` has left a nested transaction open, or a rollback has undone unrelated writes. */
   faultOfTransactions: () => string | undefined;
   isBusy: () => boolean;
   /** Resolves when no statement is running or waiting. */

@@ -42,7 +42,7 @@ export const ignoredError = (errors: readonly unknown[]): Error =>
     cause: errors.findLast((error) => !isInFailedTransaction(error)),
   });
 
-/** Milliseconds in which the server ends a statement that was canceled. */
+/** How long to wait for the server to end a canceled statement, in milliseconds. */
 const TIME_TO_CANCEL = 2_000;
 
 /**

@@ -3,8 +3,8 @@ import { statementsIn, tokensOf } from '../../../sql-tokens.ts';
 const MAY_CONTROL = /\b(begin|start|commit|end|rollback|abort|prepare|constraints)\b/i;
 
 /**
- * The effect of a text on its transaction. `begin`, `commit` and `rollback` are these statements alone and without options. `other` is any
- * other text that begins or ends a transaction. `constraints` changes when constraints are checked.
+ * The effect of a query on its transaction. `begin`, `commit` and `rollback` are these statements alone and without options. `other` is any
+ * other query that begins or ends a transaction. `constraints` changes when constraints are checked.
  */
 export type Control = 'begin' | 'commit' | 'rollback' | 'other' | 'constraints';
 
@@ -28,7 +28,7 @@ export function controlOf(text: string): Control | undefined {
 const ON_SAVEPOINT =
   /(?:^|; )(savepoint|release|rollback)(?: work| transaction)?(?: to)?(?: savepoint)? ([^;]+?)(?= ;|$)/g;
 
-/** Lists what a text does with savepoints. `verb` is `savepoint`, `release` or `rollback`. */
+/** Lists what a query does with savepoints. `verb` is `savepoint`, `release` or `rollback`. */
 export function savepointsIn(text: string): { verb: string; name: string }[] {
   if (!/\b(savepoint|release|rollback)\b/i.test(text)) return [];
   const words = tokensOf(text).map((token) => (token.endsWith("'") ? '?' : token.replaceAll('"', '')));

@@ -1,4 +1,4 @@
-// The functions `store` of many messages share a transaction. Each runs in a savepoint, and the messages are settled last, when it is known
+// The `store` calls of many messages share a transaction. Each runs in a savepoint, and the messages are settled last, when it is known
 // which of them have succeeded. If another process has settled one of them first, everything is rolled back and the others run again.
 import type pg from 'pg';
 import { TransientError } from '../../../../messages/failure.ts';
@@ -19,12 +19,12 @@ export interface Job {
   completed?: Attempt;
   /** How often it was rolled back after a deadlock or a lost connection. That only counts as a failure if it keeps happening. */
   setbacks: number;
-  /** It gets its own transaction, to find out which of several jobs the database refuses. */
+  /** If true, the job gets a separate transaction, to find out which of several jobs the database refuses. */
   isAlone: boolean;
 }
 
 export interface StoreOptions extends RunOptions {
-  /** Another pool than that of the transactions, for canceling their statements. */
+  /** A separate pool, for canceling the statements of the transactions. */
   pool: Pool;
   sinks: Sinks;
   onFailure: (attempt: Attempt, error: unknown) => void;
@@ -42,12 +42,12 @@ const MAX_SETBACKS = 3;
 const SHORT_WAIT = `set local lock_timeout to '10ms'`;
 /** Settings such as the tenant of row-level security must not reach the next message. */
 const RESET = 'reset role; reset all; discard temp';
-/** These would outlive the transaction. */
+/** Cursors, listeners and advisory locks would outlive the transaction. */
 const CLEAN_UP = 'close all; unlisten *; select pg_catalog.pg_advisory_unlock_all()';
 
 /**
  * Runs jobs from the front of `queue` in one transaction, and resolves with the attempts that it has settled. Jobs that have to run again
- * return to the queue, also if it rejects. Those that fail go to `onFailure`, and those that another process has settled are dropped.
+ * return to the queue, even if it rejects. Failed jobs go to `onFailure`, and jobs that another process has settled are dropped.
  */
 export async function storeSome(stores: Pool, queue: Job[], options: StoreOptions): Promise<Attempt[]> {
   const written: Job[] = [];
