@@ -3,14 +3,7 @@ import type { Kinds } from '../../messages/message-kind.ts';
 import type { KeptMessage } from '../../messages/message.ts';
 import { hasRow, inTransaction, type Pool, rowsOf } from '../../db/pool.ts';
 import { change } from '../../db/destination/messages/change.ts';
-import {
-  joinBodies,
-  MESSAGE_COLUMNS,
-  type MessageColumns,
-  messageReader,
-  readMessages,
-  withLargeBody,
-} from '../../db/destination/messages/messages.ts';
+import { readMessages, selectMessages, withLargeBody } from '../../db/destination/messages/messages.ts';
 import { beginCycle } from '../../db/destination/messages/transitions.ts';
 import { TOTALS_NOW } from '../../db/destination/totals.ts';
 import type { Group } from './order.ts';
@@ -72,16 +65,10 @@ export const writeAhead = (
 ): Promise<KeptMessage[]> =>
   inTransaction(pool, async (client) => {
     // A message may have failed again since it was read. Its content is the same as long as its cycle is.
-    const rows = await rowsOf<MessageColumns>(client, {
-      text: `
-        select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)}
-          join unnest($1::uuid[], $2::int[]) i (id, cycle) on m.message_id = i.id and m.cycle = i.cycle
-         where m.state in ('waiting', 'dead') order by m.message_id for update of m`,
-      values: [attempts.map(({ message }) => message.messageId), attempts.map(({ message }) => message.cycle)],
-      rowMode: 'array',
-    });
-    const messageOf = messageReader();
-    const messages = rows.map((row) => messageOf(...row));
+    const inSameCycle = `join unnest($1::uuid[], $2::int[]) i (id, cycle) on m.message_id = i.id and m.cycle = i.cycle
+                        where m.state in ('waiting', 'dead') order by m.message_id for update of m`;
+    const values = [attempts.map(({ message }) => message.messageId), attempts.map(({ message }) => message.cycle)];
+    const messages = await selectMessages(client, inSameCycle, values);
     const ids = new Set(messages.map(({ messageId }) => messageId));
     const current = attempts.filter(({ message }) => ids.has(message.messageId));
     await writeCopies(client, current, { kinds, together: { parked } });
@@ -107,14 +94,8 @@ export async function retryRefused(
 ): Promise<KeptMessage[]> {
   if (!(await hasRow(pool, REFUSED_BEFORE_CHANGE, [kinds]))) return [];
   return inTransaction(pool, async (client) => {
-    const rows = await rowsOf<MessageColumns>(client, {
-      text: `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)}
-              where m.message_id = any (array(${REFUSED_BEFORE_CHANGE})) and m.state = 'dead' for update of m skip locked`,
-      values: [kinds],
-      rowMode: 'array',
-    });
-    const messageOf = messageReader();
-    const messages = rows.map((row) => messageOf(...row));
+    const refused = `where m.message_id = any (array(${REFUSED_BEFORE_CHANGE})) and m.state = 'dead' for update of m skip locked`;
+    const messages = await selectMessages(client, refused, [kinds]);
     await change(client, beginCycle, messages);
     await beforeCommit(messages);
     return messages;

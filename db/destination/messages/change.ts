@@ -4,6 +4,7 @@ import type { Arrived, MessageState } from '../../../messages/message.ts';
 import { bulkOf, type Columns } from '../../bulk.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { replaceBodies } from './bodies.ts';
+import { ERROR } from './columns.ts';
 
 export type Identified = Pick<Arrived, 'messageId'>;
 /** SQL expressions by column name. */
@@ -33,7 +34,9 @@ export const setList = (set: Assignments): string =>
     .map((pair) => pair.join(' = '))
     .join(', ');
 
-const NO_ERROR = cleared('died_at', 'reason', 'error_kind', 'error_message', 'error_stack', 'cause_key');
+/** Part of every change that sets the state. The new revision makes operations skip a message that they have read before. */
+export const REVISED = { revision: 'm.revision + 1', changed_at: 'now()' };
+const NO_ERROR = cleared('died_at', ...Object.keys(ERROR));
 const GIVEN_UP = { due_at: 'null', died_at: 'coalesce(m.died_at, now())' };
 
 /** The columns that a message gets when it enters a state. Only `settle.ts` stores a message, or lets it wait again within its cycle. */
@@ -55,10 +58,8 @@ const ON_ENTRY = {
 export function updateOf(transition: Transition<never>, condition: string, input?: string): string {
   const { from, to, where = 'true' } = transition;
   const set: Assignments = { ...(to && { state: `'${to}'`, ...ON_ENTRY[to] }), ...transition.set };
-  // A new revision makes operations skip a message that they have read before the change.
-  const revised = 'state' in set && { revision: 'm.revision + 1', changed_at: 'now()' };
   // With `m.state = ...`, the planner might read all messages in that state instead of using the primary key.
-  return `update ingestion.messages m set ${setList({ ...revised, ...set })} ${input ? `from ${input}` : ''}
+  return `update ingestion.messages m set ${setList({ ...('state' in set && REVISED), ...set })} ${input ? `from ${input}` : ''}
            where ${condition} and array_position('{${from.join()}}', m.state) is not null and (${where})`;
 }
 
@@ -76,6 +77,8 @@ export const byMessageId = (a: Identified, b: Identified): number => (a.messageI
 export const ID: Columns<Identified> = { message_id: ['uuid', ({ messageId }) => messageId] };
 const IDS = bulkOf(ID);
 
+type Changed = { id: string } & Record<'cycle' | 'deaths', number>;
+
 interface ChangeOptions {
   /** Prepares the statement under this name. */
   name?: string;
@@ -91,7 +94,7 @@ export async function change<Item extends Identified>(
   transition: Transition<Item>,
   items: readonly NoInfer<Item>[],
   { name, also, values = [] }: ChangeOptions = {},
-): Promise<{ id: string; cycle: number; deaths: number }[]> {
+): Promise<Changed[]> {
   if (items.length === 0) return [];
   const { input, body, notifies = true } = transition;
   const bulk = bulkOf<Item>({ ...ID, ...input });
@@ -107,11 +110,7 @@ export async function change<Item extends Identified>(
     with changed as (${update} returning m.message_id, m.cycle, m.deaths, m.lane),
          notified as materialized (select ${notifies ? notify : ''})${also ? `, ${also}` : ''}
     select message_id as id, cycle, deaths from changed, notified`;
-  const changed = await rowsOf<{ id: string; cycle: number; deaths: number }>(client, {
-    ...(name && { name }),
-    text,
-    values: parameters,
-  });
+  const changed = await rowsOf<Changed>(client, { ...(name && { name }), text, values: parameters });
   if (body) await replaceBodies(client, changedAmong(sorted, changed).map(body));
   return changed;
 }

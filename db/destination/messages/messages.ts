@@ -125,6 +125,13 @@ const bodiesUpTo = (largest: number, largestReceived: number): string => `
 export const joinBodies = (largest = LARGEST_BODY, largestReceived = MAX_BODY_BYTES): string =>
   `left join (${bodiesUpTo(largest, largestReceived)}) b on b.message_id = m.message_id`;
 
+/** Reads the messages that `clauses` select from `messages m`. Large bodies are left out, because a batch of them could exhaust the memory. */
+export async function selectMessages(client: PoolClient, clauses: string, values: unknown[]): Promise<KeptMessage[]> {
+  const text = `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)} ${clauses}`;
+  const messageOf = messageReader();
+  return (await rowsOf<MessageColumns>(client, { rowMode: 'array', text, values })).map((row) => messageOf(...row));
+}
+
 const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });
 
 /** For fewer rows than this, planning the COPY takes longer than it saves. */
@@ -229,19 +236,11 @@ export const sweepOverdue = (
     if (!(await takesLock(client, 'order-ingestion sweep of overdue messages'))) return 0;
     // Publishing may take longer than the timeout of an idle transaction.
     await client.query(`set local idle_in_transaction_session_timeout to '2min'`);
-    const { rows } = await client.query<MessageColumns>({
-      rowMode: 'array',
-      // Larger bodies are not needed, and 200 of them could exceed the memory of the process.
-      text: `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)}
-        where m.due_at < now() - $1 * interval '1 ms' and m.kind <> all ($3::text[]) and m.lane is null
-          and m.message_id not in (${CLAIMED_IDS})
-        order by m.due_at limit $2`,
-      values: [overdue, limit, except],
-    });
-    if (rows.length === 0) return 0;
-    const messageOf = messageReader();
-    const messages = rows.map((row) => messageOf(...row));
+    const oldest = `where m.due_at < now() - $1 * interval '1 ms' and m.kind <> all ($3::text[]) and m.lane is null
+                      and m.message_id not in (${CLAIMED_IDS}) order by m.due_at limit $2`;
+    const messages = await selectMessages(client, oldest, [overdue, limit, except]);
+    if (messages.length === 0) return 0;
     await publishAgain(messages);
     await change(client, markSwept(overdue), messages);
-    return rows.length;
+    return messages.length;
   });

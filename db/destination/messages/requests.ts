@@ -69,17 +69,7 @@ async function storeRequest(
   request: AcceptedRequest,
   verdicts = new Map<string, boolean | undefined>(),
 ): Promise<Acceptance> {
-  const {
-    requestId: currentId,
-    formerIds = [],
-    message,
-    requested,
-    completed,
-    when = '',
-    owner,
-    title,
-    ...repetition
-  } = request;
+  const { requestId: currentId, formerIds = [], message, requested, completed, when = '', owner, title } = request;
   // The stored body may differ from the requested one, and may be deleted or edited before the request is repeated.
   // Release 1.3.0 stored hashes of bodies in which long numbers were quoted.
   const requestHash = (messageId: string) =>
@@ -93,25 +83,23 @@ async function storeRequest(
     };
     if (requestId === currentId && (await insert(requestId))) return { messageId: requestId };
 
-    const isLocked = await hasRow(client, 'select from ingestion.messages where message_id = $1 for update', [
-      requestId,
-    ]);
-    // Retention has just deleted the first message.
-    if (!isLocked) return undefined;
+    const lock = 'select from ingestion.messages where message_id = $1 for update';
+    // Retention may just have deleted the first message.
+    if (!(await hasRow(client, lock, [requestId]))) return undefined;
     const [found] = await rowsOf<Omit<PreviousRequest, 'isSame' | 'failed'> & { hash: string | null }>(
       client,
       `select m.message_id as "messageId", m.state, m.first_seen_at as "receivedAt", replace(m.request_hash::text, '-', '') as hash
          from ingestion.messages f join ingestion.messages m on m.message_id = coalesce(f.reused_as, f.message_id)
         where f.message_id = $1 and m.first_seen_at > clock_timestamp() - $2 * interval '1 ms'`,
-      [requestId, repetition.ttl],
+      [requestId, request.ttl],
     );
     if (found !== undefined) {
       const { hash: known, ...previous } = found;
       const isSame = known === requestHash(found.messageId);
       const isGivenUp = found.state === 'dead' || found.state === 'discarded';
-      if (repetition.hasFailed && !verdicts.has(found.messageId)) return { askAbout: found.messageId };
+      if (request.hasFailed && !verdicts.has(found.messageId)) return { askAbout: found.messageId };
       const failed = verdicts.get(found.messageId) ?? isGivenUp;
-      if (repetition.hasKey || (isSame && !failed))
+      if (request.hasKey || (isSame && !failed))
         return { messageId: found.messageId, previous: { ...previous, isSame, failed } };
     }
     // Later requests look for the current ID first, and may no longer know the former one.
@@ -121,7 +109,7 @@ async function storeRequest(
     return { messageId };
   });
   if (accepted && 'messageId' in accepted) return accepted;
-  if (accepted) verdicts.set(accepted.askAbout, await repetition.hasFailed?.(accepted.askAbout));
+  if (accepted) verdicts.set(accepted.askAbout, await request.hasFailed?.(accepted.askAbout));
   return storeRequest(pool, request, verdicts);
 }
 

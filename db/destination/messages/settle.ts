@@ -8,7 +8,7 @@ import { runTogether, type Statement } from '../../together.ts';
 import { createSinks, type Sinks } from '../sinks/sinks.ts';
 import { copyBodies, dropBodies, keepBodies, keepProgress, replaceBodies } from './bodies.ts';
 import { eraseDeletedRows, isFollowedDeletion } from '../erasure/history.ts';
-import { byMessageId, copied, ID, setList } from './change.ts';
+import { byMessageId, copied, ID, REVISED, setList } from './change.ts';
 import { ARRIVED, ERROR } from './columns.ts';
 import { failureLineOf, withFailure } from './failures.ts';
 import { acceptFollowUps } from './follow-ups.ts';
@@ -97,6 +97,7 @@ async function write(
   return settled;
 }
 
+const messageOf = ({ message }: Attempt) => message;
 const isNewer = ({ message }: Attempt) => message.replaces !== undefined;
 const isFirst = (attempt: Attempt) => attempt.message.state === 'new' && !isNewer(attempt);
 
@@ -104,10 +105,7 @@ const isFirst = (attempt: Attempt) => attempt.message.state === 'new' && !isNewe
 async function followWithBodies(client: PoolClient, newer: readonly Attempt[]): Promise<void> {
   const hadBody = ({ message: { replaces } }: Attempt) => (replaces?.largeBytes ?? replaces?.body()) !== undefined;
   const outdated = newer.filter((attempt) => !isUnfinished(attempt) && hadBody(attempt));
-  await dropBodies(
-    client,
-    outdated.map(({ message }) => message),
-  );
+  await dropBodies(client, outdated.map(messageOf));
   await replaceBodies(client, unfinishedOf(newer));
   await eraseDeletedRows(
     client,
@@ -120,7 +118,7 @@ async function beginWithTime(client: PoolClient): Promise<number> {
   return Number(clock?.rows[0]?.now);
 }
 
-const MESSAGE = columnsVia(({ message }: Attempt) => message, { ...ID, ...ARRIVED });
+const MESSAGE = columnsVia(messageOf, { ...ID, ...ARRIVED });
 const OUTCOME: Columns<Attempt> = {
   state: ['text', ({ outcome }) => outcome.state],
   ...columnsVia(({ outcome }: Attempt) => outcome, ERROR),
@@ -157,7 +155,7 @@ function newRowsOf(now: number, began: number) {
 
 const isUnfinished = ({ outcome }: Attempt) => outcome.state === 'waiting' || outcome.state === 'dead';
 /** The next delivery of these messages is a ticket, which does not contain the body. */
-const unfinishedOf = (attempts: readonly Attempt[]) => attempts.filter(isUnfinished).map(({ message }) => message);
+const unfinishedOf = (attempts: readonly Attempt[]) => attempts.filter(isUnfinished).map(messageOf);
 
 const insertMessages = (rows: ReturnType<typeof newRowsOf>, attempts: readonly Attempt[]): Statement => ({
   name: 'insert_messages',
@@ -182,10 +180,9 @@ const POSITION: Columns<Attempt> = {
 };
 
 /** Changes a row of `messages m` to the outcome in `i`, which has the columns of `outcomeSince`. */
-const TAKES_OUTCOME = `state = i.state, deaths = 0, revision = m.revision + 1, changed_at = now(),
-             due_at = now() + i.delay * interval '1 ms', died_at = case when i.state = 'dead' then now() end, reason = i.reason,
-             error_kind = i.error_kind, error_message = i.error_message, error_stack = i.error_stack,
-             cause_key = i.cause_key, title = case when i.state <> 'deleted' then coalesce(i.title, m.title) end,
+const TAKES_OUTCOME = `state = i.state, deaths = 0, ${setList({ ...REVISED, ...copied(ERROR) })},
+             due_at = now() + i.delay * interval '1 ms', died_at = case when i.state = 'dead' then now() end,
+             title = case when i.state <> 'deleted' then coalesce(i.title, m.title) end,
              failures = case when i.state in ('waiting', 'dead') then ${withFailure('i.failures')} end`;
 const outcomeSince = (began: number): Columns<Attempt> => ({
   delay: ['int8', (attempt) => dueIn(attempt, began)],
