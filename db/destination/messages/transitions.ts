@@ -40,7 +40,8 @@ export const postpone = (delay: number): Transition<Message> => ({
 export const markSwept = (overdue: number): Transition => ({
   from: ['waiting'],
   input: { overdue: ['int8', () => Math.round(overdue)] },
-  where: `m.due_at < now() - i.overdue * interval '1 ms'`,
+  // `coalesce` keeps the planner from reading all waiting messages through the index on `due_at`.
+  where: `coalesce(m.due_at, 'infinity') < now() - i.overdue * interval '1 ms'`,
   set: { due_at: 'now()' },
 });
 
