@@ -6,7 +6,7 @@ import type { DeadLetterReason, KeptMessage, Message, MessageState } from '../..
 import type { Progress } from '../../../messages/steps.ts';
 import { rememberingAll } from '../../../runtime/remembering.ts';
 import { bulkOf } from '../../bulk.ts';
-import { inTransaction, type Pool, rowsOf, takesLock, withClient } from '../../pool.ts';
+import { inTransaction, type Pool, type PoolClient, rowsOf, takesLock, withClient } from '../../pool.ts';
 import { selectionOf } from '../../selection.ts';
 import { runTogether, type Statement } from '../../together.ts';
 import { insertAllWaiting } from './accept.ts';
