@@ -1,4 +1,3 @@
-import { userInfo } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { parseArgs } from 'node:util';
 import {
@@ -7,7 +6,6 @@ import {
   endSessions,
   findUser,
   listUsers,
-  USER_NAME,
   type User,
   type UserRole,
   writeAudit,
@@ -18,6 +16,7 @@ import { createLogger } from '../../../runtime/logger.ts';
 import { readWebConfiguration } from '../configuration.ts';
 import { forgetOperatorPassword } from './first-operator.ts';
 import { createPasswords, generatePassword, SHORTEST_PASSWORD } from './passwords.ts';
+import { requireValidName, userOfMachine } from './token-command.ts';
 
 const USAGE = `order-ingestion desk-user COMMAND
   list                       list the users of the desk
@@ -38,13 +37,13 @@ export async function runDeskUser(env: NodeJS.ProcessEnv, args: string[]): Promi
     process.stdout.write(await resultOf(env, args));
     return 0;
   } catch (error) {
-    if (!(error instanceof Refusal || error instanceof ConfigurationError)) throw error;
+    if (!(error instanceof ConfigurationError)) throw error;
     process.stderr.write(`${error.message.trimEnd()}\n`);
     return 1;
   }
 }
 
-/** Resolves with the text to print. Rejects with a `Refusal`, a `ConfigurationError` or a database error. */
+/** Resolves with the text to print. Rejects with a `ConfigurationError` or a database error. */
 async function resultOf(env: NodeJS.ProcessEnv, args: string[]): Promise<string> {
   const { request, fromStdin } = readArguments(args);
   const configuration = readWebConfiguration(env);
@@ -65,11 +64,6 @@ async function resultOf(env: NodeJS.ProcessEnv, args: string[]): Promise<string>
   }
 }
 
-/** An error whose message is meant for the user. */
-class Refusal extends Error {
-  override readonly name = 'Refusal';
-}
-
 type DeskRequest = { command: 'list' } | UserRequest;
 type UserRequest =
   | { command: 'add' | 'role'; name: string; role: UserRole }
@@ -81,7 +75,7 @@ function readArguments(args: string[]): { request: DeskRequest; fromStdin: boole
     const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
     return { request: requestOf(positionals, values.role), fromStdin: values['password-stdin'] };
   } catch {
-    throw new Refusal(USAGE);
+    throw new ConfigurationError(USAGE);
   }
 }
 
@@ -103,27 +97,26 @@ function lineOf({ name, role, createdAt, disabledAt }: User): string {
 /** Changes a user and ends the user's sessions. Resolves with the text to print. If it rejects, nothing has changed. */
 async function change(pool: Pool, request: UserRequest, given: string | undefined): Promise<string> {
   const { command, name } = request;
-  if (!new RegExp(USER_NAME).test(name))
-    throw new Refusal(
-      `"${name}" is not a valid name. Use 1 to 63 letters, digits and . _ @ -, starting with a letter or digit.`,
-    );
+  requireValidName(name);
   const needsPassword = command === 'add' || command === 'password';
   const password = given ?? generatePassword();
   if (needsPassword && password.length < SHORTEST_PASSWORD)
-    throw new Refusal(`The password is too short. Use at least ${SHORTEST_PASSWORD} characters.`);
+    throw new ConfigurationError(`The password is too short. Use at least ${SHORTEST_PASSWORD} characters.`);
   const passwordHash = needsPassword ? await createPasswords().hash(password) : '';
   const role = 'role' in request && { role: request.role };
   await inTransaction(pool, async (client) => {
     if (request.command === 'add') {
       if (!(await addUser(client, { name, role: request.role, passwordHash })))
-        throw new Refusal(`The name ${name} is taken. Choose another one.`);
+        throw new ConfigurationError(`The name ${name} is taken. Choose another one.`);
     } else {
       const changed = role || (command === 'password' ? { passwordHash } : { disabled: command === 'disable' });
       if (!(await changeUser(client, name, changed)))
-        throw new Refusal(`The desk has no user ${name}. "order-ingestion desk-user list" shows all of them.`);
+        throw new ConfigurationError(
+          `The desk has no user ${name}. "order-ingestion desk-user list" shows all of them.`,
+        );
     }
     await endSessions(client, name);
-    const actor = `desk-user (${userInfo().username})`;
+    const actor = `desk-user (${userOfMachine()})`;
     await writeAudit(client, { actor, action: ACTIONS[command], detail: { name, ...role } });
   });
   return needsPassword && given === undefined ? `Done. Password of ${name}: ${password}\n` : 'Done.\n';

@@ -29,12 +29,20 @@ export async function withTokens<T>(
 }
 
 /** A container may run under a user ID that has no name. */
-function userOfMachine(): string {
+export function userOfMachine(): string {
   try {
     return userInfo().username;
   } catch {
     return `user ${process.getuid?.()}`;
   }
+}
+
+/** Checks the name of a user or a token. Throws a `ConfigurationError`. */
+export function requireValidName(name: string): void {
+  if (!new RegExp(USER_NAME).test(name))
+    throw new ConfigurationError(
+      `"${name}" is not a valid name. Use 1 to 63 letters, digits and . _ @ -, starting with a letter or digit.`,
+    );
 }
 
 /** Prints only the token on standard output, so that a script can capture it. */
@@ -43,10 +51,7 @@ export async function printNewToken(
   name: string,
   { role, expires }: { role: ApiToken['role']; expires: string },
 ): Promise<void> {
-  if (!new RegExp(USER_NAME).test(name))
-    throw new ConfigurationError(
-      `"${name}" is not a valid name. Use 1 to 63 letters, digits and . _ @ -, starting with a letter or digit.`,
-    );
+  requireValidName(name);
   const lifetime = isDuration(expires) ? parseDuration(expires) : 0;
   if (lifetime <= 0 || lifetime > parseDuration('10y'))
     throw new ConfigurationError('--expires must be a number and a unit, such as 12h, 90d or 1y, and at most 10y.');
