@@ -34,12 +34,9 @@ const page = {
 };
 
 startDrawing(page);
+const linkOf = (/** @type {{ message_id: string }} */ found) => messageLink.hashOf(found.message_id);
 const searchPlace = document.getElementById('find');
-if (searchPlace)
-  draw(
-    searchPlace,
-    createSearchBox(page, ({ message_id: id }) => messageLink.hashOf(id)),
-  );
+if (searchPlace) draw(searchPlace, createSearchBox(page, linkOf));
 const kinds = startOverview(page);
 startTotals(page);
 const listeners = [

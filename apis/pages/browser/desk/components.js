@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { openDialog } from '../view/dialog.js';
-import { icon, table } from '../view/html.js';
+import { button, icon, table } from '../view/html.js';
 import { createList } from '../view/list.js';
 import { ask } from '../view/request.js';
 
@@ -48,7 +48,7 @@ export const SYMBOLS = {
 /**
  * A button that only operators can use. For everyone else, its description says why.
  * @param {Desk} page @param {keyof typeof SYMBOLS} kind @param {() => void} run
- * @param {{ className?: string, of?: string, isDirect?: boolean, disabledReason?: string | undefined, label?: string }} [how] `of`: what it   applies to, for
+ * @param {{ className?: string, of?: string, isDirect?: boolean, disabledReason?: string | undefined, label?: string }} [how] `of`: what it applies to, for
  * screen readers; `isDirect`: it does not open a dialog; `disabledReason`: why it would have no effect
  */
 export function operatorButton(page, kind, run, { className = '', of, isDirect = false, disabledReason, label } = {}) {
@@ -126,7 +126,6 @@ export function openTable(page, { title, lead, columns, path, query, itemsOf, ce
   const rows = () => html`
     <div class="rows" tabindex="0" role="group" aria-label=${title}>${table(columns, list.items.map(cells))}</div>
   `;
-  const more = () => html`<button type="button" class="button" @click=${list.more}>${text('more')}</button>`;
   openDialog(page, {
     title,
     className: 'is-wide',
@@ -135,7 +134,7 @@ export function openTable(page, { title, lead, columns, path, query, itemsOf, ce
       <p class="panel-state note" role="status">
         ${list.isBusy ? text('searching') : list.failure || said(list.items.length, list.next === null)}
       </p>
-      ${list.isBusy || (list.next === null && list.failure === '') ? nothing : more()}
+      ${list.isBusy || (list.next === null && list.failure === '') ? nothing : button(text('more'), list.more)}
     `,
     onClose: list.clear,
   });

@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { live } from 'lit-html/directives/live.js';
 import { isMessageId } from '../view/hash-link.js';
-import { icon, withValue } from '../view/html.js';
+import { button, icon, withValue } from '../view/html.js';
 import { PAUSE } from '../view/list.js';
 
 /** @import { LetterFilter } from '../../../web/dead-letters/filter.ts' */
@@ -204,8 +204,7 @@ export function createFilter(page, onChange) {
     const clear = () => without(set.map(({ field }) => field));
     return html`
       <div class="cluster small" id="filter-chips">
-        ${chips}
-        ${set.length > 1 ? html`<button type="button" class="link" @click=${clear}>${text('filter.clear')}</button>` : nothing}
+        ${chips} ${set.length > 1 ? button(text('filter.clear'), clear, 'link') : nothing}
       </div>
     `;
   }

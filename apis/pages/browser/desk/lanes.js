@@ -73,9 +73,8 @@ export function createLanes(page, loadLine) {
     const state = laneStateOf(lane);
     const number = (/** @type {number | null} */ n) => (n === null ? '–' : formats.number(n));
     const what = lane.paused_at === null ? 'pause' : 'resume';
-    const button = operatorButton(page, what, () => void control(lane, what), {
-      ...{ className: 'is-small to-end', of: name, isDirect: true },
-    });
+    const run = () => void control(lane, what);
+    const button = operatorButton(page, what, run, { className: 'is-small to-end', of: name, isDirect: true });
     return html`
       <li class="lane entry" data-state=${state ?? nothing}>
         <div class="cluster">

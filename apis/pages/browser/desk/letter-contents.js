@@ -1,6 +1,7 @@
 import { html, nothing } from 'lit-html';
+import { button } from '../view/html.js';
 import { saveFile } from '../view/request.js';
-import { factList, stackOf } from '../view/timeline.js';
+import { codeBlock, factList, stackOf } from '../view/timeline.js';
 import { kindOfBody, readable } from './message-text.js';
 
 /** @import { Desk, LetterDetails } from './components.js' */
@@ -23,9 +24,8 @@ function format(body) {
 /** Collapsible sections. The body is deleted some time after the message was stored. @param {Desk} page @param {LetterDetails} letter */
 export function contents(page, { message_id: id, body, headers, type, received, error_stack: stack }) {
   const { text, count } = page.text;
-  /** @typedef {'body' | 'original' | 'headers' | 'properties'} Part */
 
-  /** @param {Part} name @param {string} note @param {unknown} content */
+  /** @param {'body' | 'original' | 'headers' | 'properties'} name @param {string} note @param {unknown} content */
   const part = (name, note, content) => html`
     <details class="fold box" id="letter-${name}">
       <summary>
@@ -35,12 +35,6 @@ export function contents(page, { message_id: id, body, headers, type, received, 
       ${content}
     </details>
   `;
-
-  /** @param {Part} name @param {string} shown */
-  function code(name, shown) {
-    const content = html`<code dir="ltr">${shown}</code>`;
-    return html`<pre class="code" tabindex="0" role="group" aria-label=${text(`letter.${name}`)}>${content}</pre>`;
-  }
 
   /** @param {'body' | 'original'} name @param {Body | null | undefined} of */
   function bytesPart(name, of) {
@@ -54,10 +48,8 @@ export function contents(page, { message_id: id, body, headers, type, received, 
     ];
     const save = () => page.withLogin(() => saveFile(`/v0/dead-letters/${id}/${name}`, `${id}.${name}`));
     const download = () => void page.attempt('download', save, (why) => text('letter.download.failed', { why }));
-    const button = html`<p>
-      <button type="button" class="button is-small" @click=${download}>${text('letter.download')}</button>
-    </p>`;
-    return part(name, notes.filter(Boolean).join(' · '), [code(name, shown), button]);
+    const downloadButton = html`<p>${button(text('letter.download'), download, 'button is-small')}</p>`;
+    return part(name, notes.filter(Boolean).join(' · '), [codeBlock(text(`letter.${name}`), shown), downloadButton]);
   }
 
   /** @param {'headers' | 'properties'} name @param {Record<string, unknown>} fields */

@@ -2,7 +2,7 @@ import { html, nothing } from 'lit-html';
 import { letterTexts } from '../text/letter-texts.js';
 import { onDemand } from '../view/dialog.js';
 import { letterLink } from '../view/hash-link.js';
-import { foreignText, icon } from '../view/html.js';
+import { button, foreignText, icon } from '../view/html.js';
 import {
   createMessageDialog,
   factList,
@@ -54,9 +54,7 @@ export function createLetterDialog(page, loadLine) {
       return nothing;
     const edit = () => operatorButton(page, 'edit', () => void openEdit(page, letter), { className: 'is-primary' });
     const reason = whyNot(page);
-    const logIn = html`<button type="button" class="link" @click=${() => page.askLogin()}>
-      ${text('login.submit')}
-    </button>`;
+    const logIn = button(text('login.submit'), () => page.askLogin(), 'link');
     return html`
       <div class="letter-actions cluster">
         ${state === 'dead' && !letter.sends_back ? edit() : nothing} ${commandButtons(page, state, command)}

@@ -1,6 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { bones, foreignText, icon, panel, stateOf, wideButton } from '../view/html.js';
+import { bones, button, foreignText, icon, panel, stateOf, wideButton } from '../view/html.js';
 import { createList, MAX } from '../view/list.js';
 import { ask } from '../view/request.js';
 import { commandButtons, whyNot } from './components.js';
@@ -141,9 +141,7 @@ export function createLetters(page, filter, sum) {
         </label>
         <p class="chosen">
           <span role="status">${isAll ? ofAll('all') : ofSome}</span>
-          <button type="button" class="link" @click=${() => choose(isAll ? new Set() : 'all')}>
-            ${isAll ? text('letters.choose-none') : ofAll('choose-all')}
-          </button>
+          ${button(isAll ? text('letters.choose-none') : ofAll('choose-all'), () => choose(isAll ? new Set() : 'all'), 'link')}
         </p>
         <div class="line to-end" id="letter-actions">
           ${commandButtons(page, fits.state, { ...command, onStarted: () => choose(new Set()) }, { hasPrimary: true, disabledReason })}
@@ -187,8 +185,7 @@ export function createLetters(page, filter, sum) {
         html`
           ${canChoose() && list.items.length > 0 ? chooseBar() : nothing}
           <p class="changed well small" data-tone="info" role="status" ?hidden=${!hasChanged}>
-            ${text('letters.changed')}
-            <button type="button" class="link" @click=${() => read(true)}>${text('letters.update')}</button>
+            ${text('letters.changed')} ${button(text('letters.update'), () => read(true), 'link')}
           </p>
           <ul class="list" id="letter-list">
             ${list.isBusy && list.items.length === 0 ? bones('bone', 6) : repeat(list.items, keyOf, row)}

@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { commandTexts } from '../text/command-texts.js';
 import { field, openForm } from '../view/forms.js';
-import { foreignText, icon, table } from '../view/html.js';
+import { button, foreignText, icon, table } from '../view/html.js';
 import { parseJson } from '../view/json.js';
 import { ask, post, RequestFailed, whyItFailed } from '../view/request.js';
 import { hint } from '../view/timeline.js';
@@ -11,7 +11,6 @@ import { extension } from './extension.js';
 
 /** @import { Command, Desk, LetterDetails } from './components.js' */
 /** @import { Values } from '../view/forms.js' */
-/** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/commands.ts').RedriveCommand>} RedriveCommand */
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/dry-run.ts').DryRunAnswer>} DryRunAnswer */
 
 /** Errors that no edit can resolve. @type {Set<string | undefined>} */
@@ -52,7 +51,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   function dryRun() {
     if (failure !== '')
       return html`<p>${failure}</p>
-        <button type="button" class="button is-small" @click=${preview}>${text('message.again')}</button>`;
+        ${button(text('message.again'), preview, 'button is-small')}`;
     if (counted === undefined)
       return html`<p class="unseen">${text('dry-run.loading')}</p>
         <p class="bone bone-line"></p>
@@ -180,7 +179,7 @@ export function openEdit(page, letter) {
       failure: html`
         <p>${text('edit.conflict')}</p>
         <p class="quiet">${why}</p>
-        <button type="button" class="button is-small" @click=${takeNewest}>${text('edit.conflict.again')}</button>
+        ${button(text('edit.conflict.again'), takeNewest, 'button is-small')}
       `,
     };
   }

@@ -177,11 +177,8 @@ export function createOperations(page, filter) {
     /** @param {typeof parts[number]} part */
     const entry = ({ name, count: n }) => {
       const number = formats.number(n);
-      return legendEntry(
-        name,
-        text(`progress.${name}`),
-        name === 'dead_again' ? deadAgainLink(operation, number) : number,
-      );
+      const value = name === 'dead_again' ? deadAgainLink(operation, number) : number;
+      return legendEntry(name, text(`progress.${name}`), value);
     };
     const controls = controlsOf(operation).map((what) => {
       const isDirect = what !== 'cancel';

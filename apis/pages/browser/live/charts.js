@@ -142,7 +142,7 @@ const short = (value) => Number(value.toFixed(2));
 /** Rounds up to 1, 2 or 5 times a power of ten. @param {number} value above 0 */
 export function roundUp(value) {
   const power = 10 ** Math.floor(Math.log10(value));
-  return (Number([1, 2, 5, 10].find((step) => step * power >= value)) || 10) * power;
+  return ([1, 2, 5].find((step) => step * power >= value) ?? 10) * power;
 }
 
 /** Adds up several bars. `succeeded` does not include those that ended early. @param {string} at @param {readonly Bucket[]} buckets */

@@ -1,6 +1,7 @@
 import { html } from 'lit-html';
 import { ref } from 'lit-html/directives/ref.js';
 import { openDialog } from './dialog.js';
+import { button } from './html.js';
 import { whyItFailed } from './request.js';
 
 /** @import { DialogOptions } from './dialog.js' */
@@ -69,10 +70,7 @@ export function openForm(
     view: () =>
       html`${view(faults)}
         <div class="entry well fault small firm" data-tone="bad" role="alert">${failure}</div>`,
-    foot: () => html`
-      ${cancel && html`<button type="button" class="button" @click=${() => close()}>${cancel}</button>`}
-      ${submit(isSending)}
-    `,
+    foot: () => html`${cancel && button(cancel, () => close())} ${submit(isSending)}`,
   });
   const form = /** @type {HTMLFormElement} */ (dialog.querySelector('form'));
 

@@ -63,9 +63,12 @@ export const panel = (id, title, { isBusy = false, isStale = false, head }, cont
 /** A status line for a list: why it is empty or out of date. @param {string} id @param {string} said */
 export const stateOf = (id, said) => html`<p class="panel-state note" id=${id} role="status">${said}</p>`;
 
+/** @param {unknown} label @param {() => unknown} run */
+export const button = (label, run, className = 'button') =>
+  html`<button type="button" class=${className} @click=${run}>${label}</button>`;
+
 /** A full-width button below a list. @param {string} label @param {() => void} run */
-export const wideButton = (label, run) =>
-  html`<button type="button" class="button wide" @click=${run}>${label}</button>`;
+export const wideButton = (label, run) => button(label, run, 'button wide');
 
 /** Placeholders for `n` entries while they load. @param {string} className @param {number} n */
 export const bones = (className, n) => Array.from({ length: n }, () => html`<li class=${className}></li>`);

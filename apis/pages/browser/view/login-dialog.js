@@ -34,8 +34,14 @@ export function createLogin(page, session, { why: usually, canSignUp = false }) 
       if (name === '') return text('login.name.missing');
       return isNew && !NEW_NAME.test(name) ? text('sign-up.name.wrong') : '';
     };
+    /** @param {string} password */
+    const passwordFault = (password) => {
+      if (password === '') return text('login.password.missing');
+      return isNew && password.length < SHORTEST_PASSWORD ? text('sign-up.password.short') : '';
+    };
+    const title = () => text(isNew ? 'sign-up.submit' : 'login.submit');
     const { form, reset } = openForm(page, {
-      title: () => text(isNew ? 'sign-up.submit' : 'login.submit'),
+      title,
       className: 'is-narrow',
       first: known === '' ? '[name=name]' : '[name=password]',
       cancel: '',
@@ -53,19 +59,8 @@ export function createLogin(page, session, { why: usually, canSignUp = false }) 
           ${text(isNew ? 'sign-up.not' : 'sign-up')}
         </button>
       `,
-      submit: () =>
-        html`<button type="submit" class="button is-primary">
-          ${text(isNew ? 'sign-up.submit' : 'login.submit')}
-        </button>`,
-      check: ({ name = '', password = '' }) => ({
-        name: nameFault(name.trim()),
-        password:
-          password === ''
-            ? text('login.password.missing')
-            : isNew && password.length < SHORTEST_PASSWORD
-              ? text('sign-up.password.short')
-              : '',
-      }),
+      submit: () => html`<button type="submit" class="button is-primary">${title()}</button>`,
+      check: ({ name = '', password = '' }) => ({ name: nameFault(name.trim()), password: passwordFault(password) }),
       async send({ name = '', password }) {
         known = name.trim();
         const path = isNew ? '/v0/sign-up' : '/v0/login';

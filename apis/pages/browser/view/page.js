@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { chooseLocale, createFormats, createText } from '../text/language.js';
-import { byId, draw, icon, iconButton } from './html.js';
+import { button, byId, draw, icon, iconButton } from './html.js';
 import { startTheme } from './theme.js';
 
 /** @import { Text, TextKey } from '../text/language.js' */
@@ -115,7 +115,7 @@ function startNotices({ text }) {
     html`<div class="notice box line" data-tone=${tone}>
       ${icon(tone === 'info' ? 'info' : 'alert')}
       <p><span>${said}</span> <span aria-hidden="true">${countdown}</span></p>
-      ${action ? html`<button type="button" class="button" @click=${action.run}>${action.text}</button>` : nothing}
+      ${action ? button(action.text, action.run) : nothing}
       ${canDismiss ? iconButton('close', text('dismiss'), () => hide(subject)) : nothing}
     </div>`;
 

@@ -2,7 +2,7 @@ import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { searchTexts } from '../text/search-texts.js';
 import { openDialog } from './dialog.js';
-import { foreignText, icon, withValue } from './html.js';
+import { button, foreignText, icon, withValue } from './html.js';
 import { createList, PAUSE } from './list.js';
 import { ask, needsLogin } from './request.js';
 import { STATE_SYMBOLS } from './timeline.js';
@@ -104,18 +104,10 @@ export function openSearch(page, typed, linkOf) {
     if (list.isBusy) return last ? `${text('searching')} ${share}` : text('searching');
     if (list.failure !== '') return isRefused ? text('found.login') : list.failure;
     const { length } = list.items;
-    const result =
-      list.next !== null
-        ? count('found.part', length, { share })
-        : length > 0
-          ? count('found.all', length)
-          : text('found.none');
+    const complete = length > 0 ? count('found.all', length) : text('found.none');
+    const result = list.next === null ? complete : count('found.part', length, { share });
     return last?.keys_searched ? result : `${result} ${text('found.no-keys')}`;
   }
-
-  /** @param {string} label @param {() => unknown} run @param {boolean} isShown */
-  const button = (label, run, isShown) =>
-    isShown ? html`<button type="button" class="button" @click=${run}>${label}</button>` : nothing;
 
   openDialog(page, {
     title: text('find.title'),
@@ -148,9 +140,9 @@ export function openSearch(page, typed, linkOf) {
       </ul>
       <p class="note" role="status">${said()}</p>
       <div class="cluster">
-        ${button(text('found.continue'), list.more, list.next !== null)}
-        ${button(text('message.again'), () => search(), list.failure !== '' && !isRefused && list.next === null)}
-        ${button(text('login.submit'), logIn, isRefused || last?.keys_searched === false)}
+        ${list.next !== null ? button(text('found.continue'), list.more) : nothing}
+        ${list.failure !== '' && !isRefused && list.next === null ? button(text('message.again'), () => search()) : nothing}
+        ${isRefused || last?.keys_searched === false ? button(text('login.submit'), logIn) : nothing}
       </div>
     `,
     onClose() {

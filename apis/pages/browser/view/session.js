@@ -1,6 +1,6 @@
 import { html, nothing } from 'lit-html';
 import { onDemand } from './dialog.js';
-import { byId, draw, foreignText, icon } from './html.js';
+import { button, byId, draw, foreignText, icon } from './html.js';
 import { recall, remember, storageKey } from './remembered.js';
 import { ask, DESK_TOKEN, needsLogin, post, whyItFailed } from './request.js';
 
@@ -210,9 +210,7 @@ export function startDrawing({ text: { text, known }, notices, session, announce
     if (current?.via) return name(current);
     return html`
       ${current ? name(current) : nothing}
-      <button type="button" class="button" @click=${current ? logOut : logIn.run}>
-        ${current ? text('logout') : [icon('user'), logIn.text]}
-      </button>
+      ${button(current ? text('logout') : [icon('user'), logIn.text], current ? logOut : logIn.run)}
     `;
   };
 

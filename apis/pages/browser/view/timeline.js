@@ -1,7 +1,7 @@
 import { html, nothing } from 'lit-html';
 import { openDialog } from './dialog.js';
 import { letterLink, messageLink } from './hash-link.js';
-import { foreignText, icon } from './html.js';
+import { button, foreignText, icon } from './html.js';
 import { createPoll } from './poll.js';
 import { ask } from './request.js';
 
@@ -95,7 +95,7 @@ export function createMessageDialog(page, { kind, link, path, title, className =
           <p class="bone bone-line"></p>
           <p class="bone bone-block"></p>`
       : html`<p role="status">${failure}</p>
-          <button type="button" class="button" @click=${run}>${label}</button>`;
+          ${button(label, run)}`;
   }
 
   function onClose() {
@@ -224,11 +224,8 @@ export function timeline({ text: texts, formats, clock }, message) {
  * Links to the message that has sent this one, and to its follow-ups. `livePage` is the path of the live page, unless that is the current one.
  * @param {Page} page @param {Relatives} message
  */
-export function relatives(
-  { text: { text }, formats },
-  { parent, follow_ups: followUps, more_follow_ups: hasMore },
-  livePage = '',
-) {
+export function relatives({ text: { text }, formats }, message, livePage = '') {
+  const { parent, follow_ups: followUps, more_follow_ups: hasMore } = message;
   /** @param {Relative} relative */
   function entry({ message_id: id, kind, state, next_attempt_at: due, sent_by: { cycle, attempt } }) {
     const href = livePage && state === 'dead' ? letterLink.hashOf(id) : livePage + messageLink.hashOf(id);
@@ -267,17 +264,16 @@ export function messageState(texts, { state, reason, timeline }, symbol, said) {
   </p>`;
 }
 
+/** Preformatted text that can be scrolled by keyboard. @param {string} label @param {string} code */
+export const codeBlock = (label, code) =>
+  html`<pre class="code" tabindex="0" role="group" aria-label=${label}><code dir="ltr">${code}</code></pre>`;
+
 /** The stack of the last error, folded. @param {Text} texts @param {string | null | undefined} stack */
 export const stackOf = ({ text }, stack) =>
   stack
     ? html`<details class="fold box stack-trace">
         <summary><span class="firm">${text('message.stack')}</span></summary>
-        <pre
-          class="code"
-          tabindex="0"
-          role="group"
-          aria-label=${text('message.stack')}
-        ><code dir="ltr">${stack}</code></pre>
+        ${codeBlock(text('message.stack'), stack)}
       </details>`
     : nothing;
 
