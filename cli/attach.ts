@@ -1,5 +1,7 @@
 import { Command } from 'commander';
+import { ConfigurationError } from '../runtime/configuration.ts';
 import { onDatabase } from './connection.ts';
+import { print, warn } from './output.ts';
 
 const permissions = `
 The user in the URL needs SELECT and TRIGGER on each table. It must also own the schema "ingestion", or be allowed to create it.
@@ -23,15 +25,11 @@ export const attach = new Command('attach')
     `${permissions}\nTables that are already attached keep their waiting changes. Their triggers are completed and brought up to date.\nWithout tables, the command updates all attached ones.`,
   )
   .action(async (url: string, given: string[], options: AttachOptions) => {
-    const [plans, { asScript, runPlan }, warnings, { SOURCE_NAME }, { ConfigurationError }, { tablesToAttach }] =
-      await Promise.all([
-        import('../tables/capture/attach.ts'),
-        import('../tables/capture/steps.ts'),
-        import('../tables/capture/warnings.ts'),
-        import('../config/define.ts'),
-        import('../runtime/configuration.ts'),
-        import('../tables/capture/patterns.ts'),
-      ]);
+    const plans = await import('../tables/capture/attach.ts');
+    const { asScript, runPlan } = await import('../tables/capture/steps.ts');
+    const warnings = await import('../tables/capture/warnings.ts');
+    const { tablesToAttach } = await import('../tables/capture/patterns.ts');
+    const { SOURCE_NAME } = await import('../config/define.ts');
     const { dryRun, source, allowPublications } = options;
     if (source !== undefined && !SOURCE_NAME.test(source))
       throw new ConfigurationError(`"${source}" is not the name of a source in a config, such as billing`);
@@ -78,11 +76,9 @@ The command "retire" takes the messages of a table out of the balance. A running
 After the last table, run detach without tables to remove ingestion.send and the other shared objects.`,
   )
   .action(async (url: string, given: string[], { dryRun = false }: { dryRun?: boolean }) => {
-    const [{ planDetach, warnOfWaitingChanges }, { tablesToDetach }, { asScript, runPlan }] = await Promise.all([
-      import('../tables/capture/detach.ts'),
-      import('../tables/capture/patterns.ts'),
-      import('../tables/capture/steps.ts'),
-    ]);
+    const { planDetach, warnOfWaitingChanges } = await import('../tables/capture/detach.ts');
+    const { tablesToDetach } = await import('../tables/capture/patterns.ts');
+    const { asScript, runPlan } = await import('../tables/capture/steps.ts');
     await onDatabase(url, async (client) => {
       const tables = await tablesToDetach(client, given);
       const steps = await planDetach(client, tables);
@@ -91,8 +87,3 @@ After the last table, run detach without tables to remove ingestion.send and the
       print(dryRun ? asScript(steps) : `Detached: ${tables.join(', ') || 'the database'}`);
     });
   });
-
-const print = (text: string) => void process.stdout.write(`${text}\n`);
-const warn = (warnings: readonly string[]) => {
-  for (const warning of warnings) process.stderr.write(`Warning: ${warning}\n`);
-};

@@ -1,4 +1,5 @@
 import type pg from 'pg';
+import { ConfigurationError, faultOfUrls } from '../runtime/configuration.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 
 /** Connects to the database that a user has named, and closes the connection afterwards. `what` is its name in errors. */
@@ -7,13 +8,9 @@ export async function onDatabase<T>(
   use: (client: pg.Client) => Promise<T>,
   what = 'the database',
 ): Promise<T> {
-  const [{ Client }, { closeClient }, { ConfigurationError, faultOfUrls }, { reasonOf, withoutPassword }] =
-    await Promise.all([
-      import('../db/client.ts'),
-      import('../db/pooler.ts'),
-      import('../runtime/configuration.ts'),
-      import('../runtime/logger.ts'),
-    ]);
+  const { Client } = await import('../db/client.ts');
+  const { closeClient } = await import('../db/pooler.ts');
+  const { reasonOf, withoutPassword } = await import('../runtime/logger.ts');
   const fault = faultOfUrls(url, 'postgres(ql)?');
   if (fault !== undefined) throw new ConfigurationError(`The URL of ${what} ${fault}`);
   const client = new Client({

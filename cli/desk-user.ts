@@ -14,5 +14,5 @@ export const deskUser = new Command('desk-user')
 /** A hidden command that `start` runs to show how to log in. */
 export const firstLogin = new Command('first-login').option('--token').action(async (options: { token?: boolean }) => {
   const { printFirstLogin } = await import('../apis/web/access/first-operator.ts');
-  process.exitCode = await printFirstLogin(process.env, options);
+  await printFirstLogin(process.env, options);
 });

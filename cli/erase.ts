@@ -24,8 +24,5 @@ export const erase = asksWeb(
       '(the output says why), 3 if the request failed.',
   )
   .action((ids: string[], options: WebOptions & EraseOptions) =>
-    inTerminal(options, async (terminal) => {
-      const { runErase } = await import('./desk/erase.ts');
-      return runErase(terminal, ids, options);
-    }),
+    inTerminal(options, async (terminal) => (await import('./desk/erase.ts')).runErase(terminal, ids, options)),
   );

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import type { StoreSteps } from '../plugins/preset/migrate.ts';
+import { print } from './output.ts';
 import { openProject } from './project.ts';
 
 export const migrate = new Command('migrate')
@@ -13,23 +14,16 @@ wait for each other. If a migration fails, its changes are undone and the exit c
   )
   .action(async ({ dryRun = false }: { dryRun?: boolean }) => {
     const { env, config } = await openProject();
-    const [{ planMigrations, runMigrations }, { createLogger }] = await Promise.all([
-      import('../plugins/preset/migrate.ts'),
-      import('../runtime/logger.ts'),
-    ]);
-    const options = {
-      env,
-      kinds: config.kinds,
-      logger: createLogger('migrate', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' }),
-    };
+    const { planMigrations, runMigrations } = await import('../plugins/preset/migrate.ts');
+    const { createLogger } = await import('../runtime/logger.ts');
+    const logger = createLogger('migrate', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
+    const options = { env, kinds: config.kinds, logger };
     const plan = await planMigrations(options);
     for (const store of plan) print(describe(store));
     if (dryRun || plan.every(({ steps }) => steps.length === 0)) return;
     await runMigrations({ ...options, onStep: (name) => print(`running ${name}`) });
     print('done');
   });
-
-const print = (text: string) => process.stdout.write(`${text}\n`);
 
 const describe = ({ store, steps }: StoreSteps): string =>
   steps.length === 0 ? `${store} is up to date` : [`${store} needs`, ...steps.map((name) => `  ${name}`)].join('\n');

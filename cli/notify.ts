@@ -11,12 +11,10 @@ notify
   .argument('[channels...]', 'names of channels, such as slack (default: all)')
   .action(async (names: string[]) => {
     const { env, config } = await openProject();
-    const [{ faultsOfCredentials }, { post }, { testReport }, { webSettings }] = await Promise.all([
-      import('../messages/channels.ts'),
-      import('../apis/web/notifications/post.ts'),
-      import('../apis/web/notifications/report.ts'),
-      import('../runtime/settings.ts'),
-    ]);
+    const { faultsOfCredentials } = await import('../messages/channels.ts');
+    const { post } = await import('../apis/web/notifications/post.ts');
+    const { testReport } = await import('../apis/web/notifications/report.ts');
+    const { webSettings } = await import('../runtime/settings.ts');
     const known = config.notify.map(({ name }) => name);
     if (known.length === 0)
       throw new ConfigurationError(

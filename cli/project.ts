@@ -10,10 +10,8 @@ export async function openProject(
   { isQuiet = false } = {},
 ): Promise<{ config: Config; env: NodeJS.ProcessEnv }> {
   // Loaded here, so that --help answers at once.
-  const [{ loadConfig }, { environmentOf }] = await Promise.all([
-    import('../plugins/preset/load.ts'),
-    import('../config/define.ts'),
-  ]);
+  const { loadConfig } = await import('../plugins/preset/load.ts');
+  const { environmentOf } = await import('../config/define.ts');
   loadProjectSettings(isLauncher, { isQuiet });
   const config = await loadConfig().catch((error: unknown) => {
     // A malformed line in `.env` may be the cause.

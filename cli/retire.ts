@@ -16,14 +16,11 @@ Nothing changes while one of the messages waits for a retry or is a dead letter.
   )
   .action(async (source: string, tables: string[], { dryRun: isDryRun = false }: { dryRun?: boolean }) => {
     const { env, config } = await openProject();
-    const [{ retire: run }, { listSourceApis }, { HTTP_SOURCE }, { createLogger }, { destinationSettings }] =
-      await Promise.all([
-        import('../apis/source/retire.ts'),
-        import('../apis/web/configuration.ts'),
-        import('../messages/outgoing.ts'),
-        import('../runtime/logger.ts'),
-        import('../runtime/settings.ts'),
-      ]);
+    const { retire: run } = await import('../apis/source/retire.ts');
+    const { listSourceApis } = await import('../apis/web/configuration.ts');
+    const { HTTP_SOURCE } = await import('../messages/outgoing.ts');
+    const { createLogger } = await import('../runtime/logger.ts');
+    const { destinationSettings } = await import('../runtime/settings.ts');
     const { FOLLOW_UP_SOURCE } = await import('../messages/follow-ups.ts');
     if (source === HTTP_SOURCE) throw new ConfigurationError('Messages that arrived over HTTP cannot be retired');
     if (source === FOLLOW_UP_SOURCE) throw new ConfigurationError('Follow-ups cannot be retired');

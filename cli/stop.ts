@@ -5,9 +5,7 @@ export const stop = new Command('stop')
   .description('stops the system that start runs, from another terminal; keeps the data')
   .action(async () => {
     loadProjectSettings(true);
-    const [{ loadConfig }, launcher] = await Promise.all([
-      import('../plugins/preset/load.ts'),
-      import('../local/start.ts'),
-    ]);
+    const { loadConfig } = await import('../plugins/preset/load.ts');
+    const launcher = await import('../local/start.ts');
     await launcher.stop(process.env, loadConfig);
   });

@@ -106,21 +106,15 @@ const postgres = ({ name: service, database, variable }: Database, port = 0): st
 /** Passes on the variables that the text of a config reads, such as the URL of a source. Those that are already set are left out. */
 function variablesOf(config: string, destinationUrl: string): string {
   const names = [...config.matchAll(/process\.env(?:\.|\[['"])([A-Za-z_]\w*)/g)].map(([, name = '']) => name);
-  const own = [...new Set(names)].filter(
-    (name) =>
-      !/^(RABBITMQ(_MANAGEMENT)?_URL|DESTINATION_DATABASE_URL|ATTEMPT_LOG_URL|SOURCE_API_(URLS|TOKEN)|NODE_ENV)$/.test(
-        name,
-      ),
-  );
+  const alreadySet =
+    /^(RABBITMQ(_MANAGEMENT)?_URL|DESTINATION_DATABASE_URL|ATTEMPT_LOG_URL|SOURCE_API_(URLS|TOKEN)|NODE_ENV)$/;
+  const lines = [...new Set(names)]
+    .filter((name) => !alreadySet.test(name))
+    .map((name) => `\n    ${name}:${name === RELEASED_NAMES.DESTINATION_DATABASE_URL ? ` ${destinationUrl}` : ''}`);
   const comment = `
     # List the variables that your config reads. Their values come from .env or your shell.
     # In a container, this machine is host.docker.internal instead of localhost.`;
-  return (
-    comment +
-    own
-      .map((name) => `\n    ${name}:${name === RELEASED_NAMES.DESTINATION_DATABASE_URL ? ` ${destinationUrl}` : ''}`)
-      .join('')
-  );
+  return comment + lines.join('');
 }
 
 const composeFile = (

@@ -22,6 +22,7 @@ import { dataFolder } from '../../runtime/data-folder.ts';
 import { CodedError, inColumns, reasonOf } from '../../runtime/logger.ts';
 import { counted } from '../../runtime/progress.ts';
 import { onDatabase } from '../connection.ts';
+import { print, warn } from '../output.ts';
 import * as copyConfig from './copy-config.ts';
 import { planSecrets, savedSettings } from './dot-env.ts';
 import { findConfig, initCopyProject } from './project.ts';
@@ -48,11 +49,6 @@ Start the copy:
 
   npx order-ingestion start
 `;
-
-const print = (text: string): void => void process.stdout.write(`${text}\n`);
-const warn = (warnings: readonly string[]): void => {
-  for (const warning of warnings) process.stderr.write(`Warning: ${warning}\n`);
-};
 
 /** Resolves with true if it has written the project. The config is written last, so the command can be repeated after any failure. */
 export async function initFrom(folder: string, options: FromOptions): Promise<boolean> {

@@ -14,7 +14,6 @@ import {
   writeAudit,
 } from '../../../db/destination/access/users.ts';
 import { inTransaction, type Pool, type PoolClient } from '../../../db/pool.ts';
-import { ConfigurationError } from '../../../runtime/configuration.ts';
 import { reasonOf } from '../../../runtime/logger.ts';
 import { readWebConfiguration } from '../configuration.ts';
 import { generatePassword } from './passwords.ts';
@@ -79,26 +78,18 @@ export async function ensureFirstOperator(
 /**
  * Prints the login of the first operator as one line of JSON, to keep the password out of the log. The first time, the line
  * contains `password`, later `file`, where the password is stored. `isSet` means that it comes from the settings. If none of
- * these is present, the password has been changed. With `token`, the line also has an operator's API token, or `tokenFault`. Resolves
- * with the exit code.
+ * these is present, the password has been changed. With `token`, the line also has an operator's API token, or `tokenFault`.
  */
-export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } = {}): Promise<number> {
-  try {
-    const { secretsFolder, operator } = readWebConfiguration(env);
-    const login = operator.password === undefined ? await generatedLogin(secretsFolder) : { isSet: true };
-    const forCommands =
-      token &&
-      (await tokenOfStart(env, secretsFolder).then(
-        (text) => ({ token: text }),
-        (error: unknown) => ({ tokenFault: reasonOf(error) }),
-      ));
-    process.stdout.write(`${JSON.stringify({ user: operator.name, ...login, ...forCommands })}\n`);
-    return 0;
-  } catch (error) {
-    if (!(error instanceof ConfigurationError)) throw error;
-    process.stderr.write(`${error.message}\n`);
-    return 1;
-  }
+export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } = {}): Promise<void> {
+  const { secretsFolder, operator } = readWebConfiguration(env);
+  const login = operator.password === undefined ? await generatedLogin(secretsFolder) : { isSet: true };
+  const forCommands =
+    token &&
+    (await tokenOfStart(env, secretsFolder).then(
+      (text) => ({ token: text }),
+      (error: unknown) => ({ tokenFault: reasonOf(error) }),
+    ));
+  process.stdout.write(`${JSON.stringify({ user: operator.name, ...login, ...forCommands })}\n`);
 }
 
 /** In milliseconds. A system may run for months, so `start` replaces a token that has less than `minRemaining` left. */
@@ -141,7 +132,7 @@ export const SECRET_FILES = {
   startToken: 'start-token',
 };
 
-/** In characters. HS256 needs 256 bits. */
+/** The minimum length of the signing secret, in characters. HS256 needs 256 bits. */
 export const SHORTEST_SECRET = 32;
 
 /** Reads the secret that signs tokens, or creates it. All processes that share the folder share the secret. */
