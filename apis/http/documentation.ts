@@ -110,24 +110,20 @@ export function documentRoutes(app: FastifyInstance): void {
     if (!schema || schema.hide) return;
     const hasBody = method === 'POST';
     const takesSomething = hasBody || schema.querystring !== undefined || schema.params !== undefined;
-    const response = {
-      ...(takesSomething && errorAnswers({ 400: 'The request is invalid. The message says why.' })),
-      ...(hasBody &&
-        errorAnswers({
-          408: 'The body did not arrive in time.',
-          413: 'The body is too large.',
-          415: 'The body is not JSON, or it is compressed.',
-        })),
-      ...(onRequest &&
-        errorAnswers({
-          401: 'Not logged in, or the session has ended.',
-          403: 'The role of this user is not sufficient.',
-        })),
-      ...errorAnswers({
-        503: 'A service that this route needs is unavailable. Try again after `Retry-After` seconds.',
+    const errors = errorAnswers<number>({
+      ...(takesSomething && { 400: 'The request is invalid. The message says why.' }),
+      ...(hasBody && {
+        408: 'The body did not arrive in time.',
+        413: 'The body is too large.',
+        415: 'The body is not JSON, or it is compressed.',
       }),
-      ...(schema.response as object | undefined),
-    };
+      ...(onRequest && {
+        401: 'Not logged in, or the session has ended.',
+        403: 'The role of this user is not sufficient.',
+      }),
+      503: 'A service that this route needs is unavailable. Try again after `Retry-After` seconds.',
+    });
+    const response = { ...errors, ...(schema.response as object | undefined) };
     route.schema = { operationId: operationIdOf(String(method), url), ...schema, response };
   });
 }

@@ -154,12 +154,8 @@ function refuseOtherPages(app: FastifyInstance, refusalOf: ReturnType<typeof cre
   let loggedAt = -Infinity;
   app.addHook('onRequest', (request, _reply, done) => {
     const refusal = request.routeOptions.config.isPublic ? undefined : refusalOf(request.raw);
-    if (refusal === undefined) {
-      done();
-      return;
-    }
     // A page that sends requests in a loop must not fill the disk.
-    if (Date.now() - loggedAt > 60_000) {
+    if (refusal && Date.now() - loggedAt > 60_000) {
       loggedAt = Date.now();
       const { host, origin } = request.headers;
       request.log.warn(
@@ -167,7 +163,7 @@ function refuseOtherPages(app: FastifyInstance, refusalOf: ReturnType<typeof cre
         'refused a request from another website',
       );
     }
-    done(new ApiError(403, refusal.code, refusal.message));
+    done(refusal && new ApiError(403, refusal.code, refusal.message));
   });
 }
 

@@ -5,7 +5,8 @@ import { CodedError, type Logger, reasonOf } from '../../runtime/logger.ts';
 import { isProgrammingError } from '../../runtime/programming-errors.ts';
 import { ApiError } from '../http/errors.ts';
 
-const isRefused = (error: unknown): boolean => error instanceof CodedError && error.code === 'POOLER_SHARES_SESSIONS';
+const isFatal = (error: unknown): boolean =>
+  (error instanceof CodedError && error.code === 'POOLER_SHARES_SESSIONS') || isProgrammingError(error);
 
 /** Prepares the source database. The API already answers meanwhile, so a process may start before its servers. */
 export function createSourceDatabase(
@@ -23,12 +24,12 @@ export function createSourceDatabase(
         logger.info({ system }, 'the source database is ready');
       };
       const onFailure = (error: unknown, failures: number) => {
-        if (isRefused(error) || isProgrammingError(error)) throw error;
+        if (isFatal(error)) throw error;
         waitingFor = `the source database is not ready: ${reasonOf(error)}`;
         logger.warn({ system, failures }, waitingFor);
       };
       await retry(attempt, { stop: signal, onFailure }).catch((error: unknown) => {
-        if (isRefused(error) || isProgrammingError(error)) throw error;
+        if (isFatal(error)) throw error;
       });
     },
     /** Throws an `ApiError` (503) with the reason until the database is prepared. */

@@ -25,6 +25,7 @@ import { attachedSource } from './attached.ts';
 import { backlogTask } from '../../tables/read/backlog.ts';
 import { createSourceDatabase } from './database.ts';
 import { createPublishing, createSourceMetrics } from './publishing.ts';
+import type { SourceServices } from './source.ts';
 
 /** A source publishes the attached tables of another application, or whatever its plugin brings. */
 export type SourceOrigin = ConfiguredTables | PluginSource;
@@ -90,17 +91,8 @@ export function sourceService(
     const allowedOrigins = listOrigins(configuration);
     const prefix = configuration.RABBITMQ_PREFIX;
     const lags = new Map<string, number>();
-    const app = await createApp({
-      ...context,
-      ...source,
-      lags,
-      database,
-      publishing,
-      prefix,
-      registry,
-      allowedOrigins,
-      token,
-    });
+    const services: SourceServices = { ...context, ...source, lags, database, publishing, prefix };
+    const app = await createApp({ ...services, registry, logger, allowedOrigins, token });
     closers.push('the HTTP server', async () => {
       // An idle client must not keep the process from stopping.
       const timer = setTimeout(() => app.server.closeAllConnections(), stopTimeout / 4);

@@ -40,7 +40,7 @@ interface Properties {
   isSnapshot?: boolean | undefined;
 }
 
-/** Makes one publication for each message, or lists, which cost a third less. All messages have the same kind, source and `rerun`. */
+/** Makes one publication for each message, or packs the messages into lists, which cost a third less. All messages have the same kind, source and `rerun`. */
 export function toPublications(
   messages: readonly Outgoing[],
   { lane, user, version, isSnapshot }: Properties,

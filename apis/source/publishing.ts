@@ -94,13 +94,14 @@ export function createPublishing(
   const kept = createKeptSession();
   const stopping = new AbortController();
   let isRequested = true;
-  let reports: Reports = { waits: () => undefined, logger: options.logger };
+  const withoutRun: Reports = { waits: () => undefined, logger: options.logger };
+  let reports = withoutRun;
   let latest: OwnRun | undefined;
   /** Everything published before this time has been confirmed to the inlet, except for stopped tables. */
   let confirmedUntil = 0;
   let starting: Promise<OwnRun | undefined> | undefined;
 
-  const connect = () => openSession({ system, rabbitmq, usedLanes, lanes }, () => reports);
+  const connect = (current = () => reports) => openSession({ system, rabbitmq, usedLanes, lanes }, current);
   const isRunning = () => starting !== undefined || latest?.run.state === 'running';
 
   /** Resolves once a run has started, or with undefined if another one is in progress or the process is stopping. Rejects with the error of a server. */
@@ -223,10 +224,7 @@ export function createPublishing(
     sendHeartbeats(interval: number, hasStoppedTables: () => Promise<boolean>, stop: AbortSignal): Promise<void> {
       const { logger, outageLimit } = options;
       const send = async (works: () => void): Promise<void> => {
-        const { publisher, connection } = await openSession({ system, rabbitmq, usedLanes, lanes }, () => ({
-          waits: () => undefined,
-          logger,
-        }));
+        const { publisher, connection } = await connect(() => withoutRun);
         try {
           while (!stop.aborted) {
             const now = Date.now();
@@ -264,11 +262,8 @@ export function createPublishing(
       };
       const onFailure = (error: unknown) =>
         options.logger.warn({ err: error }, 'rows cannot be published now; retrying');
-      await keepRunning(publishNew, {
-        stop,
-        backoff: { shortest: polling.interval, longest: LONGEST_PAUSE },
-        onFailure,
-      });
+      const backoff = { shortest: polling.interval, longest: LONGEST_PAUSE };
+      await keepRunning(publishNew, { stop, backoff, onFailure });
     },
   };
 }

@@ -19,11 +19,10 @@ import {
   listRange,
 } from '../../tables/capture/compare.ts';
 import { refusalOf } from '../../db/errors.ts';
-import type { Pool } from '../../db/pool.ts';
 import { fieldsOf, MAX_KEPT_BYTES, parsedOf } from '../../messages/body.ts';
 import { digestOf, FILTERED } from '../../messages/content.ts';
 import { writeEnvelope } from '../../messages/outgoing.ts';
-import { errorAnswers, invalidRequest } from '../http/errors.ts';
+import { invalidRequest } from '../http/errors.ts';
 import type { HttpServer } from '../http/http-server.ts';
 import {
   KEYS_AT_ONCE,
@@ -33,20 +32,14 @@ import {
   type SourceTable,
 } from '../../tables/verify/protocol.ts';
 import { republish, tableNamed, targetNamed } from './republish.ts';
+import { BODY_ERRORS } from './routes/rows.ts';
 import type { SourceServices } from './source.ts';
-import type { OpenedTables, PublishedTable } from '../../tables/read/tables.ts';
+import type { PublishedTable } from '../../tables/read/tables.ts';
 import type { Target } from '../../tables/read/targets.ts';
 
 /** Serves the requests of a comparison from the source database. Its functions reject with an `ApiError` (400) if a request is invalid. */
-export function localSource({
-  system,
-  pool,
-  open,
-}: {
-  system: string;
-  pool: Pool;
-  open: () => Promise<OpenedTables>;
-}): SourceSide {
+export function localSource(services: Pick<SourceServices, 'system' | 'pool' | 'openTables'>): SourceSide {
+  const { system, pool, openTables } = services;
   const described = new WeakMap<PublishedTable, ColumnType[]>();
 
   async function describe(table: PublishedTable, { verbatim }: Target): Promise<Pick<SourceTable, 'key' | 'columns'>> {
@@ -58,7 +51,7 @@ export function localSource({
   }
 
   async function tableOf(name: string, keys: readonly (Key | null)[] = []): Promise<PublishedTable> {
-    const table = tableNamed(await open(), name);
+    const table = tableNamed(await openTables(), name);
     const size = table.shape.key.length;
     if (keys.some((key) => key && key.length !== size))
       throw invalidRequest(`Each key of ${name} must have ${size} values.`);
@@ -106,16 +99,12 @@ export function localSource({
 
   return {
     async tables() {
-      const opened = await open();
+      const opened = await openTables();
       const tables: SourceTable[] = [];
       for (const table of opened.tables) {
         const rows = Math.round((await countRows(pool, table)).rows);
-        const common = {
-          table: table.shape.name,
-          rows,
-          is_walking: (await snapshotProgress(pool, table)) !== null,
-          problem: null,
-        };
+        const inSnapshot = (await snapshotProgress(pool, table)) !== null;
+        const common = { table: table.shape.name, rows, is_walking: inSnapshot, problem: null };
         for (const target of table.targets) {
           const { type: kind, deletes, isMapped = false } = target;
           tables.push({ ...common, kind, deletes, is_mapped: isMapped, ...(await describe(table, target)) });
@@ -197,7 +186,7 @@ export function localSource({
       await publishAgain(pool, await tableOf(name, keys), keys);
       return {};
     },
-    republish: async (request) => republish(pool, await open(), request),
+    republish: async (request) => republish(pool, await openTables(), request),
     async backlog(question) {
       const table = await tableOf(question.table);
       const last = question.last ?? (await lastChange(pool, table)) ?? '0';
@@ -224,21 +213,18 @@ const BODY_LIMIT = KEYS_AT_ONCE * 8 * 1024;
 
 /** `POST /v0/verify/*`, through which the web process or the command `verify` compares the tables with the destination. */
 export function registerVerification(app: HttpServer, services: SourceServices): void {
-  const local = localSource({ ...services, open: services.openTables });
+  const local = localSource(services);
   const source: SourceSide = {
     ...local,
     // The API needs no login, and short values can be guessed from their digests.
     async inspect(question) {
       const { version, rows } = await local.inspect(question);
-      return {
-        version,
-        rows: rows.map((row) => row && { ...row, columns: services.api.revealsColumns ? row.columns : null }),
-      };
+      if (services.api.revealsColumns) return { version, rows };
+      return { version, rows: rows.map((row) => row && { ...row, columns: null }) };
     },
   };
   for (const [name, { summary, question, answer }] of Object.entries(QUESTIONS)) {
-    const errors = errorAnswers({ 413: 'The body is too large for this request.', 415: 'The body is not JSON.' });
-    const schema = { tags: ['verify'], summary, body: question, response: { 200: answer, ...errors } };
+    const schema = { tags: ['verify'], summary, body: question, response: { 200: answer, ...BODY_ERRORS } };
     const respond = source[name as keyof SourceSide] as (question: unknown) => Promise<never>;
     app.post(`/v0/verify/${name}`, { schema, bodyLimit: BODY_LIMIT }, ({ body }) => {
       services.database.requirePrepared();

@@ -68,15 +68,9 @@ export function verifyTask(options: BackgroundOptions): Task | undefined {
   };
   const withLatest = async () => {
     const all = await readVerifications<TableResult>(pool);
-    return [...targets.values()]
-      .flat()
-      .map((target) => ({
-        target,
-        latest: all.find(
-          ({ source, table, kind }) =>
-            source === target.system && table === target.table.table && kind === target.table.kind,
-        ),
-      }));
+    const latestOf = ({ system, table: { table, kind } }: Target) =>
+      all.find((one) => one.source === system && one.table === table && one.kind === kind);
+    return [...targets.values()].flat().map((target) => ({ target, latest: latestOf(target) }));
   };
 
   async function updateMetrics(): Promise<void> {
@@ -85,10 +79,8 @@ export function verifyTask(options: BackgroundOptions): Task | undefined {
     for (const { target, latest } of tables) {
       const labels = { system: target.system, table: target.table.table, kind: target.table.kind };
       const isLate = (latest?.age ?? knownFor(target)) > 2 * interval + RECHECK_DELAY;
-      metrics.verificationOverdue.set(
-        labels,
-        Number(interval > 0 && (isLate || (latest !== undefined && !isConclusive(latest.result)))),
-      );
+      const isUnclear = latest !== undefined && !isConclusive(latest.result);
+      metrics.verificationOverdue.set(labels, Number(interval > 0 && (isLate || isUnclear)));
       if (!latest) continue;
       metrics.verifiedAt.set(labels, latest.endedAt.getTime() / 1_000);
       metrics.differences.set(labels, unaccountedIn(latest.result));

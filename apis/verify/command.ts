@@ -84,22 +84,12 @@ export function runVerify(
     }
     isRepairing = true;
     const repaired = options.repair ? await finishRepair(verifier, found) : undefined;
-    return reportOf([
-      ...[...found].map(([target, result]) => ({
-        ...nameOf(target),
-        ...result,
-        after_repair: repaired?.get(target) ?? null,
-      })),
-      ...failures.map(({ source, problem }) => ({
-        source,
-        table: null,
-        kind: null,
-        label: source,
-        ...emptyResult(),
-        problem,
-        after_repair: null,
-      })),
-    ]);
+    const tables: VerifyReport['tables'] = [];
+    for (const [target, result] of found)
+      tables.push({ ...nameOf(target), ...result, after_repair: repaired?.get(target) ?? null });
+    for (const { source, problem } of failures)
+      tables.push({ source, table: null, kind: null, label: source, ...emptyResult(), problem, after_repair: null });
+    return reportOf(tables);
   });
 }
 

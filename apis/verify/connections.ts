@@ -46,16 +46,12 @@ export async function withSources<T>(
     const pool = createSourcePool(url, { name: 'verify', logger, max: 2 });
     closers.push(`source ${system}`, () => pool.end());
     let opened: ReturnType<typeof openTables> | undefined;
-    return localSource({ system, pool, open: () => (opened ??= openTables(pool, { ...configured, system })) });
+    return localSource({ system, pool, openTables: () => (opened ??= openTables(pool, { ...configured, system })) });
   };
   try {
     const names = new Set([...Object.keys(project.sources), ...apis.map(({ system }) => system)]);
-    return await work({
-      sources: new Map([...names].map((system) => [system, sideOf(system)])),
-      closers,
-      logger,
-      stop,
-    });
+    const sources = new Map([...names].map((system) => [system, sideOf(system)]));
+    return await work({ sources, closers, logger, stop });
   } finally {
     await closers.closeAll();
   }
@@ -74,12 +70,7 @@ export async function openDestination(
   // If two matched tables want the same kind, the destination knows which one has it.
   await learnTables(pool, kinds);
   let broker: Promise<BrokerConnection> | undefined;
-  closers.push('the broker', () =>
-    broker?.then(
-      (connection) => connection.close(),
-      () => undefined,
-    ),
-  );
+  closers.push('the broker', async () => (await broker?.catch(() => undefined))?.close());
   const prefix = (await readPrefix(pool)) ?? settings.RABBITMQ_PREFIX;
   const connect = () =>
     openConnection(settings.RABBITMQ_URL, { heartbeat: settings.RABBITMQ_HEARTBEAT, prefix, name: 'verify' });

@@ -97,10 +97,8 @@ async function chooseTargets(
     throw new ConfigurationError(`Several sources have a table ${table}. Name one of them: ${[...owners].join(', ')}`);
   if (first.table.problem !== null)
     throw new CodedError('REPUBLISH_FAILED', `${first.table.table} is stopped: ${first.table.problem}`);
-  if (
-    project.kinds.get(first.table.kind)?.plugins?.some((plugin) => plugin.source) &&
-    !project.sources[first.system]?.attached
-  )
+  const isOfPlugin = project.kinds.get(first.table.kind)?.plugins?.some((plugin) => plugin.source);
+  if (isOfPlugin && !project.sources[first.system]?.attached)
     throw new ConfigurationError(
       `Source ${first.system} has no attached tables. To publish its rows again, call POST /v0/process/clear of its API`,
     );

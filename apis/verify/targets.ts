@@ -58,11 +58,8 @@ export async function findTargets(sources: Sources, project: Project, names: rea
   if (unknown !== undefined && failures.length === 0) {
     const known = [...new Set(all.map(({ table }) => table.table))];
     const given = unknown.replace(/^[\w.-]+:/, '');
-    const advice = suggest(
-      given.includes('.') ? given : `public.${given}`,
-      known,
-      `The tables are: ${known.join(', ')}`,
-    );
+    const qualified = given.includes('.') ? given : `public.${given}`;
+    const advice = suggest(qualified, known, `The tables are: ${known.join(', ')}`);
     throw new ConfigurationError(`No source has a table ${unknown}. ${advice}`);
   }
   return { targets: all.filter(({ system, table }) => isWanted(system, table.table)), failures };

@@ -205,67 +205,58 @@ function registerRoute(
   const checkQuery = warnOfIgnored(['delay', 'at'], (warning) =>
     logger.warn(`in the query of POST ${http.path}, ${warning}`),
   );
-  app.post(
-    http.path,
-    {
-      config: { isOpen: true },
-      ...(http.role && { onRequest: guard.requireRole('sender') }),
-      validatorCompiler: validatorOf(http, round),
-      schema: {
-        tags: ['messages'],
-        summary: `Send a message of kind ${kind.name}`,
-        headers: Headers,
-        querystring: Later,
-        body: http.data,
-        response: {
-          202: Accepted,
-          ...errorAnswers({
-            401: http.role ? 'The token of a sender is missing or not valid.' : 'The token is not valid.',
-            409: 'This `Idempotency-Key` was used with another body or time.',
-          }),
-        },
+  const options = {
+    config: { isOpen: true as const },
+    ...(http.role && { onRequest: guard.requireRole('sender') }),
+    validatorCompiler: validatorOf(http, round),
+    schema: {
+      tags: ['messages'],
+      summary: `Send a message of kind ${kind.name}`,
+      headers: Headers,
+      querystring: Later,
+      body: http.data,
+      response: {
+        202: Accepted,
+        ...errorAnswers({
+          401: http.role ? 'The token of a sender is missing or not valid.' : 'The token is not valid.',
+          409: 'This `Idempotency-Key` was used with another body or time.',
+        }),
       },
     },
-    async (request, reply) => {
-      const owner = await guard.userOf(request, reply);
-      const { 'idempotency-key': key } = request.headers;
-      const acceptLanguage = request.headers['accept-language'];
-      const fill = (query: Query) => http.complete?.(round(request.body) as object, { query, acceptLanguage });
-      const complete = http.complete && (() => onDestination(() => userSessions.use(fill)));
-      checkQuery(request.query);
-      // In a query, the plus sign of a time zone arrives as a space unless it was escaped.
-      const when = { delay: request.query.delay, at: request.query.at?.replace(/(:[\d.]+) (?=\d)/, '$1+') };
-      const { messageId, previous, at } = await accept(request, reply, {
-        kind,
-        data: request.body,
-        key,
-        when,
-        owner,
-        complete,
-      });
-      const location = `${publicPathOf(request)}${messagePath}/${messageId}`;
-      if (previous === undefined) {
-        void reply.code(202).header('location', location);
-        return {
-          message_id: messageId,
-          message: answer,
-          state: 'waiting' as const,
-          ...(at && { due_at: at.toISOString() }),
-        };
-      }
-      if (!previous.isSame) {
-        const why = 'This Idempotency-Key was used with another body or time. Use a new key for each message.';
-        throw new ApiError(409, 'IDEMPOTENCY_KEY_USED', why);
-      }
-      void reply.code(202).header('location', location).header('idempotency-replayed', 'true');
-      const { state, failed } = previous;
-      const received_at = previous.receivedAt.toISOString();
-      const message = failed
-        ? `This request repeats the one of ${received_at}, which did not succeed. To try again, use a new Idempotency-Key.`
-        : answer;
-      return { message_id: messageId, message, state, received_at, failed };
-    },
-  );
+  };
+  app.post(http.path, options, async (request, reply) => {
+    const owner = await guard.userOf(request, reply);
+    const { 'idempotency-key': key } = request.headers;
+    const acceptLanguage = request.headers['accept-language'];
+    const fill = (query: Query) => http.complete?.(round(request.body) as object, { query, acceptLanguage });
+    const complete = http.complete && (() => onDestination(() => userSessions.use(fill)));
+    checkQuery(request.query);
+    // In a query, the plus sign of a time zone arrives as a space unless it was escaped.
+    const when = { delay: request.query.delay, at: request.query.at?.replace(/(:[\d.]+) (?=\d)/, '$1+') };
+    const received: Received = { kind, data: request.body, key, when, owner, complete };
+    const { messageId, previous, at } = await accept(request, reply, received);
+    const location = `${publicPathOf(request)}${messagePath}/${messageId}`;
+    if (previous === undefined) {
+      void reply.code(202).header('location', location);
+      return {
+        message_id: messageId,
+        message: answer,
+        state: 'waiting' as const,
+        ...(at && { due_at: at.toISOString() }),
+      };
+    }
+    if (!previous.isSame) {
+      const why = 'This Idempotency-Key was used with another body or time. Use a new key for each message.';
+      throw new ApiError(409, 'IDEMPOTENCY_KEY_USED', why);
+    }
+    void reply.code(202).header('location', location).header('idempotency-replayed', 'true');
+    const { state, failed } = previous;
+    const received_at = previous.receivedAt.toISOString();
+    const message = failed
+      ? `This request repeats the one of ${received_at}, which did not succeed. To try again, use a new Idempotency-Key.`
+      : answer;
+    return { message_id: messageId, message, state, received_at, failed };
+  });
 }
 
 /** Starts a span that ends with the response. It becomes the parent of the message's first attempt. Undefined if tracing is off. */

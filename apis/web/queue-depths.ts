@@ -39,10 +39,6 @@ export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
   const readyIn = async (queue: Name) =>
     connection && inTime(readQueueDepth(connection, queue), responseTimeout(TIMEOUT));
   const inFlightOf = (queue: Name) => readInFlight(rabbitmq.replication.management, realName(rabbitmq, queue));
-  const sumOf = async (read: (queue: Name) => Promise<number | undefined>): Promise<number | undefined> => {
-    const depths = await Promise.all((await findConsumed()).map(read));
-    return depths.reduce((sum, depth) => (sum === undefined || depth === undefined ? undefined : sum + depth), 0);
-  };
   return {
     onConnection: (current: BrokerConnection | undefined): void => {
       connection = current;
@@ -58,9 +54,15 @@ export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
     /** Unacknowledged messages of a queue. */
     inFlightOf,
     /** Messages that are ready in all lanes, their intake queues and their quarantines. */
-    readReady: () => sumOf(readyIn),
+    readReady: async () => sumOfDepths(await findConsumed(), readyIn),
     /** Unacknowledged messages of all lanes, their intake queues and their quarantines. */
-    readInFlight: () => sumOf(inFlightOf),
+    readInFlight: async () => sumOfDepths(await findConsumed(), inFlightOf),
   };
 }
 export type QueueDepths = ReturnType<typeof createQueueDepths>;
+
+/** Resolves with undefined if the depth of any queue is unknown. */
+export async function sumOfDepths(queues: readonly Name[], read: (queue: Name) => Promise<number | undefined>) {
+  const depths = await Promise.all(queues.map(read));
+  return depths.reduce((sum, depth) => (sum === undefined || depth === undefined ? undefined : sum + depth), 0);
+}

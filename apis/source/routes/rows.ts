@@ -9,6 +9,11 @@ import type { SourceServices } from '../source.ts';
 import type { PublishedTable } from '../../../tables/read/tables.ts';
 import type { Target } from '../../../tables/read/targets.ts';
 
+export const BODY_ERRORS = errorAnswers({
+  413: 'The body is too large for this request.',
+  415: 'The body is not JSON.',
+});
+
 const Key = Type.Record(Type.String(), Type.String(), { description: 'The names and values of the primary key.' });
 const Row = Type.Object({
   table: Type.String(),
@@ -101,7 +106,7 @@ export function registerRows(app: HttpServer, { pool, database, openTables }: So
     ),
     response: {
       202: Type.Object({ rows: Type.Integer({ description: 'How many rows will be published.' }) }),
-      ...errorAnswers({ 413: 'The body is too large for this request.', 415: 'The body is not JSON.' }),
+      ...BODY_ERRORS,
     },
   };
   app.post('/v0/rows/publish', { schema: publishSchema }, async (request, reply) => {
@@ -125,10 +130,7 @@ export function registerRows(app: HttpServer, { pool, database, openTables }: So
       '`GET /v0/process` shows the progress. Consumers skip the rows that have not changed. With `rerun`, one kind processes these once ' +
       'more: its handler runs again, or its copy is corrected. Discarded messages stay discarded.',
     body: REPUBLISH.question,
-    response: {
-      202: REPUBLISH.answer,
-      ...errorAnswers({ 413: 'The body is too large for this request.', 415: 'The body is not JSON.' }),
-    },
+    response: { 202: REPUBLISH.answer, ...BODY_ERRORS },
   };
   app.post(REPUBLISH.path, { schema: republishSchema }, async (request, reply) => {
     database.requirePrepared();

@@ -21,27 +21,20 @@ export const AuditPage = named('AuditPage', {
   next: Next,
 });
 
-/** `GET /v0/audit`: the audit log of the desk. */
+const schema = {
+  tags: ['login'],
+  summary: 'Read the audit log of the desk, newest entries first',
+  description:
+    'Similar refusals within a minute are combined into two entries: the first one, and how many followed (`again`).',
+  querystring: PageQuery,
+  response: { 200: AuditPage },
+};
+
 export function registerAudit(app: HttpServer, { pool, guard }: Pick<Services, 'pool' | 'guard'>): void {
-  app.get(
-    '/v0/audit',
-    {
-      onRequest: guard.requireRole('viewer'),
-      schema: {
-        tags: ['login'],
-        summary: 'Read the audit log of the desk, newest entries first',
-        description:
-          'Similar refusals within a minute are combined into two entries: the first one, and how many followed (`again`).',
-        querystring: PageQuery,
-        response: { 200: AuditPage },
-      },
-    },
-    async (request) => {
-      const { limit } = request.query;
-      const after = readCursor(request.query.after, ['number'], (id) => id);
-      const rows = await onDestination(() => readAudit(pool, limit + 1, after));
-      const { page, next } = pageOf(rows, limit, ({ id }) => id);
-      return { entries: page.map((entry) => ({ ...entry, at: entry.at.toISOString() })), next };
-    },
-  );
+  app.get('/v0/audit', { onRequest: guard.requireRole('viewer'), schema }, async ({ query }) => {
+    const after = readCursor(query.after, ['number'], (id) => id);
+    const rows = await onDestination(() => readAudit(pool, query.limit + 1, after));
+    const { page, next } = pageOf(rows, query.limit, ({ id }) => id);
+    return { entries: page.map((entry) => ({ ...entry, at: entry.at.toISOString() })), next };
+  });
 }

@@ -19,7 +19,7 @@ export interface LoginOptions {
  * is unavailable, requests with a token are refused (503).
  */
 export function createGuard(
-  authenticators: readonly Authenticator[],
+  authenticators: readonly (Authenticator | undefined)[],
   refusals: Refusals,
   reading: LoginOptions['reading'],
 ) {
@@ -28,7 +28,7 @@ export function createGuard(
 
   const askAuthenticators = async (request: FastifyRequest): Promise<Actor | undefined> => {
     for (const authenticator of authenticators) {
-      const actor = await authenticator(request);
+      const actor = await authenticator?.(request);
       if (actor) return actor;
     }
     return undefined;

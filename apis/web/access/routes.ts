@@ -59,11 +59,7 @@ export async function registerLogin(
   const { pool, login } = services;
   const sessions = await createSessions(app, pool, login.signingSecret);
   // Sessions come last: a proxy may forward its own bearer token, which they would refuse.
-  const authenticators = [
-    createTokenAuthenticator(pool),
-    ...(login.outside ? [login.outside] : []),
-    sessions.authenticator,
-  ];
+  const authenticators = [createTokenAuthenticator(pool), login.outside, sessions.authenticator];
   const guard = createGuard(authenticators, refusals, login.reading);
   if (login.reading === 'private')
     app.addHook('onRoute', (route) => {
@@ -157,34 +153,28 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
     return isOpen ? { ...shownSession(session), token: sessions.tokenOf(session) } : undefined;
   };
 
-  app.post(
-    '/v0/login',
-    {
-      config: { isOpen: true },
-      schema: {
-        tags: ['login'],
-        summary: 'Log in',
-        description: 'Returns a token that is valid for a while. Send it as `Authorization: Bearer <token>`.',
-        security: [],
-        body: Credentials,
-        response: { 200: Session, ...errorAnswers({ ...TOO_MANY, 401: 'The name or the password is wrong.' }) },
-      },
-    },
-    async (request, reply) => {
-      await checkLimits(request, reply);
-      const { name, password } = request.body;
-      const user = new RegExp(USER_NAME).test(name) ? await onDestination(() => findUser(pool, name)) : undefined;
-      // Takes the same time for an unknown name.
-      const isRight = await passwords.matches(password, user?.passwordHash);
-      const session = user && isRight ? await onDestination(() => open(user, request.ip)) : undefined;
-      if (session === undefined) {
-        const refusal = new ApiError(401, 'LOGIN_REFUSED', 'The name or the password is wrong.');
-        throw refusals.refuse(request, refusal, user?.name, 'login_refused');
-      }
-      request.log.info({ user: session.name, address: request.ip }, 'logged in at the desk');
-      return session;
-    },
-  );
+  const loginSchema = {
+    tags: ['login'],
+    summary: 'Log in',
+    description: 'Returns a token that is valid for a while. Send it as `Authorization: Bearer <token>`.',
+    security: [],
+    body: Credentials,
+    response: { 200: Session, ...errorAnswers({ ...TOO_MANY, 401: 'The name or the password is wrong.' }) },
+  };
+  app.post('/v0/login', { config: { isOpen: true }, schema: loginSchema }, async (request, reply) => {
+    await checkLimits(request, reply);
+    const { name, password } = request.body;
+    const user = new RegExp(USER_NAME).test(name) ? await onDestination(() => findUser(pool, name)) : undefined;
+    // Takes the same time for an unknown name.
+    const isRight = await passwords.matches(password, user?.passwordHash);
+    const session = user && isRight ? await onDestination(() => open(user, request.ip)) : undefined;
+    if (session === undefined) {
+      const refusal = new ApiError(401, 'LOGIN_REFUSED', 'The name or the password is wrong.');
+      throw refusals.refuse(request, refusal, user?.name, 'login_refused');
+    }
+    request.log.info({ user: session.name, address: request.ip }, 'logged in at the desk');
+    return session;
+  });
   return async (request, reply, { name, password }) => {
     await checkLimits(request, reply);
     const user = { name, role: 'customer' as const, passwordHash: await passwords.hash(password) };
@@ -219,52 +209,40 @@ function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard, 
     },
     (request) => shownSession(guard.actorOf(request)),
   );
-  app.post(
-    '/v0/session/renew',
-    {
-      onRequest,
-      schema: {
-        tags: ['login'],
-        summary: 'Get a new token for the current session',
-        description: 'Possible until 12 hours after the login. The previous token stays valid until it expires.',
-        response: { 200: Session },
-      },
-    },
-    async (request, reply) => {
-      void reply.header('cache-control', 'no-store');
-      const session = sessionOf(request);
-      const expiresAt = endOfToken(login, session.renewableUntil);
-      const isRenewed =
-        expiresAt.getTime() > Date.now() && (await onDestination(() => renewSession(pool, session.id, expiresAt)));
-      if (!isRenewed) {
-        const message = 'Your session has ended or can no longer be renewed. Log in again.';
-        throw refusals.refuse(request, new ApiError(401, 'SESSION_ENDED', message), session.name);
-      }
-      const renewed = { ...session, expiresAt };
-      return { ...shownSession(renewed), token: sessions.tokenOf(renewed) };
-    },
-  );
-  app.post(
-    '/v0/logout',
-    {
-      onRequest,
-      schema: {
-        tags: ['login'],
-        summary: 'Log out',
-        description: 'All tokens of this session become invalid at once.',
-        response: { 204: Type.Null({ description: 'Logged out.' }) },
-      },
-    },
-    async (request, reply) => {
-      const { id, name, role } = sessionOf(request);
-      await onDestination(() =>
-        inTransaction(pool, async (client) => {
-          await endSession(client, id);
-          if (role !== 'customer')
-            await writeAudit(client, { actor: name, action: 'logout', detail: { address: request.ip } });
-        }),
-      );
-      return reply.code(204).send(null);
-    },
-  );
+  const renewSchema = {
+    tags: ['login'],
+    summary: 'Get a new token for the current session',
+    description: 'Possible until 12 hours after the login. The previous token stays valid until it expires.',
+    response: { 200: Session },
+  };
+  app.post('/v0/session/renew', { onRequest, schema: renewSchema }, async (request, reply) => {
+    void reply.header('cache-control', 'no-store');
+    const session = sessionOf(request);
+    const expiresAt = endOfToken(login, session.renewableUntil);
+    const isRenewed =
+      expiresAt.getTime() > Date.now() && (await onDestination(() => renewSession(pool, session.id, expiresAt)));
+    if (!isRenewed) {
+      const message = 'Your session has ended or can no longer be renewed. Log in again.';
+      throw refusals.refuse(request, new ApiError(401, 'SESSION_ENDED', message), session.name);
+    }
+    const renewed = { ...session, expiresAt };
+    return { ...shownSession(renewed), token: sessions.tokenOf(renewed) };
+  });
+  const logoutSchema = {
+    tags: ['login'],
+    summary: 'Log out',
+    description: 'All tokens of this session become invalid at once.',
+    response: { 204: Type.Null({ description: 'Logged out.' }) },
+  };
+  app.post('/v0/logout', { onRequest, schema: logoutSchema }, async (request, reply) => {
+    const { id, name, role } = sessionOf(request);
+    await onDestination(() =>
+      inTransaction(pool, async (client) => {
+        await endSession(client, id);
+        if (role !== 'customer')
+          await writeAudit(client, { actor: name, action: 'logout', detail: { address: request.ip } });
+      }),
+    );
+    return reply.code(204).send(null);
+  });
 }

@@ -213,17 +213,13 @@ function selectionOf(asked: Static<typeof selection>, kinds: Kinds): Selection {
 }
 
 async function nothingFits(pool: Pool, { act, selection, again }: Command, kinds: Kinds): Promise<ApiError> {
+  const nothingSelected = (message: string) => new ApiError(400, 'NOTHING_SELECTED', message);
   if (again) {
     const which = 'a letter of deadLettersOf that was sent back, counts as stored and still has its body';
-    return new ApiError(400, 'NOTHING_SELECTED', `Only ${which} can be sent again, and none is selected.`);
+    return nothingSelected(`Only ${which} can be sent again, and none is selected.`);
   }
-  if ('filter' in selection) {
-    return new ApiError(
-      400,
-      'NOTHING_SELECTED',
-      `No letter in state ${TAKES[act]} matches the filter. Change the filter.`,
-    );
-  }
+  if ('filter' in selection)
+    return nothingSelected(`No letter in state ${TAKES[act]} matches the filter. Change the filter.`);
   const states = [...new Set((await readStates(pool, selection.messageIds)).values())];
   if (states.length === 0)
     return new ApiError(
@@ -293,14 +289,8 @@ export function editOf(
   }
   const claimed = claimedMessageId(original);
   const received = claimed === messageId ? receivedOf(original) : undefined;
-  const body = received
-    ? receivedBodyOf(
-        kind,
-        { message_id: messageId, origin: fieldsOf(original).origin, data: fieldsOf(given).data },
-        received,
-        refuse,
-      )
-    : bodyOf(kind, given, refuse);
+  const envelope = { message_id: messageId, origin: fieldsOf(original).origin, data: fieldsOf(given).data };
+  const body = received ? receivedBodyOf(kind, envelope, received, refuse) : bodyOf(kind, given, refuse);
   const identity = kind.identify?.(given) ?? {};
   const before = kind.identify?.(original) ?? {};
   const changed = Object.keys(before).find((name) => before[name] !== identity[name]);

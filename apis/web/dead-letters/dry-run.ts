@@ -14,6 +14,7 @@ import { maskOfMessage } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import type { Logger } from '../../../runtime/logger.ts';
+import { inParts } from '../../../runtime/parts.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { byKind, sumOf } from '../by-kind.ts';
 import { webPartsOf } from '../plugin.ts';
@@ -111,7 +112,6 @@ async function checkLetters(
 }
 
 async function* withBodies(pool: Pool, messageIds: readonly string[]): AsyncGenerator<KeptMessage> {
-  for (let from = 0; from < messageIds.length; from += PAGE_SIZE)
-    for (const letter of (await readMessages(pool, messageIds.slice(from, from + PAGE_SIZE))).values())
-      yield await withLargeBody(pool, letter);
+  for (const page of inParts(messageIds, PAGE_SIZE))
+    for (const letter of (await readMessages(pool, page)).values()) yield await withLargeBody(pool, letter);
 }

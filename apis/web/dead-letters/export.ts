@@ -7,9 +7,8 @@ import { withoutHidden } from '../messages/content.ts';
 import { titled } from '../released/fields.ts';
 import { onDestination, readCursor, writeCursor } from '../requests.ts';
 import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts';
-import type { Services } from '../services.ts';
 import { filterFields, readLetterFilter } from './filter.ts';
-import { Letter } from './letter.ts';
+import { Letter, type LetterServices } from './letter.ts';
 
 /** A page ends after this many dead letters, or once their bodies have this many bytes. */
 const PAGE = { letters: 1_000, bytes: 4 * 1024 * 1024 };
@@ -40,10 +39,7 @@ const schema = {
 };
 
 /** `GET /v0/dead-letters/export`. It always requires a login, like the bodies that came from other programs. */
-export function registerExport(
-  app: HttpServer,
-  { kinds, pool, guard }: Pick<Services, 'kinds' | 'pool' | 'guard'>,
-): void {
+export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterServices): void {
   app.get('/v0/dead-letters/export', { onRequest: guard.requireRole('viewer'), schema }, async ({ query }) => {
     const { message_id: id, after, ...asked } = query;
     const place = readCursor(after, ['number', 'id'], (died, messageId) => ({ died, messageId }));

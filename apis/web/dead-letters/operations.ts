@@ -133,12 +133,10 @@ export function registerOperations(
   app: HttpServer,
   { pool, guard, kinds }: Pick<Services, 'pool' | 'guard' | 'kinds'>,
 ): void {
-  const withError = async (operation: KnownOperation) =>
-    shownOperation(
-      operation,
-      kinds,
-      operation.state === 'stopped' ? await readWorstError(pool, operation.id) : undefined,
-    );
+  const withError = async (operation: KnownOperation) => {
+    const worstError = operation.state === 'stopped' ? await readWorstError(pool, operation.id) : undefined;
+    return shownOperation(operation, kinds, worstError);
+  };
   const onRequest = guard.reading;
 
   app.get('/v0/operations', { onRequest, schema: operationsSchema }, async ({ query: { kind, limit, after } }) => {

@@ -96,13 +96,8 @@ function selectGroup({ kind, group }: OfGroup, { deskPool: pool, kinds }: Select
 /** A key may be made of several fields, so its words are looked for separately. */
 function mayName(body: Buffer | undefined, key: string): boolean {
   const text = body?.toString().toLowerCase();
-  return (
-    text === undefined ||
-    key
-      .toLowerCase()
-      .split(/[^a-z0-9]+/)
-      .every((word) => text.includes(word))
-  );
+  const words = key.toLowerCase().split(/[^a-z0-9]+/);
+  return text === undefined || words.every((word) => text.includes(word));
 }
 
 async function findSelected(selection: Exclude<Selection, OfGroup>, services: SelectionServices): Promise<string[]> {

@@ -161,7 +161,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
 }
 export type Feed = ReturnType<typeof createFeed>;
 
-/** `attempt` is the number within the `step`, whose number is 1 for messages without steps. `isEarly`: see `endedEarly`. */
+/** `attempt` counts within `step`, which is 1 for messages without steps. `isEarly` means that the message ended before its last step. */
 type Position = Pick<AttemptEvent, 'cycle' | 'attempt'> & { step?: number; isEarly?: boolean };
 const FIRST: Position = { cycle: 0, attempt: 1 };
 
@@ -239,12 +239,8 @@ function createAttemptRates(startedAt: number) {
     arrived(source: string): void {
       countsOf(source).firstAttempts += 1;
     },
-    count(
-      source: string,
-      outcome: Outcome,
-      { cycle, attempt, step = 1, isEarly = false }: Position,
-      attempts = 1,
-    ): void {
+    count(source: string, outcome: Outcome, position: Position, attempts = 1): void {
+      const { cycle, attempt, step = 1, isEarly = false } = position;
       bucket[outcome] += attempts;
       if (isEarly) bucket.ended_early = (bucket.ended_early ?? 0) + attempts;
       const counts = countsOf(source);

@@ -43,16 +43,10 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
     schema: { hide: true },
     ...(guard && { onRequest: guard.requireRole('viewer') }),
     preValidation: (_request, _reply, done) => {
-      if (clients.count() >= maxClients) {
-        metrics.refused.inc({ why: 'too_many' });
-        done(
-          new ApiError(
-            503,
-            'TOO_MANY_CLIENTS',
-            'The feed has reached its limit of clients (WEB_MAX_CLIENTS). Try again later.',
-          ),
-        );
-      } else done();
+      const isFull = clients.count() >= maxClients;
+      if (isFull) metrics.refused.inc({ why: 'too_many' });
+      const message = 'The feed has reached its limit of clients (WEB_MAX_CLIENTS). Try again later.';
+      done(isFull ? new ApiError(503, 'TOO_MANY_CLIENTS', message) : undefined);
     },
     handler: (_request, reply) => {
       void reply.header('upgrade', 'websocket');

@@ -6,6 +6,7 @@ import { intakeQueue, laneQueue } from '../../../rabbitmq/topology.ts';
 import { shareReading } from '../../../runtime/abort.ts';
 import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
+import { sumOfDepths } from '../queue-depths.ts';
 import { onDestination } from '../requests.ts';
 import { named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -93,12 +94,8 @@ export function registerLanes(app: HttpServer, services: LaneServices): void {
     async () => {
       const depths = (await readLanes(pool)).map(async ({ name, hasIntake }) => {
         const own = [laneQueue(name), ...(hasIntake ? [intakeQueue(name)] : [])];
-        const sumOf = async (read: typeof queues.readyIn) =>
-          (await Promise.all(own.map(read))).reduce<number | null>(
-            (sum, depth) => (sum === null || depth === undefined ? null : sum + depth),
-            0,
-          );
-        const [ready, unacknowledged] = await Promise.all([sumOf(queues.readyIn), sumOf(queues.inFlightOf)]);
+        const sums = [sumOfDepths(own, queues.readyIn), sumOfDepths(own, queues.inFlightOf)];
+        const [ready = null, unacknowledged = null] = await Promise.all(sums);
         return [name, { ready, unacknowledged }] as const;
       });
       return new Map(await Promise.all(depths));
