@@ -39,7 +39,7 @@ export function recordAttempts(settled: readonly Attempt[], context: PublishCont
     : publications;
 }
 
-/** A closure in `recordAttempts` would keep its attempts in memory. */
+/** This is a separate function, because a closure in `recordAttempts` would keep its attempts in memory. */
 const withWakeUps = (publications: Promise<Publication[]>, wakeUps: readonly Publication[]) =>
   publications.then((others) => [...others, ...wakeUps]);
 

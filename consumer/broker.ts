@@ -1,4 +1,3 @@
-import type { Lanes } from '../messages/lanes.ts';
 import { type BrokerConnection, openConnection } from '../rabbitmq/connection.ts';
 import { declareTopology, offersDelayedExchange } from '../rabbitmq/declare.ts';
 import { createPublisher, PROBE, type Publish } from '../rabbitmq/publisher.ts';
@@ -6,7 +5,7 @@ import { chooseRetryTransport, type RetryTransport } from '../rabbitmq/tickets.t
 import { consumerTopology, intakeTopology, withIntake } from '../rabbitmq/topology.ts';
 import type { Closers } from '../runtime/lifecycle.ts';
 import type { Logger } from '../runtime/logger.ts';
-import type { ConsumerConfiguration } from './configuration.ts';
+import type { ConsumerSetup } from './configuration.ts';
 
 /** Milliseconds that the broker may take to confirm the probe messages. */
 const PROBE_TIMEOUT = 5_000;
@@ -20,28 +19,18 @@ export interface Broker {
   publisherFor(cutOff: AbortSignal): Publish;
 }
 
+interface BrokerContext extends Pick<ConsumerSetup, 'configuration' | 'delays' | 'lanes'> {
+  onBlocked: (reason: string | undefined) => void;
+  stop: AbortSignal;
+  logger: Logger;
+}
+
 /**
  * Opens the connection on which a consumer publishes, and declares all exchanges and queues. Consuming needs other connections, because
  * during a memory alarm the broker stops reading from connections that publish, including their acknowledgments.
  */
-export async function openBroker(
-  {
-    configuration,
-    delays,
-    lanes,
-    onBlocked,
-    stop,
-    logger,
-  }: {
-    configuration: ConsumerConfiguration;
-    delays: readonly number[];
-    lanes: Lanes;
-    onBlocked: (reason: string | undefined) => void;
-    stop: AbortSignal;
-    logger: Logger;
-  },
-  closers: Closers,
-): Promise<Broker> {
+export async function openBroker(context: BrokerContext, closers: Closers): Promise<Broker> {
+  const { configuration, delays, lanes, onBlocked, stop, logger } = context;
   const { outageHold, retryTransport, rabbitmq } = configuration;
   const publishing = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'consumer: publishing', onBlocked });
   closers.push('publishing connection', () => publishing.close());
@@ -50,15 +39,10 @@ export async function openBroker(
   const transport = chooseRetryTransport(retryTransport, delays, { offersDelayedExchange: delayedExchange, version });
   // The delayed exchange is declared even if another transport is configured, so that retries which an earlier setting left in it are still
   // delivered.
-  const topology = consumerTopology(publishing, { ttlDelays: transport.ttlDelays, delayedExchange }, [
-    ...lanes.all.keys(),
-  ]);
-  await declareTopology(
-    publishing,
-    withIntake(topology, intakeTopology(publishing, lanes)),
-    logger,
-    rabbitmq.replication,
-  );
+  const retries = { ttlDelays: transport.ttlDelays, delayedExchange };
+  const ofLanes = consumerTopology(publishing, retries, [...lanes.all.keys()]);
+  const topology = withIntake(ofLanes, intakeTopology(publishing, lanes));
+  await declareTopology(publishing, topology, logger, rabbitmq.replication);
 
   const publisher = await createPublisher(publishing);
   // During an alarm the broker keeps delivering, but nothing could be published for these deliveries. It stops reading from a

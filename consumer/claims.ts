@@ -41,12 +41,8 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
     const lanes = performance.now() < returnedAt ? [...disconnected] : [];
     if (claimed.length + lanes.length > 0) {
       hasRow = true;
-      await writeClaims(
-        pool,
-        consumer,
-        { attempts: claimed.map(claimOf), disconnected: lanes },
-        configuration.leaseTime,
-      );
+      const claims = { attempts: claimed.map(claimOf), disconnected: lanes };
+      await writeClaims(pool, consumer, claims, configuration.leaseTime);
     } else if (hasRow) {
       await deleteClaims(pool, consumer);
       hasRow = false;

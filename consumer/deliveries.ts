@@ -28,6 +28,14 @@ export interface Trust {
   sources: ReadonlySet<unknown>;
 }
 
+/** The properties of a delivery that the consumer reads. They come from outside and can have any type. */
+export interface Properties {
+  type?: unknown;
+  headers?: Record<string, unknown>;
+  messageId?: unknown;
+  userId?: unknown;
+}
+
 /** One message of a delivery. Its position is the cycle and the last finished attempt that the delivery expects. */
 export interface Member extends Position {
   messageId: string;
@@ -111,12 +119,7 @@ function readMembers(
   isForOthers?: (kind: string) => boolean,
   limit?: number,
 ): Member[] | SentDescription {
-  const { type, headers, messageId, userId } = properties as {
-    type?: unknown;
-    headers?: Record<string, unknown>;
-    messageId?: unknown;
-    userId?: unknown;
-  };
+  const { type, headers, messageId, userId } = properties as Properties;
   const traceparent = readTraceparent(headers);
   const version = {
     number: sources.has(userId) ? readCount(headers, HEADERS.version) : 0,

@@ -19,7 +19,7 @@ interface Open<Raw> {
 interface Entry<Raw> extends Named {
   /** One for each member that the entry has received. */
   deliveries: Open<Raw>[];
-  /** The call of `take` that created the entry. */
+  /** Numbers the call of `take` that created the entry. */
   turn: number;
   /** Later deliveries, which are judged once the message is done. */
   next: Entry<Raw> | undefined;

@@ -84,11 +84,8 @@ export async function openLaneStates(
       // Only an operator can end the hold for a table, so the desk shows that one, with its remedy.
       for (const [lane, { service, since, explanation }] of tableHolds)
         all.set(lane, { service: `${service} ${explanation}`, since });
-      await reportHolds(
-        pool,
-        consumerId,
-        [...all].map(([lane, hold]) => ({ lane, ...hold })),
-      ).catch((error: unknown) => {
+      const list = [...all].map(([lane, hold]) => ({ lane, ...hold }));
+      await reportHolds(pool, consumerId, list).catch((error: unknown) => {
         hasChanged = true;
         throw error;
       });

@@ -40,16 +40,8 @@ export function publishContextOf(shared: SharedContext, cutOff: AbortSignal): Pu
   const { kinds, lanes, trust, maxAttemptsOf, broker, events } = shared;
   const publish = broker.publisherFor(cutOff);
   const record: PublishContext['record'] = (records) => events.record(records, publish);
-  return {
-    kinds,
-    lanes,
-    trust,
-    maxAttemptsOf,
-    transport: broker.transport,
-    publish,
-    record,
-    tally: createTally(publish, shared),
-  };
+  const tally = createTally(publish, shared);
+  return { kinds, lanes, trust, maxAttemptsOf, transport: broker.transport, publish, record, tally };
 }
 
 /**

@@ -9,15 +9,8 @@ import type { OutageHold } from './outage/hold.ts';
 /** Bodies up to this many bytes are read together with their rows. */
 export const LARGEST_READ_AHEAD = 32 * 1024;
 
-export function readLargeBodies({
-  pool,
-  hold,
-  cutOff,
-}: {
-  pool: Pool;
-  hold: OutageHold;
-  cutOff: AbortSignal;
-}): Extension {
+export function readLargeBodies(context: { pool: Pool; hold: OutageHold; cutOff: AbortSignal }): Extension {
+  const { pool, hold, cutOff } = context;
   // Reading one body at a time keeps the order, and leaves the pool to the commits.
   const inOrder = pLimit(1);
   async function readAndRun(message: Message, next: RunHandler) {

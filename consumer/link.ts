@@ -11,7 +11,7 @@ import { type Claims, TIME_TO_CLAIM } from './claims.ts';
 /** The connections that are opened and closed together. */
 export interface Connections {
   broker: Broker;
-  /** By lane. */
+  /** The subscription of each lane, by its name. */
   subscriptions: ReadonlyMap<string, Subscription>;
   /** Aborted with the first error. From then on, none of their deliveries is acknowledged. */
   lost: AbortController;

@@ -48,16 +48,10 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     blocked.size === 0 ? undefined : [...blocked.values()].find(({ kind }) => namesOf(kind).includes(name));
 
   const changed = (): void => {
-    const holdOf = ({ kind, since, explanation }: Stopped) => ({
-      service: `table ${tableOf(kind)}`,
-      since,
-      explanation,
-    });
-    holds = new Map(
-      all()
-        .reverse()
-        .map((one) => [lanes.of(one.kind.name), holdOf(one)]),
-    );
+    const byLane = new Map<string, Hold & { explanation: string }>();
+    for (const { kind, since, explanation } of all().reverse())
+      byLane.set(lanes.of(kind.name), { service: `table ${tableOf(kind)}`, since, explanation });
+    holds = byLane;
     onChange?.();
   };
   const onStopped = (one: Stopped): void => {
@@ -115,11 +109,8 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     const early = attempts.filter(({ message }) => !descriptions.admits(message)).map(({ message }) => message);
     if (early.length > 0) {
       await postpone(early, context.hold);
-      return settle(
-        attempts.filter(({ message }) => !early.includes(message)),
-        context,
-        earlier,
-      );
+      const admitted = attempts.filter(({ message }) => !early.includes(message));
+      return settle(admitted, context, earlier);
     }
     const hold: OutageHold = (operation) =>
       context.hold(() =>
@@ -147,22 +138,17 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
           : undefined;
       const kinds = [...new Set(attempts.map(kindOf))];
       const [kind] = kinds;
-      const settled: Attempt[] = [];
       if (kind && kinds.length === 1) {
         await context.hold(() => diagnose(attempts, kind, error.cause));
-        await postpone(
-          attempts.map(({ message }) => message),
-          context.hold,
-        );
-      } else
-        for (const one of kinds)
-          settled.push(
-            ...(await settle(
-              attempts.filter((attempt) => kindOf(attempt) === one),
-              context,
-              earlier,
-            )),
-          );
+        const messages = attempts.map(({ message }) => message);
+        await postpone(messages, context.hold);
+        return [];
+      }
+      const settled: Attempt[] = [];
+      for (const one of kinds) {
+        const ofKind = attempts.filter((attempt) => kindOf(attempt) === one);
+        settled.push(...(await settle(ofKind, context, earlier)));
+      }
       return settled;
     }
   };
@@ -173,8 +159,8 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     receive: descriptions.receive,
     prepare: descriptions.prepare,
     /**
-     * Learns the matched tables, and probes the statements of these kinds. If one fails that only changed or deleted source rows need, this only warns, because there may never
-     * be such a row.
+     * Learns the matched tables, and probes the statements of these kinds. A failing statement for changed or deleted source rows
+     * only causes a warning, because there may never be such a row.
      */
     async check(kinds: readonly AnyKind[], attached: readonly AttachedTable[]): Promise<void> {
       await descriptions.open();

@@ -111,13 +111,10 @@ export function activityTask(
 ): Task {
   const reported = new Map<string, string>();
   let isFirst = true;
+  const isDue = (one: Activity): boolean =>
+    one.succeeded + one.retrying + one.dead + one.inFlight > 0 || reported.get(one.kind) !== JSON.stringify(one);
   const report = async (held: readonly Held[]): Promise<void> => {
-    const due = activity
-      .take(held)
-      .filter(
-        (one) =>
-          one.succeeded + one.retrying + one.dead + one.inFlight > 0 || reported.get(one.kind) !== JSON.stringify(one),
-      );
+    const due = activity.take(held).filter(isDue);
     if (due.length > 0) await reportActivity(pool, consumerId, due);
     for (const one of due) reported.set(one.kind, JSON.stringify(one));
   };

@@ -16,7 +16,8 @@ const CONFIRM_TIMEOUT = 2_000;
 
 /**
  * Returns the listener that announces attempts on the exchange `attempts`, from which the feed and the Kafka relay get them. `ttl` is how long
- * the attempt log keeps a record, in milliseconds.
+ * the attempt log keeps a record, in milliseconds. An outcome is skipped while no queue is bound for it, which halves the broker's work per
+ * attempt. A queue that is full or hangs misses attempts and delays nothing. The listener rejects only if the broker itself fails.
  */
 export function createAnnouncer(options: { ttl: number; logger: Logger; metrics: ConsumerMetrics }): RecordListener {
   const { logger, metrics } = options;
@@ -32,11 +33,6 @@ export function createAnnouncer(options: { ttl: number; logger: Logger; metrics:
     return false;
   };
 
-  /**
-   * Announces attempts on the exchange `attempts`. While no queue is bound for an outcome, it is skipped, which halves the
-   * broker's work per attempt. A listener whose queue is full or hangs misses attempts and delays nothing. Rejects with the
-   * error of `publish` if the broker itself fails.
-   */
   return async (all, publish) => {
     const announce = async (outcome: AttemptOutcome, announcement: Publication): Promise<void> => {
       const miss = (why: string) => {

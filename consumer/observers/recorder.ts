@@ -93,6 +93,8 @@ export function createRecorder(options: {
   };
 
   const writeQueued = async (stop: AbortSignal, works: () => void): Promise<void> => {
+    await untilDone(() => attemptLog.prepare(), stop);
+    isPrepared = true;
     const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'recorder' });
     let subscription: Subscription | undefined;
     try {
@@ -121,18 +123,10 @@ export function createRecorder(options: {
       await publish(logPublications(records, options.ttl));
     },
     /** Prepares the log and writes queued records to it until `stop` is aborted. Never rejects. */
-    run: (stop: AbortSignal): Promise<void> =>
-      keepRunning(
-        async (works) => {
-          await untilDone(() => attemptLog.prepare(), stop);
-          isPrepared = true;
-          await writeQueued(stop, works);
-        },
-        {
-          stop,
-          onFailure: (error) =>
-            logFailure(logger, { err: error }, 'writing queued attempt records failed, trying again'),
-        },
-      ),
+    run(stop: AbortSignal): Promise<void> {
+      const onFailure = (err: unknown) =>
+        logFailure(logger, { err }, 'writing queued attempt records failed, trying again');
+      return keepRunning((works) => writeQueued(stop, works), { stop, onFailure });
+    },
   };
 }

@@ -6,8 +6,6 @@ import type { Publish } from '../../rabbitmq/publisher.ts';
 /** How long attempts are counted before they are announced, in milliseconds. */
 const INTERVAL = 200;
 
-const keyOf = (source: string, kind: string): string => `${source}\n${kind}`;
-
 /**
  * Returns a function that counts successful attempts without a record, and announces their number for each source and kind, so that the rates of the
  * feed include them. Nothing waits for that. The counts are lost if no web process listens, or if the consumer ends first.
@@ -35,7 +33,7 @@ export function createTally(publish: Publish, context: Omit<RecordContext, 'reco
   return (attempts: readonly Attempt[]): void => {
     for (const attempt of attempts) {
       const { source, kind, cycle } = attempt.message;
-      const key = keyOf(source, kind);
+      const key = `${source}\n${kind}`;
       let tally = tallies.get(key);
       if (!tally) {
         // The record of a deletion has no origin.

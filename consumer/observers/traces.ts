@@ -11,13 +11,7 @@ import type { Listener } from '../../messages/listener.ts';
  * nothing if tracing is off.
  */
 export const createTraces = (tracing: Tracing | undefined, queueOf: (kind: string) => string): Listener =>
-  tracing
-    ? {
-        settled(attempts) {
-          for (const attempt of attempts) recordSpan(attempt, tracing, queueOf);
-        },
-      }
-    : {};
+  tracing ? { settled: (attempts) => attempts.forEach((attempt) => recordSpan(attempt, tracing, queueOf)) } : {};
 
 /**
  * Returns a function that names the span of a running attempt, which its follow-ups continue. That span is only recorded after the commit.

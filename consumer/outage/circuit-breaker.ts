@@ -39,11 +39,10 @@ export function consumeWhilePossible(
   const served = [...kinds.values()].filter(
     ({ name }) => configuration.lanes.length === 0 || configuration.lanes.includes(lanes.of(name)),
   );
-  const strays = createStrays();
-  const wakeUps = createWakeUps();
   const keeper = createLeaseKeeper(configuration);
   const rules = createRuleKeeper(context);
   const claims = createClaims(context);
+  const acrossSessions = { tables, keeper, claims, strays: createStrays(), wakeUps: createWakeUps() };
   // These tasks also run between sessions. Otherwise, an outage of the broker would let another config loosen the rules.
   const tasks = createTasks(logger);
   tasks.start(rules.task, claims.task);
@@ -71,17 +70,7 @@ export function consumeWhilePossible(
       await rules.register();
       prefix = '';
       // A session that opens but always fails at its first messages still needs a backoff.
-      await runSession({
-        ...context,
-        tables,
-        strays,
-        wakeUps,
-        keeper,
-        claims,
-        firstBatch,
-        onSettled: works,
-        onOutage: report,
-      });
+      await runSession({ ...context, ...acrossSessions, firstBatch, onSettled: works, onOutage: report });
     },
     {
       stop,

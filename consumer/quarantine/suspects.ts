@@ -6,7 +6,7 @@ import type { Publication, Publish } from '../../rabbitmq/publisher.ts';
 import type { Subscription } from '../../rabbitmq/subscription.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
-import type { Member, Trust } from '../deliveries.ts';
+import type { Member, Properties, Trust } from '../deliveries.ts';
 
 /** The lane whose quarantine takes the suspects, and the users whom the consumer trusts. */
 interface Quarantine {
@@ -77,7 +77,7 @@ export async function spareFromSuspicion(
 
 export function copyInLane({ properties, content }: ConsumeMessage, { lane, trust }: Quarantine): Publication {
   // Without an ID, the publisher would make one up, which differs from that in the body.
-  const { type, messageId = claimedMessageId(parsedOf(content)), userId, headers } = properties as Original;
+  const { type, messageId = claimedMessageId(parsedOf(content)), userId, headers } = properties as Properties;
   const traceparent = readTraceparent(headers);
   // The copy is published under the consumer's user, which must not make an untrusted version or ticket trusted.
   const isTrusted = trust.sources.has(userId);
@@ -99,22 +99,7 @@ export function copyInLane({ properties, content }: ConsumeMessage, { lane, trus
   };
 }
 
-/** The properties of a delivery that matter. They come from outside and can have any type. */
-interface Original {
-  type?: unknown;
-  messageId?: unknown;
-  userId?: unknown;
-  headers?: {
-    traceparent?: unknown;
-    version?: unknown;
-    walk?: unknown;
-    rerun?: unknown;
-    lease?: unknown;
-    issued?: unknown;
-  };
-}
-
-const quarantined = (original: Original, body: Buffer, { lane, trust }: Quarantine): Publication => ({
+const quarantined = (original: Properties, body: Buffer, { lane, trust }: Quarantine): Publication => ({
   exchange: '',
   routingKey: quarantineQueue(lane.name),
   mandatory: true,
@@ -124,13 +109,10 @@ const quarantined = (original: Original, body: Buffer, { lane, trust }: Quaranti
 });
 
 function inQuarantine({ properties, content }: ConsumeMessage, quarantine: Quarantine): Publication {
-  const { type, messageId, userId, headers } = properties as Original;
+  const { type, messageId, userId, headers } = properties as Properties;
   const { traceparent, version, walk, rerun, issued } = headers ?? {};
-  return quarantined(
-    { type, messageId, userId, headers: { traceparent, version, walk, rerun, issued } },
-    content,
-    quarantine,
-  );
+  const original = { type, messageId, userId, headers: { traceparent, version, walk, rerun, issued } };
+  return quarantined(original, content, quarantine);
 }
 
 /** A ticket in the quarantine for members of one delivery. With `mayHaveCrashed`, it is treated like one that the quarantine has seen before. */
@@ -160,9 +142,9 @@ export function aloneInQuarantine(member: Member, quarantine: Quarantine): Publi
 
 /** The delivery as it was before it came into the quarantine. It counts as redelivered. */
 export function originalOf(delivery: ConsumeMessage, { sources }: Trust): ConsumeMessage {
-  const { headers, userId } = delivery.properties as { headers?: Record<string, unknown>; userId?: unknown };
+  const { headers, userId } = delivery.properties as Properties;
   const text = headers?.[HEADERS.original];
-  const original = typeof text === 'string' ? (JSON.parse(text) as Original) : {};
+  const original = typeof text === 'string' ? (JSON.parse(text) as Properties) : {};
   // Anyone could forge this header, so the user in it only counts if the publisher is trusted.
   if (!sources.has(userId)) delete original.userId;
   return {

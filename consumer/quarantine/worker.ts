@@ -23,14 +23,11 @@ export async function runWorker(
     closers.push('connection of the quarantine', () => connection.close());
     const subscription = await createSubscription(connection, quarantineQueue(lane), 1, { stop });
     closers.push('subscription of the quarantine', () => subscription.close());
-    const hold = createOutageHold({ limit: configuration.outageHold, cutOff, logger, onOutage: () => undefined });
+    const outageHold = createOutageHold({ limit: configuration.outageHold, cutOff, logger, onOutage: () => undefined });
+    const hold = unlessFrozen(outageHold, context.kinds, closers);
     await emptyQuarantine({
       ...context,
-      ...openLane(
-        context,
-        { name: `quarantine: ${lane}`, concurrency: 1, hold: unlessFrozen(hold, context.kinds, closers) },
-        closers,
-      ),
+      ...openLane(context, { name: `quarantine: ${lane}`, concurrency: 1, hold }, closers),
       lane: { name: lane },
       subscription: {
         ...subscription,

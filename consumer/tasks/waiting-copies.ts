@@ -101,7 +101,7 @@ async function retryAfterChanges(context: WaitingCopiesContext): Promise<void> {
 
 /** Starts the next cycle of messages. If these tickets are lost, the sweeper replaces them. */
 async function publishTickets(
-  { lanes, trust, publish }: Pick<WaitingCopiesContext, 'lanes' | 'trust' | 'publish'>,
+  { lanes, trust, publish }: WaitingCopiesContext,
   begun: readonly Message[],
 ): Promise<void> {
   const due = begun.map(({ messageId: id, cycle, kind }) => ({
@@ -129,18 +129,13 @@ export async function writeWaitingCopies(
     written += begun.length;
     await publishTickets(context, begun);
   };
+  const writeInOrder = async (attempts: readonly Attempt[]): Promise<void> => {
+    const { groups } = await orderCopies(pool, attempts, kinds);
+    for (const some of inTransactions(groups)) await isolateRefused(some, write, refusalOf);
+  };
+  const successes = messages.flatMap((message) => successOf(message, kinds) ?? []);
   // A row that the database refuses goes on waiting, and its own next attempt reports the error.
-  await isolateRefused(
-    await inWorkingTables(
-      pool,
-      messages.flatMap((message) => successOf(message, kinds) ?? []),
-    ),
-    async (attempts) => {
-      const { groups } = await orderCopies(pool, attempts, kinds);
-      for (const some of inTransactions(groups)) await isolateRefused(some, write, refusalOf);
-    },
-    refusalOf,
-  );
+  await isolateRefused(await inWorkingTables(pool, successes), writeInOrder, refusalOf);
   return { written, isAll, areDead: messages.every(({ state }) => state === 'dead') };
 }
 
