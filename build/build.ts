@@ -18,6 +18,9 @@ const ENTRY_POINTS = {
 /** Folders with files that the programs read, such as SQL and pages. */
 const WITH_ASSETS = ['apis', 'db', 'plugins', 'tables'];
 
+/** These files are not shipped, because databases get their functions from the migrations. */
+export const FUNCTION_SOURCES = join('db', 'destination', 'functions');
+
 /** The files that `order-ingestion init` copies into a new project. */
 const EXAMPLE = ['ingestion.config.ts', 'kinds/reading.ts', 'kinds/reading.sql'].map(
   (file) => `examples/own-kind/${file}`,
@@ -75,7 +78,8 @@ const LICENSE = `LICENSE-${BUNDLED}`;
 async function assetsIn(folder: string): Promise<string[]> {
   const entries = await readdir(join(ROOT, folder), { recursive: true, withFileTypes: true });
   const files = entries.filter((entry) => entry.isFile() && !entry.name.endsWith('.ts'));
-  return files.map(({ parentPath, name }) => relative(ROOT, join(parentPath, name)));
+  const paths = files.map(({ parentPath, name }) => relative(ROOT, join(parentPath, name)));
+  return paths.filter((path) => dirname(path) !== FUNCTION_SOURCES);
 }
 
 /** In an ESM bundle, esbuild replaces `require` with a function that throws. A banner runs before the first dependency calls it. */

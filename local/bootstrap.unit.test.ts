@@ -43,6 +43,7 @@ const FOR_DEVELOPERS = [
   'release-dump',
   'env-example',
   'schema-dump',
+  'sql-functions',
   'reliability-table',
 ];
 

@@ -2,10 +2,12 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { pino } from 'pino';
 import { expect, onTestFinished, test } from 'vitest';
+import { FUNCTION_SOURCES } from '../build/build.ts';
+import { codeOf, readDefinitions } from '../build/sql-functions.ts';
 import { openAttemptLog } from '../db/attempt-log/open.ts';
 import { prepareDestination } from '../db/destination/prepare.ts';
 import { migrateSource } from '../plugins/orders/source/store.ts';
-import { createDatabase } from './harness/databases.ts';
+import { createDatabase, queryOnce } from './harness/databases.ts';
 import { describeSchema } from './harness/describe-schema.ts';
 
 const fileAt = (path: string) => fileURLToPath(new URL(`../${path}`, import.meta.url));
@@ -37,6 +39,21 @@ test.each(STORES)(
     const dump = fileAt(`${folder}/schema.sql`);
     // Vitest creates missing snapshots, so the test would pass without this check.
     if (expect.getState().snapshotState.snapshotUpdateState !== 'all') expect(existsSync(dump), dump).toBe(true);
-    await expect(await describeSchema(database.url, schema)).toMatchFileSnapshot(dump);
+    await expect(
+      await describeSchema(database.url, schema, !existsSync(fileAt(`${folder}/functions`))),
+    ).toMatchFileSnapshot(dump);
   },
 );
+
+test('the functions of a migrated destination match their sources (update them with npm run sql-functions)', async () => {
+  const database = await createDatabase();
+  onTestFinished(() => database.drop());
+  await prepareDestination(database.url, new Map(), logger);
+  const text = `select pg_get_functiondef(oid) as sql from pg_proc where pronamespace = 'ingestion'::regnamespace order by oid`;
+  const readFunctions = async () => (await queryOnce(database.url, text)).map(({ sql }) => codeOf(String(sql)));
+  const migrated = await readFunctions();
+  const sources = await readDefinitions(fileAt(FUNCTION_SOURCES));
+  await queryOnce(database.url, `set search_path to ingestion; ${[...sources.values()].join('\n')}`);
+  expect(migrated).toEqual(await readFunctions());
+  expect(migrated.length, 'a function without a source has to be dropped in a migration').toBe(sources.size);
+});

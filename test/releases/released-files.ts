@@ -17,7 +17,7 @@ export const hashSqlFiles = (): Record<string, string> =>
     ['db', 'plugins', 'demo']
       .filter((folder) => existsSync(folder))
       .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((file) => join(folder, file)))
-      .filter((file) => file.endsWith('.sql') && !file.endsWith('/schema.sql'))
+      .filter((file) => file.endsWith('.sql') && !file.endsWith('/schema.sql') && !file.includes('/functions/'))
       .sort()
       .map((file) => [file, createHash('sha256').update(readFileSync(file)).digest('hex')]),
   );

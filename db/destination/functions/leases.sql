@@ -1,0 +1,132 @@
+-- Grants, renews and ends leases. The arrays `ids` and `leases` run in parallel. See poll.sql for the lock and the planner settings that
+-- the steps of a poll rely on.
+
+-- Returns the number of the leases that this poll grants.
+create or replace function ingestion.turn_number() returns bigint language sql return pg_current_xact_id()::text::bigint;
+
+-- Leases up to `most` messages. The groups that have been ready longest get one message each before any gets a second.
+create or replace function ingestion.grant_leases(
+  l ingestion.lanes, moment timestamptz, most integer, lease_end timestamptz,
+  out ids uuid[], out lapse_counts integer[], out redeliveries boolean[]
+) language plpgsql as $$
+declare
+  of_lane text collate "C" := l.name;
+  keys text[];
+  starts integer[];
+begin
+  with picked as materialized (
+    select ctid as group_spot, *, ingestion.group_width(l, key, held_since is not null) as width
+      from ingestion.groups where lane = of_lane and ready_at <= moment order by ready_at limit most
+  ), chosen as materialized (
+    select e.spot, p.group_spot, p.width = 1 and l.group_spacing is null as fills_group from picked p cross join lateral (
+      select ctid as spot, row_number() over (order by place) as nth from ingestion.line
+       where lane = of_lane and group_key = p.key and lease is null and place >= p.head order by place
+       -- A group gets no more than its share, its free slots and its rate allow.
+       limit greatest(0, least(
+         (select ceil(most::float8 / count(*))::integer from picked),
+         p.width - (select count(*) from ingestion.line
+                     where lane = of_lane and group_key = p.key and lease is not null and p.width is not null),
+         case when p.key <> '' then ingestion.rate_allowance(p.rate_used_until, l.group_spacing, l.group_burst, moment) end))
+    ) e order by e.nth, p.ready_at limit most
+  ), leased as (
+    update ingestion.line set lease = (select ingestion.turn_number()), until = lease_end
+     where ctid = any (array(select spot from chosen)) returning *
+  ), filled as (
+    -- A group with a single slot and no rate has nothing to do until its lease ends. This costs much less than deriving its row.
+    update ingestion.groups set ready_at = null where ctid = any (array(select group_spot from chosen where fills_group)) returning key
+  ), others as (
+    -- Groups that were picked and got nothing are refreshed too, which deletes those that are empty.
+    select * from (select group_key as key, 1 as n from leased union all select key, 0 from picked) t where key not in (table filled)
+  )
+  select * into ids, lapse_counts, redeliveries, keys, starts
+    from (select array_agg(message_id), array_agg(lapses), array_agg(redelivered) from (select * from leased order by place) e) granted,
+         (select array_agg(key), array_agg(n) from others) refreshed;
+  perform ingestion.refresh_groups(l, moment, keys, null, starts);
+end
+$$;
+
+-- Extends leases, and returns the IDs of their messages. A lease that has been taken back stays lost.
+create or replace function ingestion.renew_leases(l ingestion.lanes, new_end timestamptz, ids uuid[], leases bigint[])
+returns uuid[] language plpgsql as $$
+declare
+  renewed uuid[];
+begin
+  with extended as (
+    update ingestion.line set until = new_end where ctid = any (array(
+      select e.ctid from unnest(ids, leases) as k (id, lease)
+       cross join lateral (select ctid, * from ingestion.line where message_id = k.id limit 1) e
+       where e.lease = k.lease and e.lane = l.name
+    )) returning message_id
+  )
+  select array_agg(message_id) into renewed from extended;
+  return renewed;
+end
+$$;
+
+-- Releases leases, and rechecks the `changed` messages, which have none. The state of each message decides what happens. In an ordered
+-- group, a retry or a blocking dead letter stays first. All others leave the queue, and get a pending entry if they still wait.
+create or replace function ingestion.release_leases(l ingestion.lanes, moment timestamptz, ids uuid[], leases bigint[], changed uuid[])
+returns void language plpgsql as $$
+declare
+  keys text[];
+  places bigint[];
+begin
+  with looked as materialized (
+    select e.ctid as spot, e.message_id, e.group_key, e.place, m.lane, m.state, m.due_at,
+           (l.ordered and e.group_key <> '' and (m.state = 'waiting' or m.state = 'dead' and l.dead_blocks)) is true as stays
+      from (select * from unnest(ids, leases) union select unnest(changed), null) as d (id, lease)
+     cross join lateral (select ctid, * from ingestion.line where message_id = d.id limit 1) e
+      -- A message that was deleted and sent again may no longer use the scheduler.
+      left join lateral (select * from ingestion.messages where message_id = d.id limit 1) m on m.lane is not null
+     -- A consumer that is late must not release the lease of its successor.
+     where e.lease is not distinct from d.lease and e.lane = l.name
+  ), stayed as (
+    update ingestion.line e
+       set lease = null, redelivered = false, lapses = 0,
+           until = coalesce((select due_at from ingestion.messages where message_id = e.message_id), 'infinity')
+     where ctid = any (array(select spot from looked where stays))
+  ), gone as (
+    delete from ingestion.line where ctid = any (array(select spot from looked where not stays))
+  ), retried as (
+    insert into ingestion.arrivals (lane, at, message_id)
+    select lane, due_at, message_id from looked where state = 'waiting' and not stays
+  )
+  select array_agg(group_key), array_agg(case when stays then place end) into keys, places from looked;
+  perform ingestion.refresh_groups(l, moment, keys, places, null);
+end
+$$;
+
+-- Ends leases that the consumer cannot finish, for example at shutdown. The messages keep their places, and no expiry is counted.
+create or replace function ingestion.give_back_leases(l ingestion.lanes, moment timestamptz, ids uuid[], leases bigint[])
+returns void language plpgsql as $$
+declare
+  keys text[];
+  places bigint[];
+begin
+  with ended as (
+    update ingestion.line set lease = null, until = null, redelivered = true where ctid = any (array(
+      select e.ctid from unnest(ids, leases) as k (id, lease)
+       cross join lateral (select ctid, * from ingestion.line where message_id = k.id limit 1) e
+       where e.lease = k.lease and e.lane = l.name
+    )) returning group_key, place
+  )
+  select array_agg(group_key), array_agg(place) into keys, places from ended;
+  perform ingestion.refresh_groups(l, moment, keys, places, null);
+end
+$$;
+
+-- Takes back expired leases. Even a finished message keeps its place, because its attempt may not have been recorded.
+create or replace function ingestion.take_back_leases(l ingestion.lanes, moment timestamptz, counts boolean) returns void language plpgsql as $$
+declare
+  of_lane text collate "C" := l.name;
+  keys text[];
+  places bigint[];
+begin
+  with lapsed as (
+    update ingestion.line set lease = null, until = null, redelivered = true, lapses = lapses + counts::integer
+     where lane = of_lane and lease is not null and until < moment returning group_key, place
+  )
+  select array_agg(group_key), array_agg(place) into keys, places from lapsed;
+  perform ingestion.refresh_groups(l, moment, keys, places, null);
+end
+$$;

@@ -1,0 +1,48 @@
+-- Keeps the totals of table `messages` exact at every commit.
+
+-- Whether a message was accepted for a later time and still waits for its first attempt. Rows of attached tables, which have a version, are
+-- never scheduled, although a consumer may postpone them. Changing this function requires rebuilding index `messages_deferred`.
+create or replace function ingestion.is_deferred(lane text, version bigint, attempt integer, due_at timestamptz, changed_at timestamptz)
+  returns boolean language sql immutable parallel safe
+  return lane is not null and version is null and attempt = 0 and due_at > changed_at;
+
+-- Appends the effect of a statement to `totals_changes`. Deferred messages get the reason `scheduled`, so they can be counted without a
+-- scan.
+create or replace function ingestion.count_messages() returns trigger language plpgsql as $$
+declare
+  filtered constant uuid := 'ffffffff-ffff-ffff-ffff-ffffffffffff';
+begin
+  if tg_op = 'INSERT' then
+    insert into ingestion.totals_changes
+    select kind, source, state, case when state = 'stored' then attempt end,
+           case when state = 'deleted' and content = filtered then 'filtered'
+                when ingestion.is_deferred(lane, version, attempt, due_at, changed_at) then 'scheduled' else reason end,
+           cause_key, operation, count(*)
+      from new_rows group by 1, 2, 3, 4, 5, 6, 7;
+  elsif tg_op = 'DELETE' then
+    insert into ingestion.totals_changes
+    select kind, source, state, case when state = 'stored' then attempt end,
+           case when state = 'deleted' and content = filtered then 'filtered'
+                when ingestion.is_deferred(lane, version, attempt, due_at, changed_at) then 'scheduled' else reason end,
+           cause_key, operation, -count(*)
+      from old_rows group by 1, 2, 3, 4, 5, 6, 7;
+    -- A source may publish a deleted message again, with another body.
+    delete from ingestion.message_bodies b using old_rows o where b.message_id = o.message_id;
+  else
+    insert into ingestion.totals_changes
+    select kind, source, state, case when state = 'stored' then attempt end,
+           case when state = 'deleted' and content = filtered then 'filtered'
+                when ingestion.is_deferred(lane, version, attempt, due_at, changed_at) then 'scheduled' else reason end,
+           cause_key, operation, sum(n)
+      from (select *, 1 as n from new_rows union all select *, -1 from old_rows) changes
+     group by 1, 2, 3, 4, 5, 6, 7 having sum(n) <> 0;
+  end if;
+  return null;
+end
+$$;
+
+create or replace function ingestion.refuse_truncate() returns trigger language plpgsql as $$
+begin
+  raise exception 'table % cannot be truncated, since other tables count its rows: delete them instead', tg_table_name;
+end
+$$;
