@@ -30,7 +30,7 @@ for (const [change, description] of Object.entries(CHANGES))
   );
 
 export const groups = refusingMistakes(
-  new Command('groups').description('lists the groups of messages that are blocked or held'),
+  new Command('groups').description('lists the groups of messages that are blocked or held, and releases held ones'),
 ).addHelpText('afterAll', EXIT_CODES);
 
 withLimit(
@@ -41,4 +41,9 @@ withLimit(
 
 withLimit(subcommand(groups, 'held', 'lists the groups that a handler has held')).action((options: ListOptions) =>
   inTerminal(options, async (terminal) => (await load()).listHeld(terminal, options)),
+);
+
+subcommand(groups, 'release <id>', 'ends the hold on the group of this message, and makes its retries due').action(
+  (id: string, options: WebOptions) =>
+    inTerminal(options, async (terminal) => (await load()).releaseGroup(terminal, id)),
 );

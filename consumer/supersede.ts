@@ -2,7 +2,7 @@ import { beginVersions, raiseVersions } from '../db/destination/messages/version
 import type { Pool } from '../db/pool.ts';
 import { contentOf } from '../messages/content.ts';
 import type { Lanes } from '../messages/lanes.ts';
-import { placeInScheduler } from '../messages/placement.ts';
+import { groupOfContent } from '../messages/placement.ts';
 import type { KeptMessage } from '../messages/message.ts';
 import { recordLastAttempts } from '../messages/record.ts';
 import { recordInQueue } from '../rabbitmq/attempt-records.ts';
@@ -28,12 +28,15 @@ export async function supersede(
 ): Promise<Named[]> {
   const { pool, hold, kinds, lanes } = context;
   /** A message stays in the scheduler, but its new content may belong to another group. Other messages enter it when they are judged again. */
-  const withPlacement = ({ row, arrived }: NewerVersion) => ({
-    row,
-    arrived: row.placement
-      ? { ...arrived, placement: placeInScheduler(arrived.kind, contentOf(arrived, kinds), lanes) }
-      : arrived,
-  });
+  const withPlacement = ({ row, arrived }: NewerVersion) => {
+    if (!row.placement) return { row, arrived };
+    // The deletion of a discarded row does not run, so it must not keep a key that came from the deleted data.
+    const group = groupOfContent(
+      contentOf(arrived, kinds),
+      row.state === 'discarded' ? undefined : row.placement.group,
+    );
+    return { row, arrived: { ...arrived, placement: { lane: lanes.of(arrived.kind), group } } };
+  };
   const changed = newer.filter(({ row, arrived }) => !isSameVersion(row, arrived));
   const same = newer.filter(({ row, arrived }) => isSameVersion(row, arrived));
   await recordBeforeNewCycle(

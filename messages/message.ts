@@ -73,6 +73,8 @@ export interface Placement {
   group: string;
   /** When a scheduled message is due. */
   at?: Date | undefined;
+  /** @internal When it was sent, in milliseconds since 1970, if it came through an intake queue. */
+  sentAt?: number | undefined;
 }
 
 /** The part of a message that its sender determines. */

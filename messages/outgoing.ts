@@ -23,6 +23,8 @@ export interface Outgoing {
   received?: Received | undefined;
   /** When its first attempt is due. Rows and received messages cannot have it. */
   sendAt?: Date | undefined;
+  /** When it entered the outbox, in milliseconds since 1970. */
+  sentAt?: number | undefined;
   /** Turns this into a command, without data, for the earlier message with the same `id`. */
   command?: 'cancel';
 }

@@ -43,10 +43,20 @@ function nameOf(key: unknown): string {
   return key instanceof Promise ? 'a promise' : typeof key === 'object' ? 'an object' : textOf(key);
 }
 
-/** Places a message in the line, whether its kind asks for that or not. A deletion and an unreadable message have no group. */
+/** The group of deletions whose rows have no known group. Without one, a hold that is meant for a group would stop the whole lane. */
+const DELETED_ROWS = '(deleted rows)';
+
+/** Returns the group of a message. A deletion or an unreadable version has no data to compute it from, so it keeps `groupOfRow`. */
+export function groupOfContent(content: Content, groupOfRow?: string): string {
+  if ('message' in content) return content.group ?? NO_GROUP;
+  if ('unreadable' in content) return groupOfRow ?? NO_GROUP;
+  return content.kind.group ? (groupOfRow ?? DELETED_ROWS) : NO_GROUP;
+}
+
+/** Places a message in the scheduler, whether or not its kind asks for that. */
 export const placeInScheduler = (kind: string, content: Content, lanes: Lanes, at?: Date): Placement => ({
   lane: lanes.of(kind),
-  group: ('message' in content ? content.group : undefined) ?? NO_GROUP,
+  group: groupOfContent(content),
   ...(at && { at }),
 });
 

@@ -3,6 +3,8 @@ export const HEADERS = {
   members: 'members',
   /** The kind of each message, as JSON. It is set on lists of mixed kinds for an intake queue. */
   types: 'types',
+  /** On a delivery from an outbox to an intake queue: when each message was sent, as a JSON array of milliseconds since 1970. */
+  sentAt: 'sent-at',
   /** The version of the source rows in a message or a list. It is trusted only if the broker guarantees who published it, see `userId`. */
   version: 'version',
   /** Marks rows that were published by a snapshot, not because they changed. */

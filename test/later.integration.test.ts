@@ -34,7 +34,7 @@ async function start() {
     await gates.get(text);
     if (isFirst && text.startsWith('fails')) throw new RetryLater('1h', 'the service is busy');
   };
-  const reminder = defineKind({ name: 'reminder', data, handle });
+  const reminder = defineKind({ name: 'reminder', data, handle, title: ({ text }) => text });
   const event = defineKind({ name: 'event', data, handle, group: () => 'account', ordered: true });
   const config = defineConfig({ kinds: [reminder, event], sources: { app: { url: app.url, port: 0, tables: {} } } });
   const env = {
@@ -108,6 +108,17 @@ test('a scheduled message runs at its time, or when it is run now, and never aft
   await expect(publisher.send(reminder, { text: '' }, { key: '1', delay: '400d' })).rejects.toThrow(
     'delay is more than a year',
   );
+});
+
+test('a message that replaces a canceled one has its own title, and none of the earlier errors', async () => {
+  const { publisher, reminder } = system;
+  const key = { key: 'haircut' };
+  const id = await publisher.send(reminder, { text: 'fails haircut' }, key);
+  await reaches(id, { state: 'waiting', attempt: 1 });
+  expect(await publisher.cancel(reminder, key)).toBe('canceled');
+  await publisher.send(reminder, { text: 'haircut' }, { ...key, delay: '9d' });
+  await reaches(id, { state: 'waiting', attempt: 0 });
+  expect(await rowOf(id)).toMatchObject({ title: 'haircut', error_message: null, error_stack: null, failures: null });
 });
 
 test('a key can be used again after a cancel, and repeated deliveries undo neither', async () => {

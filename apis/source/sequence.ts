@@ -102,6 +102,10 @@ function publicationsOfList({ routingKey, messages }: List, user: string): Publi
   return toPublications(messages, { lane: PRIMARY_LANE }, messages.length > 1).map(({ headers, ...publication }) => ({
     ...publication,
     routingKey,
-    headers: isMixed(messages) ? { ...headers, [HEADERS.types]: typesOf(messages) } : headers,
+    headers: {
+      ...headers,
+      ...(isMixed(messages) && { [HEADERS.types]: typesOf(messages) }),
+      [HEADERS.sentAt]: JSON.stringify(messages.map(({ sentAt }) => sentAt)),
+    },
   }));
 }

@@ -82,6 +82,7 @@ export const listHeld = (terminal: Terminal, { limit }: ListOptions): Promise<nu
   list<Static<typeof HeldGroupPage>['groups'][number]>(terminal, {
     ...{ path: '/v0/held-groups', field: 'groups', limit, none: 'No group is held.' },
     columns: [
+      { title: 'message', of: (one) => one.message_id },
       { title: 'lane', of: ({ lane }) => lane },
       { title: 'held', of: ({ since }) => ago(since), isRight: true },
       { title: 'until', of: ({ until }) => moment(until) },
@@ -90,3 +91,8 @@ export const listHeld = (terminal: Terminal, { limit }: ListOptions): Promise<nu
       { title: 'group', of: keyOf, isText: true },
     ],
   });
+
+export async function releaseGroup({ web, print }: Terminal, id: string): Promise<number> {
+  print(await web.post<object>(`/v0/held-groups/${readId(id)}/release`), () => ['The group was released.']);
+  return EXIT.ok;
+}

@@ -16,6 +16,7 @@ import type { Publish } from '../../rabbitmq/publisher.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { readDelivery } from '../deliveries.ts';
 import type { SharedContext } from '../lane.ts';
+import { sendTimesOf, timestampOf } from './intake-lag.ts';
 import { wakeUpsFor } from './wake-ups.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
 import type { OutageHold } from '../outage/hold.ts';
@@ -47,7 +48,10 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
       raw,
       messages: readDelivery(raw, kinds, trust.sources, otherKinds.has).members.flatMap(({ message }) => message ?? []),
     }));
-  const placed = deliveries.flatMap(({ messages }) => messages.filter((message) => place(message, context)));
+  const placed = deliveries.flatMap(({ raw, messages }) => {
+    const times = sendTimesOf(raw);
+    return messages.filter((message, n) => place(message, times[n] ?? timestampOf(raw), context));
+  });
   const { accepted, inserted } = await insertInOrder(placed, context);
   // A duplicate needs no second ticket. If a crash has prevented the first one, the sweeper finds the message.
   const passedOn = placed.filter(({ kind, messageId }) => otherKinds.has(kind) && inserted.has(messageId));
@@ -71,9 +75,15 @@ export function partsOf(raw: ConsumeMessage): ConsumeMessage[] {
   const isList = Array.isArray(list) && list.length > 0 && list.length <= MAX_IN_LIST;
   if (!isList || !Array.isArray(types) || types.length !== list.length || !types.every(isType)) return [raw];
   const headers = { ...raw.properties.headers, [HEADERS.types]: undefined, [HEADERS.members]: undefined };
+  const times = sendTimesOf(raw);
   return types.map((type, n) => ({
     fields: raw.fields,
-    properties: { ...raw.properties, headers, type, messageId: undefined },
+    properties: {
+      ...raw.properties,
+      headers: { ...headers, [HEADERS.sentAt]: JSON.stringify([times[n]]) },
+      type,
+      messageId: undefined,
+    },
     content: Buffer.from(writeJson(list[n])),
   }));
 }
@@ -83,7 +93,11 @@ const isType = (type: unknown): type is string =>
   typeof type === 'string' && type !== TICKET_TYPE && Buffer.byteLength(type) <= 255;
 
 /** Gives a message its placement, and returns whether it has one. Only a lane compares the versions of a row. */
-function place(message: Message, { kinds, lanes, otherKinds, onUnordered }: IntakeContext): boolean {
+function place(
+  message: Message,
+  sentAt: number | undefined,
+  { kinds, lanes, otherKinds, onUnordered }: IntakeContext,
+): boolean {
   if (otherKinds.has(message.kind) && !message.version) {
     message.placement = placeUnread(message);
     return true;
@@ -91,7 +105,8 @@ function place(message: Message, { kinds, lanes, otherKinds, onUnordered }: Inta
   const content = contentOf(message, kinds);
   if (!('message' in content)) return false;
   message.placement = message.version ? undefined : placementOf(content, lanes, content.sendAt);
-  if (!message.placement) onUnordered(message.kind);
+  if (message.placement) message.placement.sentAt = sentAt;
+  else onUnordered(message.kind);
   return message.placement !== undefined;
 }
 

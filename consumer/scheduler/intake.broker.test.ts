@@ -51,6 +51,41 @@ async function setUp(broker: RunningBroker | undefined) {
 
 for (const { title, broker: given } of eachBroker()) {
   describe.skipIf(given === undefined)(title, () => {
+    test('a scheduled message that became due in the outbox or the intake queue joins its group at its time', async () => {
+      const { url, databaseUrl, pool, env, running, count } = await setUp(given);
+      const seen: number[] = [];
+      const common = {
+        data,
+        ordered: true,
+        lane: 'primary',
+        group: ({ account }: Event) => account,
+        handle: ({ n }: Event) => void seen.push(n),
+      };
+      const kinds = ['opened', 'closed'].map((name) => defineKind({ ...common, name }));
+      const config = defineConfig({ kinds, sources: { app: { url: databaseUrl, port: 0, tables: {} } } });
+      await withClient(pool, async (client) => runPlan(client, await planAttach(client, [])));
+      await (await startConsumer(config, { env, logger })).stop();
+      // In minutes from now. The number of an entry is the time at which it was sent. Message 3 had a time that was already past.
+      for (const [n, sent, due] of [
+        [0, -9],
+        [2, -8, -6],
+        [1, -7],
+        [3, -5, -20],
+        [4, -4],
+      ] as const) {
+        const event = { account: 'ana', n };
+        await pool.query(
+          `insert into ingestion.outbox (n, kind, data, send_at) overriding system value values ($1, $2, $3, now() + $4 * interval '1 min')`,
+          [(Date.now() + sent * 60_000) * 1_000, kindOf(event), event, due],
+        );
+      }
+      running.push(await startSource(config, 'app', { env: { ...env, RABBITMQ_URL: url, HTTP_PORT: '0' }, logger }));
+      await eventually(async () => expect(await count('ingestion.outbox')).toBe(0));
+      running.push(await startConsumer(config, { env, logger }));
+      await eventually(() => expect(seen).toHaveLength(5));
+      expect(seen).toEqual([0, 1, 2, 3, 4]);
+    });
+
     test('the publisher, the outbox and foreign queues keep their order while two consumers lose their connections', async () => {
       const { broker, url, databaseUrl, pool, env, running, count } = await setUp(given);
       const seen = new Map<string, number[]>();

@@ -1,5 +1,6 @@
 // Consumes the intake queues. The broker delivers each one to a single consumer, which accepts a batch at a time and then acknowledges it.
 // A successor begins at the first unacknowledged delivery and skips duplicates, so the order holds even if its predecessor still commits.
+import type { ConsumeMessage } from 'amqplib';
 import { readLanes, registerIntake } from '../../db/destination/lanes.ts';
 import { type Lane, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { openConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
@@ -13,6 +14,7 @@ import { publishContextOf, type SharedContext } from '../lane.ts';
 import { createOtherKinds } from '../other-kinds.ts';
 import type { OutageHold } from '../outage/hold.ts';
 import { type IntakeContext, partsOf } from './intake-batch.ts';
+import { trackIntakeLag } from './intake-lag.ts';
 import { acceptWithCommands, type CommandsContext, createReplier } from './commands.ts';
 
 /** Milliseconds between looks at a queue that delivers nothing. */
@@ -64,6 +66,9 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
   const { signal: stop, release } = follow(context.stop, cutOff);
   closers.push(`signal of the intake of ${name}`, release);
   const queue = intakeQueue(name);
+  const depth = () => readQueueDepth(connection, queue);
+  // The depth leaves out delivered messages, so it has to be read before subscribing.
+  const withLag = ordered ? await trackIntakeLag(name, (await depth()) !== 0, context) : undefined;
   let subscription = await subscribeInOrder(connection, queue, stop);
 
   const { reply, close } = createReplier(() =>
@@ -78,11 +83,14 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
     reply,
     onUnordered: createWarning(context),
   };
-  const depth = () => readQueueDepth(connection, queue);
+  const accept = (batch: readonly ConsumeMessage[]) => {
+    const run = () => acceptWithCommands(batch, accepting);
+    return withLag ? withLag(batch, run) : run();
+  };
   return async () => {
     for (;;) {
       try {
-        await consumeUntilStalled(subscription, depth, accepting);
+        await consumeUntilStalled(subscription, depth, accept, accepting);
       } finally {
         // The next consumer takes over at once, while the lanes of this one finish their work.
         await subscription.close();
@@ -103,6 +111,7 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
 async function consumeUntilStalled(
   subscription: OrderedSubscription,
   readDepth: () => Promise<number | undefined>,
+  accept: (batch: readonly ConsumeMessage[]) => Promise<void>,
   context: CommandsContext & Pick<Context, 'onSettled'> & { lane: string },
 ): Promise<void> {
   const done = new AbortController();
@@ -126,7 +135,7 @@ async function consumeUntilStalled(
       await context.otherKinds.refreshFor(parts);
       const others = parts.flatMap(({ properties }) => context.otherKinds.get(properties.type) ?? []);
       if (others.some(({ lane, ordered, isServed }) => lane === context.lane && ordered && isServed)) return;
-      await acceptWithCommands(batch, context);
+      await accept(batch);
       subscription.acknowledge(batch);
       context.onSettled();
       isBusy = false;

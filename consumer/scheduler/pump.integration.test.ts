@@ -163,6 +163,37 @@ test('a busy lane accepts what arrives through its queue, follows new versions, 
   expect((await readMessages(system.pool, [row])).get(row)?.placement).toEqual({ lane: 'primary', group: 'other' });
 });
 
+test('a deletion waits in the group of its row, and never holds the lane', async () => {
+  let isDown = true;
+  const onDelete = () => {
+    if (isDown) throw new Unavailable('the endpoint', { scope: 'group' });
+  };
+  const system = await openSystem(defineKind({ name: 'row', data, group, handle: () => undefined, onDelete }));
+  await system.start();
+  const { RABBITMQ_URL: url } = system.env;
+  const publish = (id: string, version: number, fields: object) =>
+    publishByHand(
+      url,
+      'primary_queue',
+      { ...envelopeOf({ id, source: 'test' }), key: { id }, ...fields },
+      { type: 'row', userId: new URL(url).username, headers: { version } },
+    );
+  const [known, unknown, healthy] = [randomUUID(), randomUUID(), randomUUID()];
+  await publish(known, 1, { data: { group: 'down', n: 1 } });
+  await system.reaches([known], ['stored 1']);
+  for (const id of [known, unknown]) await publish(id, 2, { deleted: 'follow' });
+  const held = 'select key from ingestion.groups where held_since is not null order by key';
+  await eventually(async () =>
+    expect(await rowsOf(system.pool, held)).toEqual([{ key: '(deleted rows)' }, { key: 'down' }]),
+  );
+  await publish(healthy, 1, { data: { group: 'healthy', n: 1 } });
+  await system.reaches([healthy], ['stored 1']);
+
+  isDown = false;
+  await system.reaches([known, unknown], ['deleted 1', 'deleted 1']);
+  expect(await rowsOf(system.pool, `select from ingestion.messages where group_key = 'down'`)).toEqual([]);
+});
+
 test('after a lapse the last attempt is recorded, and after two a message runs in the quarantine without losing its place', async () => {
   const handled: string[] = [];
   const kind = defineKind({

@@ -29,7 +29,7 @@ CREATE UNIQUE INDEX api_tokens_by_name ON ingestion.api_tokens USING btree (lowe
 
 CREATE TABLE ingestion.arrivals (
   lane text COLLATE "C" NOT NULL, at timestamp with time zone NOT NULL DEFAULT '-infinity'::timestamp with time zone,
-  n bigint NOT NULL GENERATED ALWAYS AS IDENTITY, message_id uuid NOT NULL,
+  n bigint NOT NULL GENERATED ALWAYS AS IDENTITY, message_id uuid NOT NULL, sent_at timestamp with time zone,
   CONSTRAINT arrivals_pkey PRIMARY KEY (lane, at, n)
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000, vacuum_index_cleanup=on);
 CREATE TRIGGER refuse_older_releases AFTER INSERT ON ingestion.arrivals REFERENCING NEW TABLE AS new_rows FOR EACH STATEMENT EXECUTE FUNCTION ingestion.refuse_older_releases();
@@ -92,7 +92,7 @@ CREATE TABLE ingestion.forgotten (
 CREATE TABLE ingestion.groups (
   lane text COLLATE "C" NOT NULL, key text COLLATE "C" NOT NULL, head bigint, ready_at timestamp with time zone,
   rate_used_until timestamp with time zone, held_since timestamp with time zone, held_until timestamp with time zone,
-  held_for text, held_in_turn bigint, failed_probes integer,
+  held_for text, failed_probes integer, probe_lease bigint,
   CONSTRAINT groups_pkey PRIMARY KEY (lane, key)
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000, vacuum_index_cleanup=on);
 CREATE INDEX groups_held ON ingestion.groups USING btree (lane, held_since) WHERE (held_since IS NOT NULL);
@@ -126,7 +126,8 @@ CREATE TABLE ingestion.lanes (
   dead_blocks boolean NOT NULL DEFAULT true, concurrency integer, spacing interval, burst integer,
   group_concurrency integer, group_spacing interval, group_burst integer, rate_used_until timestamp with time zone,
   order_confirmed_at timestamp with time zone, limits_confirmed_at timestamp with time zone,
-  has_intake boolean NOT NULL DEFAULT false,
+  has_intake boolean NOT NULL DEFAULT false, intake_lags_until timestamp with time zone,
+  intake_reached timestamp with time zone,
   CONSTRAINT lanes_pkey PRIMARY KEY (name)
 );
 

@@ -103,13 +103,15 @@ const LONGEST_KIND = 255;
 const KEPT_OF_LARGE = 40_000;
 
 /** The message of an entry in the outbox. One that cannot be sent as it is becomes a dead letter, which shows what was sent. */
-export function messageOfSent({ messageId: id, kind, data, sendAt, cancels }: Sent, source: string): Outgoing {
+export function messageOfSent({ n, messageId: id, kind, data, sendAt, cancels }: Sent, source: string): Outgoing {
   const isKind =
     typeof kind === 'string' && kind !== '' && kind !== TICKET_TYPE && Buffer.byteLength(kind) <= LONGEST_KIND;
   const shown = (text: string | BadBytes) => (typeof text === 'string' ? text : text.escaped);
   if (cancels) return { kind: shown(kind), id, source, command: 'cancel' };
   const faultOfData = typeof data === 'string' ? faultOfJson(data) : faultOfBytes(data);
-  if (isKind && faultOfData === undefined) return { kind, id, source, json: shown(data), sendAt };
+  // An entry is numbered with its time in microseconds, except by release 1.2.0, which counted from 1.
+  const sentAt = Number(n) > 1e15 ? Math.ceil(Number(n) / 1_000) : undefined;
+  if (isKind && faultOfData === undefined) return { kind, id, source, json: shown(data), sendAt, sentAt };
   const fault = isKind ? faultOfData : `has "${shown(kind).slice(0, 80)}" as its kind, which is not the name of a kind`;
   const refused = `the message "${id}" in ${OUTBOX} ${fault}. Send it again with ingestion.send(kind, data), and discard this dead letter`;
   const sent = { kind: shown(kind), data: shown(data) };

@@ -21,7 +21,7 @@ export async function startMadeUpDesk(letters: MadeUpLetter[] = []) {
     letters,
     operations: [],
     lanes: [calmLane('primary', ['order'])],
-    line: { blocked: [], behind: [], scheduled: [] },
+    line: { blocked: [], behind: [], held: [], scheduled: [] },
     books: new Map([
       ['system_1', { rows: 5_480, stored: 5_400, missing: 0 }],
       ['system_2', { rows: 3_540, stored: 3_500, missing: 0 }],

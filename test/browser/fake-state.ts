@@ -8,7 +8,7 @@ import type { OperationMessagePage } from '../../apis/web/dead-letters/operation
 import type { LaneList } from '../../apis/web/lanes/lanes.ts';
 import type { AuditPage } from '../../apis/web/access/audit.ts';
 import type { Operation as KnownOperation } from '../../db/destination/dead-letters/operations.ts';
-import type { BlockedGroupPage, BlockedMessagePage } from '../../apis/web/scheduler/groups.ts';
+import type { BlockedGroupPage, BlockedMessagePage, HeldGroupPage } from '../../apis/web/scheduler/groups.ts';
 import type { ScheduledPage } from '../../apis/web/scheduler/scheduled.ts';
 
 /** The state of a fake desk, which tests can change. */
@@ -64,6 +64,7 @@ export interface MadeUpOperation extends KnownOperation {
 
 interface MadeUpLine {
   blocked: Static<typeof BlockedGroupPage>['groups'];
+  held: Static<typeof HeldGroupPage>['groups'];
   behind: Static<typeof BlockedMessagePage>['messages'];
   scheduled: Static<typeof ScheduledPage>['messages'];
 }

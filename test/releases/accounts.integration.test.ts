@@ -75,8 +75,7 @@ describe.each(releasesWith('accounts-destination.sql'))('in a restored project o
     await untilEvents('held', 4);
   });
 
-  // `end_holds` compares the transaction IDs of two servers, so the hold lasts until the group is empty.
-  test.fails('KNOWN FAULT: a successful probe should end a hold that another server has stored', async () => {
+  test('a successful probe ends a hold that another server has stored', async () => {
     await untilEvents('held', 4);
     expect(holdsAfterProbe).toEqual([]);
   });

@@ -2,18 +2,18 @@
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { contentOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
-import { NO_GROUP, usesScheduler } from '../../../messages/placement.ts';
+import { groupOfContent, NO_GROUP, usesScheduler } from '../../../messages/placement.ts';
 import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import type { Services } from '../services.ts';
 
-/** Returns the group of a dead letter with this body. It has none if the body cannot be read. */
+/** Returns the group of a dead letter with this body. */
 export function groupOfLetter(letter: KeptMessage, body: Buffer | undefined, kinds: Kinds): string {
   if (!kinds.get(letter.kind)?.group) return NO_GROUP;
   const content = contentOf(
     { ...letter, body: () => body, asciiBody: undefined, largeBytes: undefined, content: undefined },
     kinds,
   );
-  return ('message' in content ? content.group : undefined) ?? NO_GROUP;
+  return groupOfContent(content, letter.version && letter.placement?.group);
 }
 
 /**

@@ -1,6 +1,8 @@
 import Type from 'typebox';
 import { readBehind, readBlockedGroups } from '../../../db/destination/scheduler/blocked.ts';
 import { readHeldGroups } from '../../../db/destination/scheduler/held.ts';
+import { releaseGroup } from '../../../db/destination/scheduler/later.ts';
+import { ApiError, errorAnswers } from '../../http/errors.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import { onDestination, pageOf, readCursor, writeCursor } from '../requests.ts';
 import { MessageParams, named, Next, nullable, PageQuery, shown, Time } from '../schemas.ts';
@@ -55,6 +57,7 @@ export const HeldGroupPage = named('HeldGroupPage', {
     named('HeldGroup', {
       lane: Type.String(),
       group: GroupKey,
+      message_id: Type.String({ description: 'One of its messages. Use it to release the group.' }),
       service: nullable(Type.String(), 'The service that is unavailable. Null if the handler has thrown RetryLater.'),
       since: Time('When the group was first held'),
       until: Time('When its next message may start'),
@@ -74,7 +77,18 @@ const heldSchema = {
   response: { 200: HeldGroupPage },
 };
 
-/** `GET /v0/blocked-groups`, `/v0/blocked-groups/{message_id}/messages` and `/v0/held-groups`. */
+const releaseSchema = {
+  tags,
+  summary: 'Release the held group of a message',
+  description: 'The hold ends, and the retries of the group become due. A handler can hold the group again.',
+  params: MessageParams,
+  response: {
+    200: named('ReleasedGroup', { message_id: Type.String(), result: Type.Literal('released') }),
+    ...errorAnswers({ 409: 'The message does not belong to a held group.' }),
+  },
+};
+
+/** `GET /v0/blocked-groups`, `/v0/blocked-groups/{message_id}/messages` and `/v0/held-groups`; `POST /v0/held-groups/{message_id}/release`. */
 export function registerGroups(app: HttpServer, services: Pick<Services, 'pool' | 'kinds' | 'lanes' | 'guard'>): void {
   const { pool, kinds, guard } = services;
   const onRequest = guard.reading;
@@ -108,5 +122,17 @@ export function registerGroups(app: HttpServer, services: Pick<Services, 'pool' 
     const rows = await onDestination(() => readHeldGroups(pool, limit + 1, after));
     const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.held, last.place));
     return { groups: page.map((one) => ({ ...shown(one), group: keyOf(one) })), next };
+  });
+
+  const releasing = { onRequest: guard.requireRole('operator'), schema: releaseSchema };
+  app.post('/v0/held-groups/:message_id/release', releasing, async (request) => {
+    const id = request.params.message_id.toLowerCase();
+    if (!(await onDestination(() => releaseGroup(pool, id, guard.actorOf(request).name))))
+      throw new ApiError(
+        409,
+        'GROUP_NOT_HELD',
+        `Message ${id} does not belong to a held group. The hold may have ended, so list the held groups again.`,
+      );
+    return { message_id: id, result: 'released' as const };
   });
 }

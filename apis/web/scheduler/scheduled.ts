@@ -55,7 +55,8 @@ const CHANGES = {
   run: {
     change: runMessageNow,
     summary: 'Make a waiting message due now',
-    description: 'It does not overtake the messages of its group, and the limits of its lane still apply.',
+    description:
+      'It does not overtake the messages of its group, and the limits of its lane still apply. A held group is probed at once.',
   },
 };
 const response = {

@@ -238,6 +238,20 @@ test('lists held groups, and says that their messages wait for the service', asy
   expect(await lineOf(waiting)).toMatchObject({ status: 'held', service: 'the bank' });
 });
 
+test('an operator releases one held group, and the audit log shows it', async () => {
+  const { accept, run, get, post, sql } = await setUp();
+  const [first] = await accept(['a', 'b', 'a']);
+  await run({ delay: DAY });
+  const { groups } = await get<Static<typeof HeldGroupPage>>('/v0/held-groups');
+  const release = () => post(`/v0/held-groups/${groups[0]?.message_id}/release`, {});
+  expect((await release()).json()).toEqual({ message_id: first, result: 'released' });
+  expect((await release()).json()).toMatchObject({ code: 'GROUP_NOT_HELD' });
+  expect(await run('stored')).toEqual([first]);
+  expect(await sql(`select actor, detail from audit where action = 'release_group'`)).toEqual([
+    { actor: 'olga', detail: { lane: 'accounts', message_id: first } },
+  ]);
+});
+
 test('lists scheduled messages, keeps the books balanced, and lets only operators cancel or run them', async () => {
   const { accept, get, token, logIn, lineOf, balance, sql, pool, app } = await setUp();
   const change = (id = '', what: string, as = token) =>

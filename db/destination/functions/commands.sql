@@ -28,7 +28,7 @@ begin
   if not may_run then
     update ingestion.messages
        set state = 'discarded', reason = 'canceled', error_kind = 'canceled', error_message = 'canceled by ' || actor, cause_key = cause,
-           title = coalesce(new_title, title), due_at = null, died_at = now(), changed_at = now(), revision = revision + 1
+           error_stack = null, title = coalesce(new_title, title), due_at = null, died_at = now(), changed_at = now(), revision = revision + 1
      where message_id = id;
     if m.lane is not null then
       perform ingestion.release_leases(l, clock_timestamp(), null, null, array[id]);
@@ -43,26 +43,33 @@ begin
 end
 $$;
 
--- Returns 'due', 'too_late' or 'unknown'. `own_lane` is the lane of the message's kind.
+-- Returns 'due', 'too_late' or 'unknown'. `own_lane` is the lane of the message's kind. A held group is probed at once.
 create or replace function ingestion.run_message_now(id uuid, seen_cycle integer, seen_attempt integer, actor text, of_issued bigint, own_lane text)
 returns text language plpgsql as $$
 declare
   result text := ingestion.note_command(id, 'run_now', of_issued);
   m ingestion.messages;
+  has_effect boolean := false;
 begin
   if result is not null then return result; end if;
   select * into m from ingestion.messages where message_id = id for update;
-  -- A retry outside the line joins it, which turns its ticket into a bell. It stays outside if that ticket may be about to start it.
+  if m.state = 'waiting' and m.group_key <> '' then
+    has_effect := ingestion.wake_group(ingestion.lock_any_lane(m.lane), m.group_key collate "default");
+  end if;
+  -- A retry outside the scheduler joins it, which turns its ticket into a wake-up. It stays outside if that ticket may be about to start it.
   if m.due_at > clock_timestamp() + (case when m.lane is null then interval '5 s' else '0' end)
      and (m.lane is not null or (m.cycle, m.attempt) = (seen_cycle, seen_attempt)) then
-    -- Without the lock, a turn could release the previous attempt with the old time, and ignore the arrival because of that lease.
+    -- Without the lock, a poll could release the previous attempt with the old time, and ignore the pending entry because of that lease.
     perform ingestion.lock_any_lane(coalesce(m.lane, own_lane));
     update ingestion.messages
        set due_at = now(), lane = coalesce(lane, own_lane), group_key = coalesce(group_key, ''),
-           -- After an attempt, this is when it ended.
+           -- After an attempt, this column must keep the time at which the attempt ended.
            changed_at = case when attempt = 0 then now() else changed_at end
      where message_id = id;
     perform ingestion.look_again(array[id]);
+    has_effect := true;
+  end if;
+  if has_effect then
     insert into ingestion.audit (actor, action, detail) values (actor, 'run_now', jsonb_build_object('message_id', id, 'kind', m.kind));
   end if;
 
@@ -74,9 +81,12 @@ $$;
 
 -- Reuses the row of a canceled message for a new one with the same key. Returns false unless the new one was issued after the cancel.
 create or replace function ingestion.replace_canceled(
-  id uuid, of_issued bigint, new_kind text, new_body bytea, new_traceparent text, new_lane text, new_group text, send_at timestamptz
+  id uuid, of_issued bigint, new_kind text, new_body bytea, new_traceparent text, new_lane text, new_group text, send_at timestamptz,
+  new_title text default null
 ) returns boolean language plpgsql as $$
 declare
+  sent constant timestamptz := least(to_timestamp(of_issued / 1e6), now());
+  scheduled constant timestamptz := case when send_at > sent then send_at end;
   m ingestion.messages;
 begin
   select * into m from ingestion.messages where message_id = id for update;
@@ -90,14 +100,16 @@ begin
     delete from ingestion.arrivals where lane = m.lane collate "C" and at = '-infinity' and message_id = id;
   end if;
   update ingestion.messages
-     set kind = new_kind, lane = new_lane, group_key = new_group, state = 'waiting', due_at = greatest(send_at, now()),
+     set kind = new_kind, lane = new_lane, group_key = new_group, state = 'waiting', due_at = coalesce(scheduled, now()),
          -- The attempts of the canceled message keep their positions in the attempt log.
          cycle = cycle + (attempt > 0)::integer, attempt = 0, deaths = 0, revision = revision + 1, first_seen_at = now(), changed_at = now(),
-         died_at = null, reason = null, error_kind = null, error_message = null, cause_key = null, title = null, operation = null
+         died_at = null, reason = null, error_kind = null, error_message = null, error_stack = null, cause_key = null,
+         failures = null, follows_failure = null, operation = null, title = new_title
    where message_id = id;
   insert into ingestion.message_bodies (message_id, traceparent, body) values (id, new_traceparent, new_body)
   on conflict (message_id) do update set traceparent = excluded.traceparent, body = excluded.body, progress = null;
-  perform ingestion.look_again(array[id]);
+  insert into ingestion.arrivals (lane, at, message_id, sent_at)
+  select new_lane, coalesce(scheduled, '-infinity'), id, sent where new_lane is not null;
   return true;
 end
 $$;

@@ -11,29 +11,32 @@ declare
   of_lane text collate "C" := l.name;
 begin
   with asked as (
-    select e.group_key as key, max(e.lease) as lease, max(h.service) as service, max(h.delay) as delay
+    select e.group_key as key, array_agg(e.lease) as numbers, max(h.service) as service,
+           -- An operator may have made the retry due since its attempt was settled.
+           max(case when m.attempt > 0 and m.due_at <= moment then 0 else h.delay end) as delay
       from unnest(ids, leases, services, delays) as h (id, lease, service, delay)
      cross join lateral (select * from ingestion.line where message_id = h.id limit 1) e
+      left join lateral (select * from ingestion.messages where message_id = h.id limit 1) m on true
      where e.lease = h.lease and e.lane = of_lane and e.group_key <> '' and (h.service is not null or h.delay is not null)
      group by 1
   ), known as (
-    select a.*, g.held_since, g.held_until, g.held_for, g.held_in_turn, g.failed_probes, a.lease < g.held_in_turn as was_running
+    select a.*, g.held_since, g.held_until, g.held_for, g.failed_probes,
+           g.held_since is not null and (g.probe_lease = any (a.numbers)) is not true as was_running
       from asked a left join lateral (select * from ingestion.groups where lane = of_lane and key = a.key limit 1) g on true
   ), counted as (
     select *, case when was_running then failed_probes else coalesce(failed_probes + 1, 0) end as failures from known
   )
-  insert into ingestion.groups (lane, key, held_since, held_until, held_for, held_in_turn, failed_probes)
+  insert into ingestion.groups (lane, key, held_since, held_until, held_for, failed_probes)
   select of_lane, key, coalesce(held_since, moment),
          greatest(held_until, moment + delay * interval '1 ms',
                   -- As in a lane that is held, the intervals between probes double from 1 s to 30 s.
-                  case when service is not null and was_running is not true
+                  case when service is not null and not was_running
                        then moment + least(2 ^ least(failures, 5), 30) * interval '1 s' end),
-         case when was_running then coalesce(service, held_for) else service end,
-         case when was_running then held_in_turn else ingestion.turn_number() end, failures
+         case when was_running then coalesce(service, held_for) else service end, failures
     from counted
   on conflict (lane, key) do update
      set held_since = excluded.held_since, held_until = excluded.held_until, held_for = excluded.held_for,
-         held_in_turn = excluded.held_in_turn, failed_probes = excluded.failed_probes;
+         probe_lease = null, failed_probes = excluded.failed_probes;
 end
 $$;
 
@@ -44,11 +47,52 @@ declare
 begin
   perform from ingestion.groups where lane = of_lane and held_since is not null order by held_since limit 1;
   if not found then return; end if;
-  update ingestion.groups set held_since = null, held_until = null, held_for = null, held_in_turn = null, failed_probes = null
+  update ingestion.groups set held_since = null, held_until = null, held_for = null, probe_lease = null, failed_probes = null
    where ctid = any (array(
      select g.ctid from unnest(ids, leases) as d (id, lease)
       cross join lateral (select * from ingestion.line where message_id = d.id limit 1) e
       cross join lateral (select ctid, * from ingestion.groups where lane = of_lane and key = e.group_key limit 1) g
-      where e.lease = d.lease and e.lane = of_lane and e.lease >= g.held_in_turn));
+      where e.lease = d.lease and e.lane = of_lane and e.lease = g.probe_lease));
+end
+$$;
+
+-- Ends the hold on the group of a message, and makes the retries of that group due, because `RetryLater` has postponed them, too. Returns
+-- false if the group is not held. Call it outside a transaction.
+create or replace function ingestion.release_group(id uuid, actor text) returns boolean language plpgsql as $$
+declare
+  g ingestion.groups;
+  l ingestion.lanes;
+  retries uuid[];
+begin
+  select held.* into g from ingestion.messages m join ingestion.groups held on held.lane = m.lane and held.key = m.group_key
+   where m.message_id = id and held.held_since is not null;
+  if not found then return false; end if;
+  retries := array(select message_id from ingestion.messages
+                    where due_at > now() and lane = g.lane and group_key = g.key and error_kind is not null order by message_id for update);
+  l := ingestion.lock_any_lane(g.lane collate "default");
+  update ingestion.groups set held_since = null, held_until = null, held_for = null, probe_lease = null, failed_probes = null
+   where lane = g.lane and key = g.key and held_since is not null;
+  if not found then return false; end if;
+  update ingestion.messages set due_at = now() where message_id = any (retries);
+  perform ingestion.look_again(retries);
+  perform ingestion.wake_group(l, g.key collate "default");
+  -- The key may be personal data, which an erasure would not find here.
+  insert into ingestion.audit (actor, action, detail) values (actor, 'release_group', jsonb_build_object('lane', g.lane, 'message_id', id));
+  return true;
+end
+$$;
+
+-- Lets a group start its next message now, as a probe if it is still held. Returns whether that has shortened a hold.
+create or replace function ingestion.wake_group(l ingestion.lanes, of_key text) returns boolean language plpgsql
+  set plan_cache_mode = force_generic_plan set enable_seqscan = off set enable_bitmapscan = off set jit = off
+as $$
+declare
+  moment constant timestamptz := clock_timestamp();
+  was_waiting boolean;
+begin
+  update ingestion.groups set held_until = moment where lane = l.name collate "C" and key = of_key and held_until > moment;
+  was_waiting := found;
+  perform ingestion.refresh_groups(l, moment, array[of_key], null, null);
+  return was_waiting;
 end
 $$;

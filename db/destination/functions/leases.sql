@@ -1,8 +1,10 @@
 -- Grants, renews and ends leases. The arrays `ids` and `leases` run in parallel. See poll.sql for the lock and the planner settings that
 -- the steps of a poll rely on.
 
--- Returns the number of the leases that this poll grants.
-create or replace function ingestion.turn_number() returns bigint language sql return pg_current_xact_id()::text::bigint;
+-- Returns the number of the leases that this poll grants. It only has to differ from earlier leases on the same message, even those
+-- of another server, so never compare two numbers by size. It has at most 15 digits, because clients read it as a float.
+create or replace function ingestion.turn_number() returns bigint language sql
+  return (extract(epoch from statement_timestamp()) * 1000000)::bigint % 1000000000000000;
 
 -- Leases up to `most` messages. The groups that have been ready longest get one message each before any gets a second.
 create or replace function ingestion.grant_leases(
@@ -18,7 +20,7 @@ begin
     select ctid as group_spot, *, ingestion.group_width(l, key, held_since is not null) as width
       from ingestion.groups where lane = of_lane and ready_at <= moment order by ready_at limit most
   ), chosen as materialized (
-    select e.spot, p.group_spot, p.width = 1 and l.group_spacing is null as fills_group from picked p cross join lateral (
+    select e.spot, p.group_spot, p.width = 1 as fills_group from picked p cross join lateral (
       select ctid as spot, row_number() over (order by place) as nth from ingestion.line
        where lane = of_lane and group_key = p.key and lease is null and place >= p.head order by place
        -- A group gets no more than its share, its free slots and its rate allow.
@@ -32,11 +34,13 @@ begin
     update ingestion.line set lease = (select ingestion.turn_number()), until = lease_end
      where ctid = any (array(select spot from chosen)) returning *
   ), filled as (
-    -- A group with a single slot and no rate has nothing to do until its lease ends. This costs much less than deriving its row.
-    update ingestion.groups set ready_at = null where ctid = any (array(select group_spot from chosen where fills_group)) returning key
+    -- A group with a single slot, such as a held one, is not ready until its lease ends. Without a rate, that spares it the costly refresh.
+    update ingestion.groups set ready_at = null, probe_lease = case when held_since is not null then (select ingestion.turn_number()) end
+     where ctid = any (array(select group_spot from chosen where fills_group)) returning key
   ), others as (
     -- Groups that were picked and got nothing are refreshed too, which deletes those that are empty.
-    select * from (select group_key as key, 1 as n from leased union all select key, 0 from picked) t where key not in (table filled)
+    select * from (select group_key as key, 1 as n from leased union all select key, 0 from picked) t
+     where l.group_spacing is not null or key not in (table filled)
   )
   select * into ids, lapse_counts, redeliveries, keys, starts
     from (select array_agg(message_id), array_agg(lapses), array_agg(redelivered) from (select * from leased order by place) e) granted,
@@ -64,16 +68,21 @@ end
 $$;
 
 -- Releases leases, and rechecks the `changed` messages, which have none. The state of each message decides what happens. In an ordered
--- group, a retry or a blocking dead letter stays first. All others leave the queue, and get a pending entry if they still wait.
+-- group, a retry or a blocking dead letter stays first. A changed message that is due keeps its place, too. All others leave the queue, and
+-- get a pending entry if they still wait.
 create or replace function ingestion.release_leases(l ingestion.lanes, moment timestamptz, ids uuid[], leases bigint[], changed uuid[])
 returns void language plpgsql as $$
 declare
   keys text[];
   places bigint[];
+  deletions uuid[];
 begin
   with looked as materialized (
-    select e.ctid as spot, e.message_id, e.group_key, e.place, m.lane, m.state, m.due_at,
-           (l.ordered and e.group_key <> '' and (m.state = 'waiting' or m.state = 'dead' and l.dead_blocks)) is true as stays
+    select e.ctid as spot, e.message_id, e.group_key, e.place, m.lane, m.state, m.due_at, m.group_key as new_key,
+           (l.ordered and e.group_key <> '' and (m.state = 'waiting' or m.state = 'dead' and l.dead_blocks)) is true as stays,
+           -- A new version of a row keeps the place of the previous one. Otherwise, a row that keeps changing would never run.
+           (d.lease is null and m.due_at <= clock_timestamp() and m.lane = l.name
+              and (m.group_key = e.group_key or not l.ordered)) is true as is_ready
       from (select * from unnest(ids, leases) union select unnest(changed), null) as d (id, lease)
      cross join lateral (select ctid, * from ingestion.line where message_id = d.id limit 1) e
       -- A message that was deleted and sent again may no longer use the scheduler.
@@ -84,15 +93,26 @@ begin
     update ingestion.line e
        set lease = null, redelivered = false, lapses = 0,
            until = coalesce((select due_at from ingestion.messages where message_id = e.message_id), 'infinity')
-     where ctid = any (array(select spot from looked where stays))
+     where ctid = any (array(select spot from looked where stays and not is_ready))
+  ), readied as (
+    update ingestion.line e set until = null, group_key = (select group_key from ingestion.messages where message_id = e.message_id)
+     where ctid = any (array(select spot from looked where is_ready))
   ), gone as (
-    delete from ingestion.line where ctid = any (array(select spot from looked where not stays))
+    delete from ingestion.line where ctid = any (array(select spot from looked where not (stays or is_ready)))
   ), retried as (
     insert into ingestion.arrivals (lane, at, message_id)
-    select lane, due_at, message_id from looked where state = 'waiting' and not stays
+    select lane, due_at, message_id from looked where state = 'waiting' and not (stays or is_ready)
   )
-  select array_agg(group_key), array_agg(case when stays then place end) into keys, places from looked;
+  select array_agg(group_key) || array_agg(new_key) filter (where is_ready),
+         array_agg(case when stays then place end) || array_agg(place) filter (where is_ready),
+         array_agg(message_id) filter (where state = 'deleted' and new_key <> '')
+    into keys, places, deletions from looked;
   perform ingestion.refresh_groups(l, moment, keys, places, null);
+  if deletions is not null then
+    -- A group key comes from the data of a row, so it must not outlive the deletion. See DELETED_ROWS in messages/placement.ts.
+    update ingestion.messages set group_key = '(deleted rows)' where message_id = any (array(
+      select message_id from ingestion.messages where message_id = any (deletions) and state = 'deleted' for update skip locked));
+  end if;
 end
 $$;
 

@@ -17,23 +17,25 @@ $$;
 create or replace function ingestion.admit_arrivals(l ingestion.lanes, moment timestamptz, out changed uuid[], out has_more boolean)
 language plpgsql as $$
 declare
-  -- Messages that have become due and those that have just arrived each have this quota, so that neither delays the other.
+  -- Timed and immediate entries each have this quota, so that a flood of one sort does not crowd out the other.
   quota constant integer := 2000;
+  spots tid[];
   of_lane text collate "C" := l.name;
   ids uuid[];
   times timestamptz[];
   keys text[];
   places bigint[];
 begin
-  with due as (
-    (select ctid from ingestion.arrivals where lane = of_lane and at > '-infinity' and at <= moment order by at, n limit quota)
-    union all
-    (select ctid from ingestion.arrivals where lane = of_lane and at = '-infinity' order by at, n limit quota)
-  ), gone as (
-    delete from ingestion.arrivals where ctid = any (array(select ctid from due)) returning *
-  )
-  select array_agg(message_id), array_agg(at) into ids, times from (select * from gone order by at = '-infinity', at, n) sorted;
-  has_more := coalesce(cardinality(ids), 0) >= quota;
+  spots := array(select ctid from ingestion.arrivals where lane = of_lane and at > '-infinity' and at <= moment order by at, n limit quota);
+  if l.ordered and cardinality(spots) > 0 then
+    spots := ingestion.merge_pending(l, moment, quota);
+  else
+    spots := spots || array(select ctid from ingestion.arrivals where lane = of_lane and at = '-infinity' order by at, n limit quota);
+  end if;
+  select array_agg(a.message_id order by s.nth), array_agg(a.at order by s.nth) into ids, times
+    from unnest(spots) with ordinality as s (spot, nth) cross join lateral (select * from ingestion.arrivals where ctid = s.spot limit 1) a;
+  delete from ingestion.arrivals where ctid = any (spots);
+  has_more := cardinality(spots) >= quota;
   if ids is null then return; end if;
 
   with seen as materialized (
@@ -42,15 +44,15 @@ begin
                 when e.lease is null and not e.redelivered then 'changed'
                 -- A message whose lease is open or has ended without a release is checked when it is released.
                 when e.place is not null or m.lane is null or m.state <> 'waiting' then 'ignored'
-                -- The message has been given another time since this arrival was scheduled.
-                when a.at > '-infinity' and m.due_at > moment then 'early'
+                -- The message was postponed or replaced after this entry was added.
+                when a.at > '-infinity' and (m.due_at > moment or m.revision > 0 and m.due_at > a.at) then 'early'
                 else 'new' end as verdict
       from unnest(ids, times) with ordinality as a (id, at, nth)
       left join lateral (select * from ingestion.line where message_id = a.id limit 1) e on true
       left join lateral (select * from ingestion.messages where message_id = a.id limit 1) m on true
   ), passed_on as (
     insert into ingestion.arrivals (lane, at, message_id)
-    select lane, case when due_at > moment then due_at else '-infinity' end, id from seen
+    select lane, case when due_at > moment or verdict = 'early' then due_at else '-infinity' end, id from seen
      where verdict in ('elsewhere', 'early') order by nth
   ), added as (
     insert into ingestion.line (message_id, lane, group_key)
@@ -60,6 +62,51 @@ begin
   select array_agg(group_key), array_agg(place), (select array_agg(id) from seen where verdict = 'changed')
     into keys, places, changed from added;
   perform ingestion.refresh_groups(l, moment, keys, places, null);
+end
+$$;
+
+-- Returns the pending entries that an ordered lane may admit, in order. Immediate entries keep the order of their numbers, whatever the clocks
+-- say. A timed entry goes right before the first message of its group that was sent after it became due. If there is none, it goes last, but
+-- only once no earlier message can be waiting beyond the quota or in the intake queue.
+create or replace function ingestion.merge_pending(l ingestion.lanes, moment timestamptz, quota integer) returns tid[] language plpgsql as $$
+declare
+  of_lane text collate "C" := l.name;
+  accepted_until constant timestamptz := case when l.intake_lags_until > moment then l.intake_reached else moment end;
+begin
+  return array(
+    with entries as materialized (
+      select a.spot, a.n, a.at > '-infinity' as is_timed, m.group_key, coalesce(nullif(a.at, '-infinity'), a.sent_at, m.due_at, a.at) as at
+        from ((select ctid as spot, * from ingestion.arrivals where lane = of_lane and at > '-infinity' and at <= moment order by at, n limit quota)
+              union all
+              (select ctid, * from ingestion.arrivals where lane = of_lane and at = '-infinity' order by at, n limit quota)) a
+        left join lateral (select * from ingestion.messages where message_id = a.message_id limit 1) m on true
+    ), cut as (
+      -- Timed entries beyond the quota may belong before this immediate entry, so it has to wait, along with those behind it.
+      select min(n) from entries where not is_timed and at >= (select max(at) from entries where is_timed having count(*) = quota)
+    ), merged as (
+      select *, min(n) filter (where not is_timed) over (partition by group_key order by at desc) as next_in_group,
+             count(*) filter (where not is_timed) over () = quota as has_more_immediate
+        from entries where is_timed or (n >= (table cut)) is not true
+    )
+    select spot from merged
+     where not is_timed or group_key = '' or next_in_group is not null or at <= accepted_until and not has_more_immediate
+     -- A timed entry never passes an immediate one that was added before it.
+     order by case when not is_timed or next_in_group < n then n else next_in_group end nulls last, is_timed desc, at, n);
+end
+$$;
+
+-- A timed entry that is several seconds overdue shows that no consumer could work, so the intake queue may have filled up. This gives its
+-- consumer a few seconds to report that. Returns the new value of `intake_lags_until`.
+create or replace function ingestion.expect_intake_lag(l ingestion.lanes, moment timestamptz) returns timestamptz language plpgsql as $$
+declare
+  of_lane text collate "C" := l.name;
+  oldest constant timestamptz := (select at from ingestion.arrivals where lane = of_lane and at > '-infinity' order by at limit 1);
+begin
+  if oldest between coalesce(l.intake_lags_until, '-infinity') and moment - interval '3 s' then
+    l.intake_lags_until := moment + interval '5 s';
+    update ingestion.lanes set intake_lags_until = greatest(intake_lags_until, l.intake_lags_until) where name = l.name;
+  end if;
+  return l.intake_lags_until;
 end
 $$;
 

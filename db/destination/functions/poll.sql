@@ -35,6 +35,9 @@ begin
   if cardinality(kept) > 0 then
     renewed := ingestion.renew_leases(l, moment + lease_time, kept, kept_leases);
   end if;
+  if l.ordered and l.has_intake then
+    l.intake_lags_until := ingestion.expect_intake_lag(l, moment);
+  end if;
   admitted := ingestion.admit_arrivals(l, moment);
   if cardinality(hold_services) > 0 then
     perform ingestion.hold_groups(l, moment, done, done_leases, hold_services, hold_delays);
@@ -80,7 +83,9 @@ declare
   of_lane text collate "C" := l.name;
 begin
   return least(
-    (select at from ingestion.arrivals where lane = of_lane and at > '-infinity' order by at limit 1),
+    -- Overdue entries may be waiting for the intake queue, which must not cause a busy loop.
+    (select greatest(at, least(coalesce(l.intake_lags_until, at), clock_timestamp() + interval '250 ms'))
+       from ingestion.arrivals where lane = of_lane and at > '-infinity' order by at limit 1),
     (select greatest(ready_at, l.rate_used_until - (l.burst - 1) * l.spacing) from ingestion.groups
       where lane = of_lane and ready_at < 'infinity' and has_room order by ready_at limit 1));
 end

@@ -11,6 +11,8 @@ export interface HeldPlace {
 export interface HeldGroup extends HeldPlace {
   lane: string;
   group: string;
+  /** One of its messages. It identifies the group even if the key is hidden. */
+  messageId: string;
   /** Null if the handler has thrown `RetryLater`. */
   service: string | null;
   since: Date;
@@ -40,6 +42,9 @@ export const readHeldGroups = (pool: Pool, limit: number, after: HeldPlace | und
      )
      select g.lane, g.key as "group", g.held_for as service, g.held_since as since, g.held_until as until,
             ${microsecondsOf('g.held_since')} as held, g.place::text,
+            coalesce((select message_id from ingestion.line e
+                       where e.lane = g.lane and e.group_key = g.key and e.lease is null and e.place >= g.head order by e.place limit 1),
+                     (select message_id from ${LEASED} limit 1)) as "messageId",
             (select count(*)::int from ingestion.line e
               where e.lane = g.lane and e.group_key = g.key and e.lease is null and e.place >= g.head)
               + (select count(*)::int from ${LEASED}) as waiting

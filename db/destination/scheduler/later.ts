@@ -7,6 +7,7 @@ import type { Lanes } from '../../../messages/lanes.ts';
 import { NO_LANE } from '../../../messages/placement.ts';
 import type { Message, Placement } from '../../../messages/message.ts';
 import { type RecordContext, recordLastAttempts } from '../../../messages/record.ts';
+import { keptTitleOf } from '../../../messages/title.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { writeOrEscape } from '../messages/encoding.ts';
 import { readMessages } from '../messages/messages.ts';
@@ -60,6 +61,10 @@ export async function runMessageNow(
   return outcomeOf(context.pool, 'ingestion.run_message_now($1, $2, $3, $4, $5, $6)', values);
 }
 
+/** Ends the hold on the group of a message, makes its retries due, and writes an audit entry. Resolves with false if there is no hold. */
+export const releaseGroup = (pool: Pool, messageId: string, actor: string): Promise<boolean> =>
+  outcomeOf(pool, 'ingestion.release_group($1, $2)', [messageId, actor]);
+
 /** Calls a function. Its texts are escaped if the encoding of the database lacks one of their characters. */
 async function outcomeOf<Outcome>(pool: Pool, call: string, values: unknown[]): Promise<Outcome> {
   const escape = (given: unknown[]) => given.map((value) => (typeof value === 'string' ? escapeUnicode(value) : value));
@@ -96,10 +101,11 @@ export async function findCanceled(pool: Pool, messageIds: readonly string[]): P
  */
 export function replaceCanceled(
   pool: Pool,
-  { messageId, kind, body, traceparent }: Message,
+  message: Message,
   issued: number,
   { lane, group, at }: Placement,
 ): Promise<boolean> {
+  const { messageId, kind, body, traceparent } = message;
   const values = [
     messageId,
     issued,
@@ -108,6 +114,7 @@ export function replaceCanceled(
     traceparent,
     ...(lane === NO_LANE ? [null, null] : [lane, group]),
     at,
+    keptTitleOf(message),
   ];
-  return outcomeOf(pool, 'ingestion.replace_canceled($1, $2, $3, $4, $5, $6, $7, $8)', values);
+  return outcomeOf(pool, 'ingestion.replace_canceled($1, $2, $3, $4, $5, $6, $7, $8, $9)', values);
 }

@@ -10,6 +10,7 @@ export const PLACEMENT: Columns<Pick<Arrived, 'placement'>> = {
   lane: ['text', ({ placement }) => placement?.lane],
   group_key: ['text', ({ placement }) => placement?.group],
   at: ['timestamptz', ({ placement }) => placement?.at?.getTime()],
+  sent_at: ['timestamptz', ({ placement }) => placement?.sentAt],
 };
 
 /** Computes `lane`, `group_key` and `due_at` of a waiting message from the columns of `PLACEMENT`, where an empty key arrives as null. */
@@ -19,9 +20,10 @@ export const PLACED_VALUES = `lane, case when lane is not null then coalesce(gro
  * Returns SQL that adds an arrival for each row of `rows` that has a lane, in the order of these rows. They need the columns `message_id`,
  * `lane` and `at`. Run it in the transaction that inserts their messages.
  */
-export const pendingEntriesOf = (rows: string): string => `
-  insert into ingestion.arrivals (lane, at, message_id)
-  select lane, case when at > now() then at else '-infinity' end, message_id from ${rows} where lane is not null`;
+export const pendingEntriesOf = (rows: string, sentAt = 'null::timestamptz'): string => `
+  insert into ingestion.arrivals (lane, at, message_id, sent_at)
+  select lane, case when at > least(${sentAt}, now()) then at else '-infinity' end, message_id, ${sentAt}
+    from ${rows} where lane is not null`;
 
 const PENDING_ENTRIES = bulkOf<Placed>({ message_id: ['uuid', ({ messageId }) => messageId], ...PLACEMENT });
 
@@ -31,7 +33,7 @@ export async function addPendingEntries(client: PoolClient, messages: readonly P
   if (placed.length === 0) return;
   await client.query({
     name: 'add_arrivals',
-    text: pendingEntriesOf(PENDING_ENTRIES.unnest()),
+    text: pendingEntriesOf(PENDING_ENTRIES.unnest(), 'sent_at'),
     values: PENDING_ENTRIES.values(placed),
   });
 }
@@ -42,4 +44,15 @@ export async function addPendingEntries(client: PoolClient, messages: readonly P
  */
 export async function lookAgain(client: Pool | PoolClient, messageIds: readonly string[]): Promise<void> {
   if (messageIds.length > 0) await client.query('select ingestion.look_again($1::uuid[])', [messageIds]);
+}
+
+/**
+ * Reports that the intake queue of a lane has only `reached` messages sent at that time. For the next `duration` ms, scheduled messages that
+ * became due later stay out of their ordered groups.
+ */
+export async function reportIntakeLag(pool: Pool, lane: string, duration: number, reached?: Date): Promise<void> {
+  await pool.query(
+    `update ingestion.lanes set intake_lags_until = now() + $2 * interval '1 ms', intake_reached = greatest(intake_reached, $3) where name = $1`,
+    [lane, duration, reached],
+  );
 }

@@ -47,13 +47,13 @@ export function scriptLine(pool: Pool, lane: string, ids = new Map<string, strin
     idOf,
     leaseOf,
     turn,
-    accept: (names: string[], { at, kind = lane }: { at?: Date; kind?: string } = {}) =>
+    accept: (names: string[], { at, sentAt, kind = lane }: { at?: Date; sentAt?: number; kind?: string } = {}) =>
       insertAllWaiting(
         pool,
         names.map((name) => {
           const messageId = idOf(name);
           const body = Buffer.from(JSON.stringify({ message_id: messageId, type: kind, data: { name } }));
-          const placement = { lane, group: name.charAt(0).replace('_', ''), at };
+          const placement = { lane, group: name.charAt(0).replace('_', ''), at, sentAt };
           return newMessage({ messageId, kind, source: 'test', traceparent: undefined, body: () => body, placement });
         }),
       ),
@@ -73,11 +73,12 @@ export function scriptLine(pool: Pool, lane: string, ids = new Map<string, strin
         pool,
         `with elapsed as (select $2 * interval '1 ms'),
               m as (update ingestion.messages set due_at = due_at - (table elapsed) where lane = $1),
-              a as (update ingestion.arrivals set at = at - (table elapsed) where lane = $1),
+              a as (update ingestion.arrivals set at = at - (table elapsed), sent_at = sent_at - (table elapsed) where lane = $1),
               e as (update ingestion.line set until = until - (table elapsed) where lane = $1),
               g as (update ingestion.groups set ready_at = ready_at - (table elapsed), held_until = held_until - (table elapsed),
                            rate_used_until = rate_used_until - (table elapsed) where lane = $1)
-         update ingestion.lanes set rate_used_until = rate_used_until - (table elapsed) where name = $1`,
+         update ingestion.lanes set rate_used_until = rate_used_until - (table elapsed),
+                intake_lags_until = intake_lags_until - (table elapsed) where name = $1`,
         [lane, milliseconds],
       );
     },

@@ -56,7 +56,7 @@ describeDesk((desk) => {
     expect(allErrors()).toEqual([]);
   });
 
-  test('shows a blocked group with the messages behind it, and lets an operator cancel or run scheduled messages', async () => {
+  test('shows a blocked group with the messages behind it, and lets an operator release a held group and cancel or run scheduled messages', async () => {
     const at = '2026-01-01T10:00:00Z';
     const group = `<img src=x>${'k'.repeat(240)}`;
     const message = (title: string) => ({
@@ -69,12 +69,15 @@ describeDesk((desk) => {
     const letter = { ...message('Account created'), error_message: 'the bank is closed' };
     Object.assign(desk.state.line, {
       blocked: [{ lane: 'accounts', group, since: at, dead_letter: letter, waiting: 1 }],
+      held: [
+        { lane: 'accounts', group: 'acme', message_id: randomUUID(), service: null, since: at, until: at, waiting: 1 },
+      ],
       behind: [message('Account closed')],
       scheduled: ['First', 'Second'].map((title) => ({ ...message(title), lane: 'accounts', group, due_at: at })),
     });
     const line = {
       ...{ ordered: true, total: { concurrency: 50, rate: '100/s' }, per_group: { concurrency: null, rate: null } },
-      ...{ running: 0, backlog: 0, ready_since: null, scheduled: 2, held_groups: 0 },
+      ...{ running: 0, backlog: 0, ready_since: null, scheduled: 2, held_groups: 1 },
       ...{ blocked: 1, blocked_groups: 1, blocked_since: at },
     };
     desk.state.lanes.push({ ...calmLane('accounts'), line });
@@ -87,6 +90,8 @@ describeDesk((desk) => {
     await page.keyboard.press('Escape');
 
     await loggedIn(page);
+    await page.getByRole('button', { name: 'Release group acme' }).click();
+    await page.locator('#held').waitFor({ state: 'detached' });
     await page.locator('#scheduled').getByRole('button', { name: 'Show' }).click();
     await page.getByRole('button', { name: 'Run now First' }).waitFor();
     await expectAccessible(page);

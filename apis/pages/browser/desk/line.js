@@ -1,13 +1,13 @@
 // The parts of the desk for groups and scheduled messages. They are loaded once a lane or a message uses the scheduler.
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
-import { letterLink } from '../view/hash-link.js';
+import { letterLink, messageLink } from '../view/hash-link.js';
 import { foreignText, panel, stateOf, wideButton } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 import { groupKey, lineText, queuePositionNote } from '../view/standing.js';
 import { commandButtons, EVERY, openTable, whyStale } from './components.js';
-import { linkTo, openScheduled, startWaitingDialog } from './waiting.js';
+import { linkTo, openScheduled, releaseButton, startWaitingDialog } from './waiting.js';
 
 /** @import { Desk, LetterDetails } from './components.js' */
 /** @import { Lane } from './lanes.js' */
@@ -60,7 +60,7 @@ export function createLine(page, lanes) {
    * A panel with the oldest blocked or held groups, which only appears and polls while there are any.
    * @template {{ lane: string, group: string | null, since: string, waiting: number }} Group
    * @param {'blocked' | 'held'} sort
-   * @param {{ keyOf: (group: Group, index: number) => unknown, details: (group: Group) => unknown, column: string, cell: (group: Group) => unknown }} how
+   * @param {{ keyOf: (group: Group) => unknown, details: (group: Group) => unknown, column: string, cell: (group: Group) => unknown }} how
    *   `column` and `cell` add a column to the list of all groups
    */
   function groupPanel(sort, { keyOf, details, column, cell }) {
@@ -142,10 +142,12 @@ export function createLine(page, lanes) {
     cell: letterOf,
   });
   const held = groupPanel('held', {
-    keyOf: (/** @type {HeldGroupPage['groups'][number]} */ _, index) => index,
-    details: (one) => html`<p class="small">${count('line.messages', one.waiting)} · ${whyHeld(one)}</p>`,
+    keyOf: (/** @type {HeldGroupPage['groups'][number]} */ one) => one.message_id,
+    details: (one) =>
+      html`<p class="small">${count('line.messages', one.waiting)} · ${whyHeld(one)}</p>
+        <p>${releaseButton(page, one.message_id, one.group)}</p>`,
     column: text('held.why'),
-    cell: whyHeld,
+    cell: (one) => html`<a href=${messageLink.hashOf(one.message_id)}>${whyHeld(one)}</a>`,
   });
 
   function scheduled() {

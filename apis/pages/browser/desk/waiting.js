@@ -29,25 +29,39 @@ const nameOf = ({ title, kind }) => title ?? kind ?? '';
 export const linkTo = (message) =>
   html`<a href=${messageLink.hashOf(message.message_id)}>${foreignText(nameOf(message))}</a>`;
 
+/** Sends a change, and announces its success. @param {Desk} page @param {string} path @param {string} success */
+async function sendChange(page, path, success) {
+  await page
+    .withLogin(() => post(path))
+    .finally(() => {
+      for (const reload of reloads) reload();
+    });
+  page.announce(success);
+}
+
+/** A button that acts without a confirmation. @param {Desk} page @param {string} label @param {string} of @param {() => Promise<void>} send */
+function directButton(page, label, of, send) {
+  const run = () =>
+    void send().catch((/** @type {unknown} */ error) => {
+      const view = () => html`<p>${whyItFailed(error, page.text)}</p>`;
+      openDialog(page, { title: label, className: 'is-narrow', view });
+    });
+  return operatorButton(page, 'run', run, { className: 'is-small', of, label, isDirect: true });
+}
+
+/** Releases the held group of a message. @param {Desk} page @param {string} id @param {string | null} group */
+export const releaseButton = (page, id, group) =>
+  directButton(page, text('held.release'), group ?? '', () =>
+    sendChange(page, `/v0/held-groups/${id}/release`, text('held.released')),
+  );
+
 /**
  * The buttons for a waiting message.
  * @param {Desk} page @param {Named} message @param {{ isRunning?: boolean, isDue?: boolean }} [state]
  */
 function waitingButtons(page, message, { isRunning = false, isDue = false } = {}) {
-  /** @param {'cancel' | 'run'} change */
-  async function send(change) {
-    await page
-      .withLogin(() => post(`/v0/messages/${message.message_id}/${change}`))
-      .finally(() => {
-        for (const reload of reloads) reload();
-      });
-    page.announce(text(`scheduled.done.${change}`));
-  }
-  const run = () =>
-    void send('run').catch((/** @type {unknown} */ error) => {
-      const view = () => html`<p>${whyItFailed(error, page.text)}</p>`;
-      openDialog(page, { title: text('scheduled.run'), className: 'is-narrow', view });
-    });
+  const send = (/** @type {'cancel' | 'run'} */ change) =>
+    sendChange(page, `/v0/messages/${message.message_id}/${change}`, text(`scheduled.done.${change}`));
   const cancel = () =>
     openForm(page, {
       title: text('scheduled.cancel.title'),
@@ -66,7 +80,7 @@ function waitingButtons(page, message, { isRunning = false, isDue = false } = {}
   if (isRunning) return nothing;
   const how = { className: 'is-small', of: nameOf(message) };
   return html`<div class="cluster">
-    ${isDue ? nothing : operatorButton(page, 'run', run, { ...how, label: text('scheduled.run'), isDirect: true })}
+    ${isDue ? nothing : directButton(page, text('scheduled.run'), how.of, () => send('run'))}
     ${operatorButton(page, 'cancel', cancel, how)}
   </div>`;
 }
@@ -86,8 +100,10 @@ export function startWaitingDialog(page) {
       const now = { isRunning: line?.status === 'running', isDue: !due || Date.parse(due) <= page.clock.now() };
       /** @type {unknown} */
       const buttons = state === 'waiting' ? waitingButtons(page, message, now) : nothing;
+      const release =
+        line?.status === 'held' ? html`<p>${releaseButton(page, message.message_id, line.group)}</p>` : nothing;
       return messageView(page, message, {
-        notes: line ? queuePositionNote(page, message, line, buttons) : buttons,
+        notes: line ? queuePositionNote(page, message, line, [buttons, release]) : buttons,
         desk: '',
       });
     },

@@ -62,6 +62,8 @@ export const lineTexts = {
     'They continue automatically, and other groups are not affected.',
     'Eles continuam automaticamente, e os outros grupos não são afetados.',
   ],
+  'held.release': ['Release group', 'Liberar grupo'],
+  'held.released': ['The group was released.', 'O grupo foi liberado.'],
   'held.why': ['Reason', 'Motivo'],
   'held.until': ['Next try: {time}.', 'Próxima tentativa: {time}.'],
 
