@@ -315,14 +315,29 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     const [scaled] = named(withKeda, 'ScaledObject').values();
     expect(scaled?.spec).toMatchObject({
       scaleTargetRef: { name: 'orders-consumer' },
-      triggers: [{ type: 'rabbitmq', metadata: { queueName: PRIMARY_QUEUE.unprefixed, hostFromEnv: 'RABBITMQ_URL' } }],
+      triggers: [
+        { type: 'rabbitmq', metadata: { queueName: PRIMARY_QUEUE.unprefixed, hostFromEnv: 'RABBITMQ_URL' } },
+        { type: 'postgresql', metadata: { connectionFromEnv: 'DESTINATION_DATABASE_URL', targetQueryValue: '100' } },
+      ],
     });
     expect(named(withKeda, 'HorizontalPodAutoscaler').size).toBe(0);
     const lanes = { 'consumer.autoscaling.by': 'queue', 'consumer.autoscaling.lanes': ['primary', 'payments'] };
     const triggers = named(await render(lanes), 'ScaledObject').get('orders-consumer')?.spec.triggers;
-    expect(triggers).toMatchObject(
-      ['primary', 'payments'].map((lane) => ({ metadata: { queueName: laneQueue(lane).unprefixed } })),
-    );
+    expect(triggers).toMatchObject([
+      ...['primary', 'payments'].map((lane) => ({ metadata: { queueName: laneQueue(lane).unprefixed } })),
+      {
+        metadata: {
+          query: `select max(ingestion.runnable_messages(lane)) from unnest(array['primary', 'payments']) lane`,
+        },
+      },
+    ]);
+    const earlier = await render({
+      ...lanes,
+      'consumer.settings.ENDPUT_DATABASE_URL': { secret: 'database', key: 'url' },
+    });
+    expect(named(earlier, 'ScaledObject').get('orders-consumer')?.spec.triggers?.at(-1)).toMatchObject({
+      metadata: { connectionFromEnv: 'ENDPUT_DATABASE_URL' },
+    });
     const without = await render();
     expect(named(without, 'HorizontalPodAutoscaler').get('orders-consumer')).toBeDefined();
     // Otherwise each upgrade would undo the scaling.
@@ -337,6 +352,7 @@ describe.skipIf(helm === undefined)(`the chart${helm ? '' : ' (SKIPPED: helm is 
     const all = await render({ ...values, 'settings.RABBITMQ_PREFIX': 'shop.' });
     expect(named(all, 'ScaledObject').get('orders-consumer')?.spec.triggers).toMatchObject([
       { metadata: { queueName: 'shop.primary_queue' } },
+      { type: 'postgresql' },
     ]);
     const rules = JSON.stringify([...named(all, 'PrometheusRule').values()]);
     expect(new Set(Array.from(rules.matchAll(/(?:queue=~?|"queue\\", )\\"([^\\]+)/g), ([, name]) => name))).toEqual(

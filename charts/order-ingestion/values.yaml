@@ -50,7 +50,9 @@ consumer:
     # `queue` scales by the length of the queues of `lanes` and requires KEDA. `cpu` uses the autoscaler of Kubernetes. `auto` selects `queue`
     # if KEDA is installed and `cpu` otherwise. `helm template` cannot see this, so select one of them if you use it.
     by: auto
-    queueLength: 100 # For `queue`: waiting deliveries per consumer. A delivery contains up to 50 messages.
+    # For `queue`: waiting deliveries per consumer. A delivery contains up to 50 messages. Each message that is ready to run in the
+    # scheduler counts as one delivery. KEDA reads those with the consumer's DESTINATION_DATABASE_URL, so it must reach that database.
+    queueLength: 100
     # For `queue`: the longest queue of these lanes counts. Add those of your other kinds, for example [primary, payments]. If the
     # consumers only process some lanes (setting LANES), name the same ones.
     lanes: [primary]

@@ -28,6 +28,14 @@ spec:
         {{- $metadata := dict "queueName" $queue "mode" "QueueLength" "value" (toString (int $scaling.queueLength)) "hostFromEnv" "RABBITMQ_URL" }}
         {{- mergeOverwrite $metadata $scaling.trigger | toYaml | nindent 8 }}
     {{- end }}
+    {{- /* Messages with groups, shared limits or a send time wait in the destination. Its setting may have its earlier name. */}}
+    {{- $consumer := (include "ingestion.processes" . | fromJson).consumer }}
+    {{- $settings := include "ingestion.settings" (dict "root" . "name" "consumer" "process" $consumer) | fromJson }}
+    - type: postgresql
+      metadata:
+        connectionFromEnv: {{ hasKey $settings "DESTINATION_DATABASE_URL" | ternary "DESTINATION_DATABASE_URL" "ENDPUT_DATABASE_URL" }}
+        query: {{ $scaling.lanes | default (list "primary") | join "', '" | printf "select max(ingestion.runnable_messages(lane)) from unnest(array['%s']) lane" | quote }}
+        targetQueryValue: {{ int $scaling.queueLength | quote }}
 {{- else }}
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
