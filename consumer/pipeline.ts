@@ -63,7 +63,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   });
   const inFlight = createInFlight<ConsumeMessage | Held>((finished) => {
     subscription.acknowledge(finished.filter((one) => 'fields' in one));
-    pump.release(finished.filter((one) => 'lapses' in one));
+    pump.release(finished.filter((one) => 'expiries' in one));
   });
   const onChange = () => pump.onLimiterChange();
   const limiter = createLimiter<Message>({ lane, start, handlerOf, bytesOf, isLeased, onChange, onHold: given.onHold });

@@ -1,4 +1,4 @@
-// Which messages use the line of their lane, and in which group.
+// Decides which messages use the scheduler, and in which group.
 import { BodyError } from './body.ts';
 import { isPlain, textOf } from './failure.ts';
 import type { AnyKind } from './message-kind.ts';
@@ -7,18 +7,18 @@ import type { Content, Placement } from './message.ts';
 
 export const isScheduled = (placement: Placement | undefined): boolean => (placement?.at?.getTime() ?? 0) > Date.now();
 
-/** Such messages have no order, and the limits of a group do not apply to them. */
+/** The key of messages without a group. They have no order, and per-group limits do not apply to them. */
 export const NO_GROUP = '';
 
-/** A placement with this lane only sets the due time of a new row, which stays outside the line. */
+/** A placement with this lane only sets the due time of a new row, which stays outside the scheduler. */
 export const NO_LANE = '';
 
 /** In bytes. */
 const LONGEST_KEY = 255;
 
 /**
- * Calls `group` of a kind with a message that the kind has read. Throws a `BodyError` if that gives no valid key. Undefined is not valid,
- * because a misspelled field would otherwise end the order without a word.
+ * Calls a kind's `group` function with a validated message. Throws a `BodyError` if the result is not a valid key. Undefined is invalid, because
+ * a misspelled field would otherwise silently disable ordering.
  */
 export function groupOf(kind: Pick<AnyKind, 'group'>, message: unknown): string {
   if (!kind.group) return NO_GROUP;
@@ -60,13 +60,13 @@ export const placeInScheduler = (kind: string, content: Content, lanes: Lanes, a
   ...(at && { at }),
 });
 
-/** Whether all readable messages of a kind use the line. */
+/** Whether all readable messages of a kind use the scheduler. */
 export function usesScheduler(kind: AnyKind, lanes: Lanes): boolean {
   const lane = lanes.all.get(lanes.of(kind.name));
   return kind.group !== undefined || (lane !== undefined && hasTotal(lane));
 }
 
-/** Returns undefined if the broker delivers the message. It always does if the message is unreadable, since no handler will run. */
+/** Returns undefined if the message bypasses the scheduler. Unreadable messages always do, because no handler will run. */
 export const placementOf = (content: Content, lanes: Lanes, at?: Date): Placement | undefined =>
   'kind' in content && (at !== undefined || usesScheduler(content.kind, lanes))
     ? placeInScheduler(content.kind.name, content, lanes, at)

@@ -18,7 +18,7 @@ const bodyWith = (key: unknown) => ({ message_id: '00000000-0000-4000-8000-00000
 const place = (kind: string, key: unknown, at?: Date) =>
   placementOf(readContent(kind, bodyWith(key), kinds), lanesOf(kinds), at);
 
-test('a message uses the line if it has a group, a shared limit or a time', () => {
+test('a message uses the scheduler if it has a group, a shared limit or a time', () => {
   const at = new Date();
   expect(place('plain', 'a')).toBeUndefined();
   expect(place('plain', 'a', at)).toEqual({ lane: 'primary', group: '', at });

@@ -25,7 +25,7 @@ import { PAGE_POLICY, registerPages } from '../pages/files.ts';
 import { type Pages, webPages } from '../pages/markup.ts';
 import type { Services } from './services.ts';
 import { registerTotals } from './totals/totals.ts';
-import { exportLines } from './scheduler/counts.ts';
+import { exportSchedulerMetrics } from './scheduler/counts.ts';
 import { registerGroups } from './scheduler/groups.ts';
 import { registerScheduled } from './scheduler/scheduled.ts';
 
@@ -86,7 +86,7 @@ export async function createApp(
   registerLanes(app, desk);
   registerGroups(app, desk);
   registerScheduled(app, desk);
-  exportLines(services);
+  exportSchedulerMetrics(services);
   const receiving = await receivingSourcesOf(kinds);
   const readKinds = createKindReader(services);
   registerOverview(app, desk, readKinds, receiving);

@@ -5,7 +5,7 @@ import type { MessageDetails, TimelineAttempt } from '../../apis/web/messages/de
 import type { Relative, Relatives } from '../../apis/web/messages/relatives.ts';
 import type { FoundMessage, FoundPage } from '../../apis/web/messages/search.ts';
 import type { ScheduledPage, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
-import type { QueuePosition } from '../../apis/web/scheduler/standing.ts';
+import type { QueuePosition } from '../../apis/web/scheduler/queue-position.ts';
 import { counted } from '../../runtime/progress.ts';
 import type { ListOptions } from '../web-command.ts';
 import { list, printList, readId, readList } from './lists.ts';

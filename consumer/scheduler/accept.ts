@@ -1,4 +1,4 @@
-// Messages that belong in the line can also arrive through the queue of a lane. The consumer then only accepts them, and runs them later.
+// Messages that belong in the scheduler can also arrive through the queue of a lane. The consumer then only accepts them, and runs them later.
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { adoptMessages, withLargeBody } from '../../db/destination/messages/messages.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -25,7 +25,7 @@ export interface AcceptContext extends Pick<PublishContext, 'kinds' | 'lanes' | 
   onUnordered?: (kind: string) => void;
 }
 
-/** Whether a message that is not in the line has to join it before it runs. */
+/** Whether a message that is not in the scheduler has to join it before it runs. */
 export function isForScheduler(message: Message, kinds: Kinds, lanes: Lanes): boolean {
   if (message.state === 'new') {
     const content = contentOf(message, kinds);
@@ -33,19 +33,19 @@ export function isForScheduler(message: Message, kinds: Kinds, lanes: Lanes): bo
   }
   const kind = kinds.get(message.kind);
   if (!kind) return false;
-  // A consumer that lacks the kind stores a scheduled message outside the line.
+  // A consumer that lacks the kind stores a scheduled message outside the scheduler.
   if (!usesScheduler(kind, lanes))
     return isBeforeFirstAttempt(message) && sendTimeOf(contentOf(message, kinds)) !== undefined;
   return message.largeBytes !== undefined || 'kind' in contentOf(message, kinds);
 }
 
-/** Large bodies have not been read. Their messages stay outside the line, and tickets bring them back when they are due. */
+/** False for large messages, whose bodies have not been read. They stay outside the scheduler, and a ticket brings them back when they are due. */
 const isBeforeFirstAttempt = ({ attempt, largeBytes }: Message) => attempt === 0 && largeBytes === undefined;
 const sendTimeOf = (content: ReturnType<typeof contentOf>) => ('message' in content ? content.sendAt : undefined);
 
 /**
- * Returns a function that accepts messages into the line: it inserts new ones, and adopts those that have waited since before their kind
- * used the line. It resolves with the IDs of those that another process has inserted or moved meanwhile, which have to be judged again.
+ * Returns a function that accepts messages into the scheduler: it inserts new ones, and adopts those that have waited since before their kind
+ * used the scheduler. It resolves with the IDs of those that another process has inserted or moved meanwhile, which have to be judged again.
  */
 export function createAccept(context: AcceptContext) {
   const { pool, hold, kinds, lanes, wakeUps, logger } = context;
@@ -80,7 +80,7 @@ export function createAccept(context: AcceptContext) {
       ...(known.length > 0 ? await hold(() => adoptMessages(pool, known)) : []),
       ...(fresh.length > 0 ? await hold(() => insertAllWaiting(pool, fresh)) : []),
     ]);
-    /** One message of each lane, for its bell. */
+    /** One message of each lane, for its wake-up. */
     const firsts = new Map<string, Message>();
     for (const message of placed) {
       const { lane, group, at } = message.placement;

@@ -28,8 +28,8 @@ export const replaceCanceledMessages = (context: CanceledContext, others: OtherK
 });
 
 /**
- * Takes the members of deliveries that name a canceled message. One that was issued after the cancel takes its place in the line. The
- * others are duplicates, so a redelivery never revives what was canceled.
+ * Handles delivered messages that have the ID of a canceled one. A message that was issued after the cancel replaces it. The others are
+ * duplicates, so a redelivery never revives a canceled message.
  */
 export async function replaceIfNewer(
   members: readonly Member[],
@@ -44,7 +44,7 @@ export async function replaceIfNewer(
       'message' in content ? placeInScheduler(message.kind, content, lanes, content.sendAt) : placeUnread(message);
     const isReplaced = await hold(() => replaceCanceled(pool, message, issued, placement));
     if (isReplaced && others.has(message.kind)) {
-      // Its row may have begun another cycle.
+      // The replacement may have started a new cycle, which the ticket has to name.
       const rows = await hold(() => readMessages(pool, [message.messageId]));
       await others.sendTickets([...rows.values()]);
     }

@@ -23,7 +23,7 @@ export async function acceptWithCommands(raws: readonly ConsumeMessage[], contex
   let next = 0;
   for (const [n, raw] of raws.entries()) {
     const command = raw.properties.type === COMMAND_TYPE ? readCommand(raw.content) : undefined;
-    // An ID can name any message. A key names only one that a publisher has sent with that key.
+    // Only trusted users may name an ID, which can be that of any message. A key only reaches messages that were sent with it.
     if (!command || ('id' in command && !context.trust.sources.has(raw.properties.userId))) continue;
     await acceptMessages(raws.slice(next, n), context);
     await carryOut(command, raw, context);
@@ -60,14 +60,14 @@ async function acceptMessages(raws: readonly ConsumeMessage[], context: Commands
 
 async function carryOut(command: Command, raw: ConsumeMessage, context: CommandsContext): Promise<void> {
   const messageId = 'id' in command ? command.id : idOfKey(command);
-  // The name of a user cannot have a colon.
+  // User names cannot contain a colon, so this cannot be mistaken for an operator.
   const actor = `system:${storableText(command.system)}`;
   const issued = readCount(raw.properties.headers, HEADERS.issued) || undefined;
-  const act = command.command === 'cancel' ? cancelMessage : runMessageNow;
+  const action = command.command === 'cancel' ? cancelMessage : runMessageNow;
   const { otherKinds } = context;
-  if (act === runMessageNow) await otherKinds.refresh();
+  if (action === runMessageNow) await otherKinds.refresh();
   const lanes = { of: (kind: string) => otherKinds.get(kind)?.lane ?? context.lanes.of(kind) };
-  const outcome = await context.hold<string>(() => act(messageId, actor, { ...context, lanes }, issued));
+  const outcome = await context.hold<string>(() => action(messageId, actor, { ...context, lanes }, issued));
 
   const { replyTo, correlationId } = raw.properties as { replyTo?: unknown; correlationId?: unknown };
   // Any other address would let the sender publish to our queues as the consumer's user.
@@ -101,15 +101,15 @@ export function createReplier(open: () => Promise<BrokerConnection>) {
     const connection = await open();
     return { connection, publisher: await createPublisher(connection) };
   });
-  const inTurn = pLimit(1);
+  const oneAtATime = pLimit(1);
   function reply(publication: Publication): void {
     const send = () => use(({ publisher }) => publisher.publishAll([publication], REPLY_TIMEOUT));
     // The connection may have ended while it was idle.
-    inTurn(() => send().catch(send)).catch(() => undefined);
+    oneAtATime(() => send().catch(send)).catch(() => undefined);
   }
   async function closeAfterReplies(): Promise<void> {
     await inTime(
-      inTurn(() => undefined),
+      oneAtATime(() => undefined),
       1_000,
     );
     await close();

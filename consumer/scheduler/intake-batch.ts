@@ -1,4 +1,4 @@
-// Places the messages of an intake queue in the line, in the order of their deliveries. No handler runs here.
+// Places the messages of an intake queue in the scheduler, in the order of their deliveries. No handler runs here.
 import type { ConsumeMessage } from 'amqplib';
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
@@ -31,8 +31,8 @@ export interface IntakeContext extends Pick<SharedContext, 'kinds' | 'lanes' | '
 }
 
 /**
- * Resolves when the deliveries may be acknowledged. If one has a message that cannot join the line, a copy of it goes to the queue of its
- * lane, where an invalid message becomes a dead letter like any other. The accepted messages of that copy only ring the bell.
+ * Resolves when the deliveries may be acknowledged. A delivery with a message that cannot join the scheduler is copied to its lane's queue,
+ * where an invalid message becomes a dead letter as usual. The accepted messages in that copy do not run twice.
  */
 export async function acceptDeliveries(raws: readonly ConsumeMessage[], context: IntakeContext): Promise<void> {
   const { kinds, lanes, trust, publish, pool, hold, otherKinds } = context;
@@ -62,9 +62,9 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
       return left ? copyInLane(raw, { lane: laneOf(lanes.of(left.kind)), trust }) : [];
     }),
   );
-  const inLine = [...accepted].filter(({ kind }) => !otherKinds.has(kind));
-  // A lost bell costs a second, so nothing waits for these. During a memory alarm, the intake queue has to keep shrinking.
-  publish(wakeUpsFor(inLine, trust.user)).catch(() => undefined);
+  const inScheduler = [...accepted].filter(({ kind }) => !otherKinds.has(kind));
+  // Wake-ups are not awaited: losing one only costs a second, and the intake queue has to keep draining during a memory alarm.
+  publish(wakeUpsFor(inScheduler, trust.user)).catch(() => undefined);
 }
 
 /** Splits a list whose messages have different kinds into a delivery for each. */
@@ -92,7 +92,7 @@ export function partsOf(raw: ConsumeMessage): ConsumeMessage[] {
 const isType = (type: unknown): type is string =>
   typeof type === 'string' && type !== TICKET_TYPE && Buffer.byteLength(type) <= 255;
 
-/** Gives a message its placement, and returns whether it has one. Only a lane compares the versions of a row. */
+/** Gives a message its placement, and returns whether it has one. Versions of rows get none, because the lane has to compare them first. */
 function place(
   message: Message,
   sentAt: number | undefined,

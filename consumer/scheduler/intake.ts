@@ -17,11 +17,11 @@ import { type IntakeContext, partsOf } from './intake-batch.ts';
 import { trackIntakeLag } from './intake-lag.ts';
 import { acceptWithCommands, type CommandsContext, createReplier } from './commands.ts';
 
-/** Milliseconds between looks at a queue that delivers nothing. */
-const LOOK_INTERVAL = 10_000;
+/** How often to check whether a subscription has stalled, in milliseconds. */
+const STALL_CHECK_INTERVAL = 10_000;
 
 /** Milliseconds until a consumer that has left a queue to the others subscribes again. */
-const STEP_BACK = 1_000;
+const RESUBSCRIBE_DELAY = 1_000;
 
 type Context = SharedContext & { hold: OutageHold; stop: AbortSignal; onSettled: () => void };
 
@@ -50,7 +50,7 @@ export async function openIntakes(
     if (run && !earlier.has(lane.name)) await registerIntake(pool, lane.name);
     return run ?? [];
   });
-  // Each one has to register its connection before the session closes them.
+  // Even if one intake fails, the others must register their connections before the session closes them.
   await Promise.allSettled(opened);
   return (await Promise.all(opened)).flat();
 }
@@ -60,7 +60,7 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
   const { rabbitmq } = configuration;
   const connection = await openConnection(broker.url, { ...rabbitmq, name: `consumer: intake of ${name}` });
   closers.push(`connection of the intake of ${name}`, () => connection.close());
-  // Every consumer declares those of ordered lanes together with the other queues.
+  // The intake queues of ordered lanes are already declared with the rest of the topology.
   if (!ordered)
     await declareTopology(connection, intakeTopology(connection, lanes, [name]), logger, rabbitmq.replication);
   const { signal: stop, release } = follow(context.stop, cutOff);
@@ -95,7 +95,7 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
         // The next consumer takes over at once, while the lanes of this one finish their work.
         await subscription.close();
       }
-      await pause(STEP_BACK, stop);
+      await pause(RESUBSCRIBE_DELAY, stop);
       if (stop.aborted) return;
       logger.debug(`messages wait in ${realName(connection, queue)}: subscribing again`);
       subscription = await subscribeInOrder(connection, queue, stop);
@@ -115,12 +115,12 @@ async function consumeUntilStalled(
   context: CommandsContext & Pick<Context, 'onSettled'> & { lane: string },
 ): Promise<void> {
   const done = new AbortController();
-  /** The backlog at the last look. It is 0 if something has arrived since. */
+  /** The backlog at the last check, or 0 if a delivery has arrived since. */
   let backlog = 0;
   let isBusy = false;
   const watch = async () => {
     for (;;) {
-      await pause(LOOK_INTERVAL, done.signal);
+      await pause(STALL_CHECK_INTERVAL, done.signal);
       if (done.signal.aborted) return;
       const ready = isBusy ? 0 : ((await readDepth()) ?? 0);
       if (backlog > 0 && ready >= backlog) subscription.leave();

@@ -1,9 +1,9 @@
 import type { Lease, ReleasedLease, PollRequest } from '../../db/destination/scheduler/poll.ts';
 
-/** Milliseconds between two questions for the states of the lanes. They are also how a consumer notices a lease that has run out. */
+/** How often a consumer reads the state of the lanes, in milliseconds. This is also how it notices expired leases. */
 export const POLL_INTERVAL = 1_000;
 
-/** The leases of a lane that have ended in this process, until a turn has told the destination. */
+/** Leases that have ended in this process, and that the next poll has to report to the destination. */
 export interface Ended {
   release: ReleasedLease[];
   giveBack: Lease[];
@@ -46,8 +46,8 @@ export function createLeaseKeeper(times: Record<'leaseTime' | 'handlerTimeout' |
       return result;
     },
     /**
-     * How a turn treats leases that have run out. After an outage, their consumers first get some time to renew them, and no lease that
-     * began before its end counts as a crash. `now` is the time of the database. A turn that runs much later counts nothing either, because
+     * How a poll treats leases that have run out. After an outage, their consumers first get some time to renew them, and no lease that
+     * began before its end counts as a crash. `now` is the time of the database. A poll that runs much later counts nothing either, because
      * the server has been frozen.
      */
     expiryRules(now: number): Pick<PollRequest, 'takesBack' | 'countsExpiriesUntil'> {

@@ -13,9 +13,9 @@ const TICKS = { perLease: 6, perRenewal: 2, untilLost: 5 };
 
 /** A lease that this process holds. */
 export interface Held extends GrantedLease {
-  /** Aborted when the lease is lost. The leases of one turn share it, because they lapse together and a signal is expensive. */
+  /** Aborted when the lease is lost. The leases of one poll share it, because they expire together and a signal is expensive. */
   lost: AbortController;
-  /** The beginning of the turn that last granted or renewed it. */
+  /** The beginning of the poll that last granted or renewed it. */
   confirmed: { tick: number; time: number };
   /** From this time on, it is no longer renewed. */
   endsAt: number;
@@ -29,11 +29,11 @@ interface LeasesOptions {
   lane: string;
   pool: Pool;
   keeper: LeaseKeeper;
-  /** Called when a turn has become necessary because time has passed. */
+  /** Called when a poll has become necessary because time has passed. */
   onDue: () => void;
 }
 
-/** Holds the leases of a lane. It collects what has to be renewed, released and given back, and each turn takes all of that along. */
+/** Holds the leases of a lane. It collects renewals, releases and returns, and sends them with the next poll. */
 export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   const { leaseTime } = keeper;
   const held = new Map<string, Held>();
@@ -42,7 +42,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   let tick = 0;
   let ticks: NodeJS.Timeout | undefined;
   let isRenewalDue = false;
-  /** When all leases were last known to be fresh. After a stall, a turn may come before the next tick. */
+  /** When all leases were last known to be fresh. After a stall, a poll may come before the next tick. */
   let freshAt = 0;
   let isClosed = false;
   /** The clock of the database minus `performance.now()`. */
@@ -64,19 +64,19 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     if (leases.length === 0 || isClosed) return [];
     ticks ??= setInterval(onTick, leaseTime / TICKS.perLease);
     const lost = new AbortController();
-    return leases.map(({ messageId, number, redelivered, lapses }) => {
+    return leases.map(({ messageId, number, redelivered, expiries }) => {
       const lease: Held = {
         messageId,
         number,
         redelivered,
-        lapses,
+        expiries,
         lost,
         confirmed,
         endsAt: Infinity,
         isHandedOver: false,
         hold: undefined,
       };
-      // An earlier lease on the same message must have lapsed.
+      // An earlier lease on the same message must have expired.
       held.get(messageId)?.lost.abort();
       held.set(messageId, lease);
       return lease;
@@ -90,7 +90,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     if (forget(lease) && !lease.isHandedOver) ended.giveBack.push({ messageId: lease.messageId, number: lease.number });
   }
 
-  async function turn(room: number): Promise<{ granted: Held[]; wakeIn: number | undefined }> {
+  async function poll(room: number): Promise<{ granted: Held[]; wakeIn: number | undefined }> {
     clockOffset ??= (await readClock(pool)).getTime() - performance.now();
     const began = { tick, time: performance.now() };
     const renew = isRenewalDue || began.time - freshAt > leaseTime / 2 ? [...held.values()] : [];
@@ -117,8 +117,8 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   }
 
   return {
-    /** Takes a turn, and asks for up to `room` leases. If it rejects, the next turn takes the same leases along. */
-    turn: (room: number) => oneAtATime(turn, room),
+    /** Polls for up to `room` leases. If it rejects, the next poll reports the same ended leases again. */
+    poll: (room: number) => oneAtATime(poll, room),
     needsPoll,
     get: (messageId: string): Held | undefined => held.get(messageId),
     all: (): Held[] => [...held.values()],
@@ -141,9 +141,10 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
       const lease = held.get(messageId);
       if (lease) lease.hold = hold;
     },
-    /** Holds leases that another process was granted. The next turn renews them, and forgets those that are lost. */
+    /** Holds leases that another process was granted. The next poll renews them, and forgets those that are lost. */
     takeOver(leases: readonly Lease[]): void {
-      for (const lease of leases) add([{ ...lease, redelivered: true, lapses: 0 }], { tick, time: performance.now() });
+      for (const lease of leases)
+        add([{ ...lease, redelivered: true, expiries: 0 }], { tick, time: performance.now() });
       isRenewalDue = true;
     },
     /** Call it once the attempt is settled and recorded, and its dead letter is published. */

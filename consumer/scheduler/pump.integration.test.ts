@@ -57,7 +57,7 @@ async function openSystem(...kinds: AnyKind[]) {
       onTestFinished(() => consumer.stop());
       return consumer;
     },
-    /** Accepts messages as a sender would that has no bell. Resolves with their IDs. */
+    /** Accepts messages as a sender would that has no wake-up. Resolves with their IDs. */
     accept: (kind: string, events: { group: string; n: number }[]) =>
       insertAllWaiting(
         pool,
@@ -194,7 +194,7 @@ test('a deletion waits in the group of its row, and never holds the lane', async
   expect(await rowsOf(system.pool, `select from ingestion.messages where group_key = 'down'`)).toEqual([]);
 });
 
-test('after a lapse the last attempt is recorded, and after two a message runs in the quarantine without losing its place', async () => {
+test('after a lease expiry the last attempt is recorded, and after two a message runs in the quarantine without losing its place', async () => {
   const handled: string[] = [];
   const kind = defineKind({
     ...{ name: 'event', data, group, ordered: true, onDead: 'pass' },
@@ -203,7 +203,7 @@ test('after a lapse the last attempt is recorded, and after two a message runs i
   const system = await openSystem(kind);
   const { pool } = system;
   await (await system.start()).stop();
-  /** Takes back the leases that have lapsed, and takes others like a consumer that crashes at once. */
+  /** Takes back the leases that have expired, and takes others like a consumer that crashes at once. */
   const crash = async (leases: number) => {
     const request = { lane: 'primary', room: leases, leaseTime: 0, countsExpiriesUntil: new Date('2100-01-01') };
     expect((await pollLane(pool, request)).granted).toHaveLength(leases);
@@ -211,10 +211,10 @@ test('after a lapse the last attempt is recorded, and after two a message runs i
   const twice = (name: string) => [1, 2].map((n) => ({ group: name, n }));
   const suspects = await system.accept('event', [...twice('poison'), ...twice('innocent')]);
   await crash(2);
-  const lapsed = await system.accept('event', twice('lapsed'));
+  const expired = await system.accept('event', twice('expired'));
   await crash(3);
   await crash(0);
-  const [poison = '', settled = ''] = [suspects[0], lapsed[0]];
+  const [poison = '', settled = ''] = [suspects[0], expired[0]];
   await pool.query('update ingestion.messages set deaths = 3 where message_id = $1', [poison]);
   const error = { kind: 'transient', message: 'busy' } as const;
   const rows = [...(await readMessages(pool, [settled])).values()];
@@ -227,16 +227,16 @@ test('after a lapse the last attempt is recorded, and after two a message runs i
 
   const consumer = await system.start();
   await system.reaches(
-    [...suspects, ...lapsed],
+    [...suspects, ...expired],
     ['consumer_crashed 1', 'stored 1', 'stored 1', 'stored 1', 'stored 2', 'stored 1'],
   );
   const inGroup = (name: string) => handled.filter((text) => text.startsWith(name));
-  expect(['poison', 'innocent', 'lapsed'].flatMap(inGroup)).toEqual([
+  expect(['poison', 'innocent', 'expired'].flatMap(inGroup)).toEqual([
     'poison 2',
     'innocent 1',
     'innocent 2',
-    'lapsed 1',
-    'lapsed 2',
+    'expired 1',
+    'expired 2',
   ]);
   expect(await consumer.metrics()).toMatch(/consumer_quarantined_total(\{.*\})? 2\n/);
   await eventually(async () => expect(await system.recorded(settled)).toEqual([{ attempt: 1 }, { attempt: 2 }]));

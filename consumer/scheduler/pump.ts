@@ -27,31 +27,31 @@ export interface PumpContext extends SuspectsContext {
 interface Pipeline {
   limiter: Limiter<Message>;
   activities: Activities;
-  /** Resolves when the messages have been judged, and those that have to run are in the gate. */
+  /** Resolves when the messages have been judged, and those that have to run are in the limiter. */
   receive: (deliveries: readonly Delivery<Held>[]) => Promise<void>;
   /** Notes that messages are no longer in flight. */
   done: (messageIds: readonly string[]) => void;
 }
 
-/** The batches of leased messages that may be on their way to their handlers, or from there to their release. */
+/** How many batches of leased messages may be waiting for a handler or for their release. */
 const BATCHES_AHEAD = 5;
-/** Milliseconds. A longer timer is unnecessary, because consumers look for work every second. */
+/** The longest timer for a poll, in milliseconds. Work that is due later is found by the check that runs every second. */
 const LONGEST_SLEEP = 60_000;
-/** Milliseconds for which a lane that ends waits for its last turn. If that fails, the next session makes up for it. */
-const LAST_POLL = 1_500;
+/** How long a stopping lane waits for its last poll, in milliseconds. If that poll fails, the next session ends the leases. */
+const LAST_POLL_TIMEOUT = 1_500;
 
 /**
- * Feeds the pipeline of a lane from its line. A lease is a delivery, and its release the acknowledgment. The pump takes one turn at a time:
- * after a bell, after leases have ended, when they have to be renewed, when the last turn has said so, and when there is room again. A lane
- * that does not use the line never takes one.
+ * Feeds a lane's pipeline from the scheduler. A lease is a delivery, and its release is the acknowledgment. The pump runs one poll at a time:
+ * after a wake-up, when leases end or need renewal, at the time that the last poll suggested, and when there is room again. A lane that does not
+ * use the scheduler never polls.
  */
 export function createPump(context: PumpContext, { limiter, activities, receive, done }: Pipeline) {
   const { lane, pool, hold, wakeUps, keeper, batchSize, isBlocked } = context;
   const leases = createLeases({ lane: lane.name, pool, keeper, onDue: wake });
-  /** Leases in the pipeline, and those of them that have not reached the gate yet. */
+  /** Leases in the pipeline, and those of them that have not reached the limiter yet. */
   let [open, unjudged] = [0, 0];
-  let hasRung = false;
-  /** True if the last turn might have granted more leases, had there been room. */
+  let isWakeUpPending = false;
+  /** True if the last poll might have granted more leases, had there been room. */
   let wantsRoom = false;
   let isAwake = false;
   /** While a lane ends, it only renews and ends the leases that it has. */
@@ -67,7 +67,7 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
   }
 
   function wakeUp(): void {
-    hasRung = true;
+    isWakeUpPending = true;
     wake();
   }
 
@@ -79,13 +79,13 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
 
   async function keepPolling(): Promise<void> {
     for (;;) {
-      // Leases that end in the same turn of the event loop share a turn of the line.
+      // Leases that end in the same iteration of the event loop share a poll.
       await new Promise(setImmediate);
       const surplus = limiter.surplus();
       if (surplus.length > 0) giveBack(limiter.takeBack(new Set(surplus)));
-      const hasWork = !isStopping && (hasRung || (wantsRoom && room() > 0));
+      const hasWork = !isStopping && (isWakeUpPending || (wantsRoom && room() > 0));
       if (!hasWork && !leases.needsPoll()) break;
-      hasRung = false;
+      isWakeUpPending = false;
       await hold(pollLane);
     }
     isAwake = false;
@@ -93,14 +93,14 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
 
   async function pollLane(): Promise<void> {
     const wanted = room();
-    const { granted, wakeIn } = await leases.turn(wanted);
+    const { granted, wakeIn } = await leases.poll(wanted);
     wantsRoom = granted.length >= wanted;
     clearTimeout(alarm);
     if (isStopping) {
       for (const lease of granted) leases.giveBack(lease);
       return;
     }
-    if (wakeIn === 0) hasRung = true;
+    if (wakeIn === 0) isWakeUpPending = true;
     else if (wakeIn !== undefined && wakeIn < LONGEST_SLEEP)
       alarm = setTimeout(wakeUp, Math.ceil(Math.max(wakeIn, noAlarmUntil - performance.now())));
     const suspects = granted.filter(isSuspect);
@@ -136,7 +136,7 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
     yieldToOthers: (): void => void (noAlarmUntil = performance.now() + 3 * POLL_INTERVAL),
     /** The number of leases in the pipeline. */
     size: (): number => open,
-    /** Call it when the gate may have room, or leased messages that will not start. */
+    /** Call it when the limiter may have room, or leased messages that will not start. */
     onLimiterChange(): void {
       if (wantsRoom || open > 0) wake();
     },
@@ -147,13 +147,13 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
       wake();
     },
     /**
-     * Removes the members that name messages under a lease of this lane, unless they bring a version. They would wait for the handler, and
-     * their deliveries would use up the prefetch limit meanwhile.
+     * Removes the messages that this lane has leased from a delivery, unless they carry a row version. Otherwise, the delivery would wait for
+     * their handlers and use up the prefetch limit.
      */
     withoutLeased(delivery: Delivery): Delivery {
       if (open === 0) return delivery;
       const members = delivery.members.filter(({ messageId, message }) => message?.version ?? !leases.get(messageId));
-      // A bell may stand for more messages than it names.
+      // A wake-up may stand for more messages than it names.
       if (members.length < delivery.members.length) wakeUp();
       return { ...delivery, members };
     },
@@ -167,12 +167,12 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
     async close(): Promise<void> {
       leases.close();
       for (const lease of leases.all()) leases.giveBack(lease);
-      if (leases.needsPoll()) await inTime(leases.turn(0), LAST_POLL).catch(() => undefined);
+      if (leases.needsPoll()) await inTime(leases.poll(0), LAST_POLL_TIMEOUT).catch(() => undefined);
     },
   };
 }
 
-/** The position is that of no row, so the member continues nothing if its message has left the line. */
+/** No message is at cycle -1, so this delivery cannot start a message that has left the scheduler. */
 const deliveryOf = (lease: Held): Delivery<Held> => ({
   raw: lease,
   redelivered: lease.redelivered,

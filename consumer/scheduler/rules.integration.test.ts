@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
 import { registerLanes } from '../../db/destination/lanes.ts';
-import { HOUR, scriptLine } from '../../db/destination/scheduler/scheduler.fixture.ts';
+import { HOUR, scriptScheduler } from '../../db/destination/scheduler/scheduler.fixture.ts';
 import { readRules } from '../../db/destination/scheduler/rules.ts';
 import { readMessages } from '../../db/destination/messages/messages.ts';
 import { defineKind } from '../../messages/define-kind.ts';
@@ -37,7 +37,7 @@ function openKind() {
     await registerLanes(pool, [{ name: context.lanes.of(name), kinds: [name] }]);
     return { ...keeper, warnings, listeners: warnOfMisplaced(context) };
   }
-  return { name, start, line: scriptLine(pool, name), rules: async () => (await readRules(pool)).get(name) };
+  return { name, start, scheduler: scriptScheduler(pool, name), rules: async () => (await readRules(pool)).get(name) };
 }
 
 /** Runs enough rounds for these consumers to notice that all others have stopped. */
@@ -46,41 +46,41 @@ async function runRounds(...consumers: { round: () => Promise<void> }[]): Promis
 }
 
 test('a lane stays ordered while a consumer wants that, and until its messages are finished, except for scheduled ones', async () => {
-  const { start, line, rules } = openKind();
+  const { start, scheduler, rules } = openKind();
   const old = await start(ORDERED);
   const fresh = await start({ group: byLetter });
   expect(fresh.warnings()).toEqual([expect.stringContaining('removes the order')]);
   await runRounds(old, fresh);
-  await line.accept(['a1', 'a2']);
-  await line.accept(['a3'], { at: new Date(Date.now() + 8_000 * HOUR) });
+  await scheduler.accept(['a1', 'a2']);
+  await scheduler.accept(['a3'], { at: new Date(Date.now() + 8_000 * HOUR) });
   await old.round();
   await runRounds(fresh);
-  expect(await line.turn()).toEqual(['a1']);
-  expect(await line.finish('a1')).toEqual(['a2']);
-  await line.finish('a2');
+  expect(await scheduler.poll()).toEqual(['a1']);
+  expect(await scheduler.finish('a1')).toEqual(['a2']);
+  await scheduler.finish('a2');
   await runRounds(fresh);
   expect(await rules()).toMatchObject({ ordered: false });
 });
 
 test('blocked groups continue once every consumer lets messages pass', async () => {
-  const { start, line } = openKind();
+  const { start, scheduler } = openKind();
   const old = await start(ORDERED);
-  await line.accept(['a1', 'a2']);
-  await line.turn();
-  await line.finish('a1', 'dead');
+  await scheduler.accept(['a1', 'a2']);
+  await scheduler.poll();
+  await scheduler.finish('a1', 'dead');
   const fresh = await start({ ...ORDERED, onDead: 'pass' });
   await runRounds(old, fresh);
-  expect(await line.turn()).toEqual([]);
+  expect(await scheduler.poll()).toEqual([]);
   await runRounds(fresh);
-  expect(await line.turn()).toEqual(['a2']);
+  expect(await scheduler.poll()).toEqual(['a2']);
 });
 
 test('a new order applies at once, with a warning if earlier messages are unfinished', async () => {
-  const { start, line } = openKind();
+  const { start, scheduler } = openKind();
   await start({ group: byLetter });
-  await line.accept(['a1', 'a2']);
+  await scheduler.accept(['a1', 'a2']);
   expect((await start(ORDERED)).warnings()).toEqual([expect.stringContaining('adds an order')]);
-  expect(await line.turn()).toEqual(['a1']);
+  expect(await scheduler.poll()).toEqual(['a1']);
 });
 
 test('the limits of the consumer that started last apply for as long as it runs', async () => {
@@ -94,15 +94,15 @@ test('the limits of the consumer that started last apply for as long as it runs'
 });
 
 test('waiting messages follow a new function and a new lane in their order, including dead letters and scheduled messages', async () => {
-  const { name, start, line } = openKind();
+  const { name, start, scheduler } = openKind();
   await start(ORDERED);
-  await line.accept(['a1', 'b1', 'a2']);
-  await line.turn({ room: 0 });
-  await line.turn();
-  await line.finish('a1', 'dead');
-  await line.turn({ room: 0, giveBack: [line.leaseOf('b1')] });
-  await line.accept(['b2']);
-  await line.accept(['c1'], { at: new Date(Date.now() + HOUR) });
+  await scheduler.accept(['a1', 'b1', 'a2']);
+  await scheduler.poll({ room: 0 });
+  await scheduler.poll();
+  await scheduler.finish('a1', 'dead');
+  await scheduler.poll({ room: 0, giveBack: [scheduler.leaseOf('b1')] });
+  await scheduler.accept(['b2']);
+  await scheduler.accept(['c1'], { at: new Date(Date.now() + HOUR) });
   expect((await start(ORDERED)).warnings()).toEqual([]);
 
   const lane = `${name}-new`;
@@ -110,25 +110,25 @@ test('waiting messages follow a new function and a new lane in their order, incl
   expect(fresh.warnings()).toContainEqual(expect.stringContaining('another group or lane'));
   expect(fresh.warnings()).toContainEqual(expect.stringContaining('let that queue drain'));
   expect((await start({ group: () => 'all', ordered: true, lane })).warnings()).toEqual([]);
-  expect(await line.rows()).toBe(0);
-  const moved = scriptLine(pool, lane, line.ids);
-  expect(await moved.turn()).toEqual([]);
+  expect(await scheduler.rows()).toBe(0);
+  const moved = scriptScheduler(pool, lane, scheduler.ids);
+  expect(await moved.poll()).toEqual([]);
   await moved.pass(HOUR);
   await moved.operate('a1', `state = 'discarded'`);
-  const started = await moved.turn();
+  const started = await moved.poll();
   for (let n = 0; n < 4; n += 1) started.push(...(await moved.finish(started[n] ?? '')));
   expect(started).toEqual(['b1', 'a2', 'b2', 'c1']);
   expect(await moved.rows()).toBe(0);
 });
 
 test('a consumer warns of a message that a process with another function has accepted', async () => {
-  const { start, line } = openKind();
+  const { start, scheduler } = openKind();
   const { listeners, warnings } = await start({ group: () => 'a', ordered: true });
   for (const [name, count] of [
     ['a1', 0],
     ['b1', 1],
   ] as const) {
-    const [message] = (await readMessages(pool, await line.accept([name]))).values();
+    const [message] = (await readMessages(pool, await scheduler.accept([name]))).values();
     listeners[0]?.settled?.([{ message } as Attempt]);
     expect(warnings()).toHaveLength(count);
   }

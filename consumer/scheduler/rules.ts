@@ -1,4 +1,4 @@
-// Keeps the stored rules of lanes in line with the config. During a rolling restart, consumers with different configs run side by side. The
+// Keeps the stored rules of lanes consistent with the config. During a rolling restart, consumers with different configs run side by side. The
 // limits of the one that started last apply, and the strictest order that any of them has.
 import { isDeepStrictEqual } from 'node:util';
 import { strictnessOf, warnOfOrderChanges } from '../../db/destination/scheduler/changes.ts';

@@ -1,5 +1,6 @@
-// A message whose leases keep lapsing may be what crashes its consumers. It runs in the quarantine, under a lease like any other, so it keeps
-// its place and its group waits. The lane renews that lease while a ticket takes its number to the quarantine, which releases it.
+// A message whose leases keep expiring may be crashing its consumers, so it runs in the quarantine. It stays under a lease, which keeps its
+// place and makes its group wait. A ticket carries the lease number to the quarantine, and the lane renews the lease until the quarantine
+// releases it.
 import type { ConsumeMessage } from 'amqplib';
 import type { Pool } from '../../db/pool.ts';
 import type { Lane } from '../../messages/lanes.ts';
@@ -15,10 +16,10 @@ import type { LeaseKeeper } from './keeper.ts';
 import { createLeases, type Held, type Leases } from './leases.ts';
 
 const SUSPICIOUS_EXPIRIES = 2;
-/** Milliseconds for which a lane renews the lease of a suspect. If its ticket was lost, the lease lapses then, and it gets another. */
+/** Milliseconds for which a lane renews the lease of a suspect. If its ticket was lost, the lease expires then, and it gets another. */
 const LONGEST_WAIT = 10 * 60_000;
 
-export const isSuspect = ({ lapses }: Held): boolean => lapses >= SUSPICIOUS_EXPIRIES;
+export const isSuspect = ({ expiries }: Held): boolean => expiries >= SUSPICIOUS_EXPIRIES;
 
 export interface SuspectsContext {
   lane: Pick<Lane, 'name'>;
@@ -28,14 +29,14 @@ export interface SuspectsContext {
   onQuarantined: (deliveries: number) => void;
 }
 
-/** Sends the suspects of one turn to the quarantine, without reading them. */
+/** Sends the suspects of one poll to the quarantine, without reading them. */
 export async function handOver(suspects: readonly Held[], context: SuspectsContext): Promise<void> {
-  // The release in the quarantine must not interrupt the other handlers of this turn.
+  // The release in the quarantine must not interrupt the other handlers of this poll.
   const lost = new AbortController();
   for (const lease of suspects) lease.lost = lost;
   const members = suspects.map(({ messageId, number }) => ({ messageId, cycle: 0, attempt: 0, lease: number }));
   // Messages that have been in the quarantine before may have crashed it, so they come one by one.
-  const isRepeated = suspects.some(({ lapses }) => lapses > SUSPICIOUS_EXPIRIES);
+  const isRepeated = suspects.some(({ expiries }) => expiries > SUSPICIOUS_EXPIRIES);
   const parts = inParts(members, isRepeated ? 1 : MAX_NAMED);
   await context.publish(parts.map((some) => ticketInQuarantine(some, context, isRepeated)));
   for (const lease of suspects) [lease.isHandedOver, lease.endsAt] = [true, performance.now() + LONGEST_WAIT];
@@ -51,14 +52,14 @@ export interface SuspectLeasesContext extends Pick<SuspectsContext, 'lane' | 'tr
 
 /** Holds the leases of the delivery that a quarantine is working on. */
 export function createSuspectLeases({ lane, pool, hold, trust, wakeUps, keeper }: SuspectLeasesContext) {
-  const turn = () => leases.turn(0);
+  const poll = () => leases.poll(0);
   const leases: Leases = createLeases({
     lane: lane.name,
     pool,
-    // The leases of others are left to the lane.
+    // Only the lane takes back expired leases.
     keeper: { ...keeper, endedIn: () => ({ release: [], giveBack: [] }), expiryRules: () => ({ takesBack: false }) },
     // If renewals keep failing, the handler is interrupted.
-    onDue: () => void turn().catch(() => undefined),
+    onDue: () => void poll().catch(() => undefined),
   });
 
   return {
@@ -68,7 +69,7 @@ export function createSuspectLeases({ lane, pool, hold, trust, wakeUps, keeper }
       const number = leaseIn(delivery.raw, trust);
       if (number === 0) return delivery;
       leases.takeOver(delivery.members.map(({ messageId }) => ({ messageId, number })));
-      await hold(turn);
+      await hold(poll);
       const held = delivery.members.filter(({ messageId }) => leases.get(messageId));
       return { ...delivery, members: held.map((member) => ({ ...member, lease: number, mayHaveRun: false })) };
     },
@@ -81,7 +82,7 @@ export function createSuspectLeases({ lane, pool, hold, trust, wakeUps, keeper }
         else leases.release(lease);
       }
       if (!leases.needsPoll()) return;
-      await hold(turn);
+      await hold(poll);
       wakeUps.wakeUp(lane.name);
     },
   };

@@ -3,7 +3,7 @@ import type { Arrived } from '../../messages/message.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';
 import { ticketsNow } from '../../rabbitmq/tickets.ts';
 
-/** Returns a bell for each lane in which one of these new messages is due. `user` is the consumer's RabbitMQ user. */
+/** Returns a wake-up for each lane in which one of these new messages is due. `user` is the consumer's RabbitMQ user. */
 export function wakeUpsFor(messages: Iterable<Pick<Arrived, 'messageId' | 'placement'>>, user: string): Publication[] {
   const lastByLane = new Map<string, string>();
   for (const { messageId, placement } of messages)
@@ -14,7 +14,7 @@ export function wakeUpsFor(messages: Iterable<Pick<Arrived, 'messageId' | 'place
   );
 }
 
-/** Lets any part of a process ask for a turn of a lane. Nothing depends on a bell, because consumers also look for work every second. */
+/** Lets any part of a process ask for a poll of a lane. Nothing depends on a wake-up, because consumers also look for work every second. */
 export function createWakeUps() {
   const listeners = new Map<string, () => void>();
   return {

@@ -27,7 +27,7 @@ import { RELEASED, titled } from '../released/fields.ts';
 import { onDestination } from '../requests.ts';
 import { Binary, MessageParams, named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { readShownQueuePosition, QueuePosition } from '../scheduler/standing.ts';
+import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-position.ts';
 import { LetterState } from './filter.ts';
 
 const tags = ['desk'];

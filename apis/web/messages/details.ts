@@ -20,7 +20,7 @@ import type { Services } from '../services.ts';
 import { sourceOf } from '../feed/attempts.ts';
 import { onDestination } from '../requests.ts';
 import { Failure, MessageParams, named, nullable, Time } from '../schemas.ts';
-import { readShownQueuePosition, QueuePosition } from '../scheduler/standing.ts';
+import { readShownQueuePosition, QueuePosition } from '../scheduler/queue-position.ts';
 import { createContentReader, ReceivedField } from './content.ts';
 import { readRelatives, Relatives } from './relatives.ts';
 

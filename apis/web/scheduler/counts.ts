@@ -1,4 +1,4 @@
-// Counts the messages that wait in the lines, once for the balance, the list of lanes and the metrics.
+// Counts the messages that wait in the scheduler. The balance, the list of lanes and the metrics share the result.
 import { type Backlog, readBacklogs } from '../../../db/destination/scheduler/backlogs.ts';
 import { type BlockedCount, countBlocked } from '../../../db/destination/scheduler/blocked.ts';
 import { countScheduled, type ScheduledCount } from '../../../db/destination/scheduler/scheduled.ts';
@@ -16,10 +16,10 @@ export interface SchedulerCounts {
   blocked: readonly BlockedCount[];
 }
 
-/** Once so many messages wait in the lines, the counts are shared for `RESTS` times as long as they took, up to `LONGEST_REST` ms. */
+/** From this many waiting messages on, the counts are cached for `CACHE_FACTOR` times as long as they took, up to `MAX_CACHE_TIME` ms. */
 const MANY = 10_000;
-const RESTS = 10;
-const LONGEST_REST = 30_000;
+const CACHE_FACTOR = 10;
+const MAX_CACHE_TIME = 30_000;
 
 /** `countingPool` needs a timeout that allows reading all blocked messages. The function rejects with the error of the database. */
 export function createSchedulerCounter(pool: Pool, countingPool = pool): () => Promise<SchedulerCounts> {
@@ -35,7 +35,7 @@ export function createSchedulerCounter(pool: Pool, countingPool = pool): () => P
       const blocked = backlogs.some(({ hasBlocked }) => hasBlocked) ? await countBlocked(countingPool) : [];
       return { backlogs, scheduled, blocked };
     },
-    (took) => (queued < MANY ? 0 : Math.min(took * RESTS, LONGEST_REST)),
+    (took) => (queued < MANY ? 0 : Math.min(took * CACHE_FACTOR, MAX_CACHE_TIME)),
   );
 }
 
@@ -43,8 +43,8 @@ const sumOf = (counts: readonly { messages: number }[]): number =>
   counts.reduce((sum, { messages }) => sum + messages, 0);
 
 /**
- * Says how many of the waiting messages of a source are not in flight. The counts are from another snapshot than `waiting`, so they are
- * limited to it. Otherwise, they could hide or invent a difference in the books.
+ * Returns how many of a source's waiting messages are scheduled or blocked. The counts come from a different snapshot than `waiting`, so they
+ * are capped at it. Otherwise, they could hide or invent a difference in the balance.
  */
 export function restingOf(
   { source, waiting }: { source: string; waiting: number },
@@ -68,7 +68,7 @@ export interface SchedulerCount {
   heldGroups: number;
 }
 
-/** Returns the numbers of each lane whose kinds use the line, or whose line has messages. */
+/** Returns the counts of each lane that uses the scheduler or still has messages in it. */
 export function linesOf(counts: SchedulerCounts, { kinds, lanes }: { kinds: Kinds; lanes: Lanes }) {
   const configured = [...kinds.values()].flatMap((kind) => (usesScheduler(kind, lanes) ? lanes.of(kind.name) : []));
   const names = [
@@ -103,7 +103,7 @@ export function linesOf(counts: SchedulerCounts, { kinds, lanes }: { kinds: Kind
 const SCRAPE_TIMEOUT = 2_000;
 
 /** Reads the counts for each scrape. */
-export function exportLines(services: {
+export function exportSchedulerMetrics(services: {
   kinds: Kinds;
   lanes: Lanes;
   metrics: WebMetrics;

@@ -62,7 +62,7 @@ export const HeldGroupPage = named('HeldGroupPage', {
       since: Time('When the group was first held'),
       until: Time('When its next message may start'),
       waiting: Type.Integer({
-        description: 'Number of its messages in the line, including one that probes the service.',
+        description: 'Number of its messages in the scheduler, including one that probes the service.',
       }),
     }),
     { description: 'Oldest first.' },
@@ -72,7 +72,7 @@ export const HeldGroupPage = named('HeldGroupPage', {
 const heldSchema = {
   tags,
   summary: 'List the groups that a handler has held, oldest first',
-  description: 'They continue automatically. Groups without a message in the line are left out.',
+  description: 'They continue automatically. Groups without a message in the scheduler are left out.',
   querystring: PageQuery,
   response: { 200: HeldGroupPage },
 };

@@ -14,7 +14,7 @@ import type { Services } from '../services.ts';
 
 export const GroupKey = nullable(
   Type.String(),
-  'The key of the group, or an empty text for no group. Keys come from the data of messages, so it is null without the login of a viewer.',
+  'The key of the group, or an empty string for no group. Keys come from the data of messages, so it is null without the login of a viewer.',
 );
 
 /**

@@ -24,7 +24,7 @@ import { type LaneList, registerLanes } from '../lanes/lanes.ts';
 import { createDesk } from '../access/desk.fixture.ts';
 import { type MessageDetails, registerMessageDetails } from '../messages/details.ts';
 import { createWebMetrics } from '../metrics.ts';
-import { createSchedulerCounter, exportLines } from './counts.ts';
+import { createSchedulerCounter, exportSchedulerMetrics } from './counts.ts';
 import { type BlockedGroupPage, type BlockedMessagePage, type HeldGroupPage, registerGroups } from './groups.ts';
 import { registerScheduled, type ScheduledPage } from './scheduled.ts';
 
@@ -67,7 +67,7 @@ async function setUp() {
     registerGroups(app, services);
     registerScheduled(app, services);
     registerMessageDetails(app, services, []);
-    exportLines(services);
+    exportSchedulerMetrics(services);
   });
   const { app, pool, endput: sql } = desk;
   await declareLanes(
@@ -81,7 +81,7 @@ async function setUp() {
   const get = async <Answer>(url: string) => (await desk.get(url, token)).json<Answer>();
   const post = (url: string, payload: object) =>
     app.inject({ method: 'POST', url, payload, headers: { authorization: `Bearer ${token}` } });
-  const turn = (more = {}) => pollLane(pool, { lane: 'accounts', room: 0, leaseTime: DAY, ...more });
+  const poll = (more = {}) => pollLane(pool, { lane: 'accounts', room: 0, leaseTime: DAY, ...more });
   const operationOf = (id: string) => get<Static<typeof Operation>>(`/v0/operations/${id}`);
 
   async function finish(started: Awaited<ReturnType<typeof post>>) {
@@ -104,7 +104,7 @@ async function setUp() {
     },
     /** Gives the first message of each ready group an outcome, and resolves with their IDs. */
     run: async (outcome: 'stored' | 'dead' | GroupHold) => {
-      const { granted } = await turn({ room: 50 });
+      const { granted } = await poll({ room: 50 });
       const ids = granted.map(({ messageId }) => messageId);
       const death = `died_at = clock_timestamp(), reason = 'attempts_exhausted', error_kind = 'transient', error_message = 'closed'`;
       if (typeof outcome === 'string')
@@ -114,7 +114,7 @@ async function setUp() {
               where message_id = $1`,
             [id, outcome],
           );
-      await turn({
+      await poll({
         release: granted.map((lease) => ({ ...lease, ...(typeof outcome === 'object' && { hold: outcome }) })),
       });
       return ids;
@@ -128,7 +128,7 @@ async function setUp() {
       ),
     edit: (id = '', account: string) =>
       post(`/v0/dead-letters/${id}/edit`, { cycle: 0, body: envelopeOf(id, { account }) }),
-    lineOf: async (id = '') => (await get<MessageDetails>(`/v0/messages/${id}`)).line,
+    positionOf: async (id = '') => (await get<MessageDetails>(`/v0/messages/${id}`)).line,
     balance: async (rows: number) => {
       const reads = {
         totals: await readTotals(pool),
@@ -142,7 +142,7 @@ async function setUp() {
 }
 
 test('shows what waits behind a dead letter, runs the letter first after a redrive, and releases its group after a discard', async () => {
-  const { app, accept, run, act, get, logIn, lineOf, balance, registry } = await setUp();
+  const { app, accept, run, act, get, logIn, positionOf, balance, registry } = await setUp();
   const [a1, b1, a2, a3, b2] = await accept(['<a>', 'b', '<a>', '<a>', 'b']);
   expect(await balance(5)).toMatchObject({ quiet: false, balanced: null, sources: [{ in_flight: 5 }] });
   await run('dead');
@@ -156,7 +156,7 @@ test('shows what waits behind a dead letter, runs the letter first after a redri
     messages: [{ message_id: a3 }],
   });
   expect(await get(`/v0/dead-letters/${a1}`)).toMatchObject({ line: { status: 'blocking', waiting: 2 } });
-  expect(await lineOf(a3)).toMatchObject({ status: 'blocked', behind: a1, group: '<a>' });
+  expect(await positionOf(a3)).toMatchObject({ status: 'blocked', behind: a1, group: '<a>' });
   expect((await get<Static<typeof LaneList>>('/v0/lanes')).lanes[0]?.line).toMatchObject({
     ...{ ordered: true, total: { concurrency: 50, rate: null }, ready_since: null },
     ...{ backlog: 0, blocked: 3, blocked_groups: 2, blocked_since: first.groups[0]?.since },
@@ -164,9 +164,9 @@ test('shows what waits behind a dead letter, runs the letter first after a redri
   await eventually(async () =>
     expect(await registry.metrics()).toContain('storefront_line_blocked_groups{lane="accounts"} 2'),
   );
-  const books = await balance(5);
-  expect(books).toMatchObject({ balanced: true, sources: [{ in_flight: 0, blocked: 3, dead: 2 }] });
-  expect(verdictOf(books).text).toContain('3 messages wait behind dead letters');
+  const report = await balance(5);
+  expect(report).toMatchObject({ balanced: true, sources: [{ in_flight: 0, blocked: 3, dead: 2 }] });
+  expect(verdictOf(report).text).toContain('3 messages wait behind dead letters');
   expect(await balance(6)).toMatchObject({ balanced: false, sources: [{ difference: 1 }] });
 
   for (const token of [undefined, 'a.b.c', (await logIn('customer')).token])
@@ -179,13 +179,13 @@ test('shows what waits behind a dead letter, runs the letter first after a redri
   await act('discard', b1);
   expect(await get('/v0/blocked-groups')).toEqual({ groups: [], next: null });
   expect(await balance(5)).toMatchObject({ quiet: false, sources: [{ in_flight: 4 }] });
-  expect(await lineOf(a3)).toMatchObject({ status: 'behind', behind: a1 });
+  expect(await positionOf(a3)).toMatchObject({ status: 'behind', behind: a1 });
   expect((await run('stored')).sort()).toEqual([a1, b2].sort());
   expect([await run('stored'), await run('stored')]).toEqual([[a2], [a3]]);
 });
 
 test('a letter without a place joins the end of the group that its body names, and one that blocks cannot change its group', async () => {
-  const { accept, run, act, edit, finish, sql, lineOf } = await setUp();
+  const { accept, run, act, edit, finish, sql, positionOf } = await setUp();
   const [blocking, next] = await accept(['a', 'a']);
   await run('dead');
   expect((await edit(blocking, 'b')).json()).toMatchObject({ statusCode: 409, code: 'LETTER_BLOCKS_GROUP' });
@@ -193,7 +193,7 @@ test('a letter without a place joins the end of the group that its body names, a
   expect(await run('stored')).toEqual([next]);
   await act('restore', blocking);
   await finish(await edit(blocking, 'b'));
-  expect(await lineOf(blocking)).toMatchObject({ group: 'b', status: 'ready' });
+  expect(await positionOf(blocking)).toMatchObject({ group: 'b', status: 'ready' });
 
   // These letters died before their kind had a group, in the reverse order of their IDs.
   const old = [randomUUID(), randomUUID()].sort().reverse();
@@ -229,13 +229,13 @@ test('a canary does not wait for a message that is blocked, and does not take it
 });
 
 test('lists held groups, and says that their messages wait for the service', async () => {
-  const { accept, run, get, lineOf } = await setUp();
+  const { accept, run, get, positionOf } = await setUp();
   const [, , waiting] = await accept(['a', 'b', 'a']);
   await run({ service: 'the bank' });
   const { groups, next } = await get<Static<typeof HeldGroupPage>>('/v0/held-groups?limit=1');
   expect(groups).toMatchObject([{ lane: 'accounts', group: 'a', service: 'the bank', waiting: 2 }]);
   expect(await get(`/v0/held-groups?after=${next}`)).toMatchObject({ groups: [{ group: 'b' }], next: null });
-  expect(await lineOf(waiting)).toMatchObject({ status: 'held', service: 'the bank' });
+  expect(await positionOf(waiting)).toMatchObject({ status: 'held', service: 'the bank' });
 });
 
 test('an operator releases one held group, and the audit log shows it', async () => {
@@ -252,8 +252,8 @@ test('an operator releases one held group, and the audit log shows it', async ()
   ]);
 });
 
-test('lists scheduled messages, keeps the books balanced, and lets only operators cancel or run them', async () => {
-  const { accept, get, token, logIn, lineOf, balance, sql, pool, app } = await setUp();
+test('lists scheduled messages, keeps the balance, and lets only operators cancel or run them', async () => {
+  const { accept, get, token, logIn, positionOf, balance, sql, pool, app } = await setUp();
   const change = (id = '', what: string, as = token) =>
     app.inject({ method: 'POST', url: `/v0/messages/${id}/${what}`, headers: { authorization: `Bearer ${as}` } });
   const inDays = (days: number) => new Date(Date.now() + days * DAY);
@@ -272,11 +272,11 @@ test('lists scheduled messages, keeps the books balanced, and lets only operator
   ]);
   expect((await list(`after=${page.next}`)).ids).toEqual([third]);
   expect((await list('kind=reminder')).ids).toEqual([first, third]);
-  expect(await lineOf(first)).toMatchObject({ status: 'scheduled' });
+  expect(await positionOf(first)).toMatchObject({ status: 'scheduled' });
   expect(await countWaiting(pool, 'app', ['reminder'])).toBe(0);
-  const books = await balance(3);
-  expect(books).toMatchObject({ balanced: true, sources: [{ scheduled: 3, in_flight: 0 }], queues: { retries: 0 } });
-  expect(balanceTable(books)).toMatch(/in flight +scheduled +stored/);
+  const report = await balance(3);
+  expect(report).toMatchObject({ balanced: true, sources: [{ scheduled: 3, in_flight: 0 }], queues: { retries: 0 } });
+  expect(balanceTable(report)).toMatch(/in flight +scheduled +stored/);
 
   expect((await change(first, 'cancel', (await logIn('viewer')).token)).statusCode).toBe(403);
   expect((await change(randomUUID(), 'run')).statusCode).toBe(404);

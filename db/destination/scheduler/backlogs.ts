@@ -5,7 +5,7 @@ import { IS_HELD } from './held.ts';
 export interface Backlog {
   lane: string;
   running: number;
-  /** Messages that have arrived and have no lease. It includes the dead letters that block groups, and the messages behind them. */
+  /** Messages that are due and have no lease, including dead letters that block groups and the messages behind them. */
   queued: number;
   /** When the oldest message that could start became due. */
   readySince: Date | null;
@@ -16,10 +16,10 @@ export interface Backlog {
 /** `readySince` is taken from the groups that have been ready longest, so that its cost does not grow with their number. */
 const MAX_GROUPS = 1_000;
 
-/** Counts the messages in the line of each lane. It reads only indexes for this, and never the arrivals of later messages. */
+/** Counts each lane's messages from indexes alone. Pending entries that are not due yet are never read. */
 export const readBacklogs = (pool: Pool): Promise<Backlog[]> =>
   rowsOf(pool, {
-    name: 'read_line_backlogs',
+    name: 'read_scheduler_backlogs',
     text: `
       select l.name as lane, ${hasBlocked('l.name')} as "hasBlocked",
              (select count(*)::int from ingestion.groups g where g.lane = l.name and ${IS_HELD}) as "heldGroups",

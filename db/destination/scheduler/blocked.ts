@@ -1,4 +1,4 @@
-// Lists and counts the groups that a dead letter blocks. The line gives such a letter, and its group, the time 'infinity'.
+// Lists and counts the groups that a dead letter blocks. The scheduler marks such a dead letter and its group with the time 'infinity'.
 import { type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { AFTER, LISTED_COLUMNS, type ListedMessage, microsecondsOf, type TimePlace, valuesOf } from './listed.ts';
 
@@ -6,12 +6,12 @@ import { AFTER, LISTED_COLUMNS, type ListedMessage, microsecondsOf, type TimePla
 export const hasBlocked = (lane: string): string =>
   `exists (select from ingestion.groups g where g.lane = ${lane} and g.ready_at = 'infinity')`;
 
-/** The rows `e` of the line that wait behind its row `h`. */
+/** SQL for the queue entries `e` that wait behind entry `h`. */
 export const BEHIND = `ingestion.line e where e.lane = h.lane and e.group_key = h.group_key and e.lease is null and e.place > h.place`;
 
 /**
- * The dead letter that blocks group `g`, with its row of the line. The state of the message counts, because the line only notices a redrive
- * or a discard at its next turn.
+ * SQL for the queue entry of the dead letter that blocks group `g`. It checks the message's state, because the scheduler only notices a redrive
+ * or a discard at the next poll.
  */
 const BLOCKER = `
   select h.*, m.died_at from ingestion.line h
@@ -23,14 +23,14 @@ export interface BlockedGroup {
   lane: string;
   group: string;
   since: Date;
-  /** `since` as the `at` of a `TimePlace`. */
+  /** `since` in microseconds, for the page cursor. */
   died: string;
   /** The dead letter. */
   messageId: string;
   kind: string;
   title: string | null;
   errorMessage: string;
-  /** The number of messages behind it. */
+  /** The number of messages behind the dead letter. */
   waiting: number;
 }
 

@@ -1,4 +1,4 @@
-// Compares the order of lanes in a config with the stored one, for consumers and for `doctor`.
+// Compares the ordering rules in a config with the stored ones, for consumers and for `doctor`.
 import type pg from 'pg';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lane, Lanes } from '../../../messages/lanes.ts';
@@ -16,7 +16,7 @@ interface Change {
 export const strictnessOf = ({ ordered, deadBlocks }: Pick<Lane, 'ordered' | 'deadBlocks'>): number =>
   ordered ? 1 + Number(deadBlocks) : 0;
 
-/** Returns a warning for each lane whose order the config changes in a way that its user has to know. Changes nothing. */
+/** Returns a warning for each change in the config that affects the order of existing messages. */
 export async function warnOfOrderChanges(database: Pool | pg.ClientBase, change: Change): Promise<string[]> {
   const { lanes, stored } = change;
   const warnings: string[] = [];
@@ -41,13 +41,13 @@ export async function warnOfOrderChanges(database: Pool | pg.ClientBase, change:
   return [...warnings, ...warnOfMovedKinds(change)];
 }
 
-/** The broker has no order across two intake queues. */
+/** Warns of ordered kinds that change lanes, because the broker keeps no order across two intake queues. */
 function warnOfMovedKinds({ kinds, lanes, stored }: Change): string[] {
   return [...stored.values()].flatMap(({ name: from, ordered, kinds: users }) =>
     users.flatMap((kind) => {
       const { name = kind, ordered: isOrdered } = kinds.get(kind) ?? {};
       const to = lanes.of(kind);
-      // A lane that is no longer used keeps its kinds, so only the new lane shows whether the change is still ahead.
+      // An unused lane keeps its list of kinds, so only the new lane shows whether the move has already happened.
       const isKnownThere = stored.get(to)?.kinds.includes(name);
       if (!ordered || !isOrdered || to === from || isKnownThere) return [];
       return (

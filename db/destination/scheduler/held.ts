@@ -23,10 +23,10 @@ export interface HeldGroup extends HeldPlace {
 
 const LEASED = 'ingestion.line e where e.lane = g.lane and e.group_key = g.key and e.lease is not null';
 
-/** A place of one of the messages of group `g`, which may be its probe. Unlike the key, it can appear in a cursor. */
+/** SQL for the place of a message in group `g`. Page cursors use it instead of the key, which may be hidden. */
 const PLACE = `coalesce(g.head, (select min(e.place) from ${LEASED}))`;
 
-/** Whether group `g` is held and has messages in the line. */
+/** Whether group `g` is held and has messages in the scheduler. */
 export const IS_HELD = `g.held_since is not null and ${PLACE} is not null`;
 
 /** Oldest first. */

@@ -1,4 +1,4 @@
-// Cancels waiting messages, and runs them before their time. Migration 0021 has the rules.
+// Commands for waiting messages. The rules are in ../functions/commands.sql and holds.sql.
 import { parsedOfKept } from '../../../messages/body.ts';
 import { causeKey } from '../../../messages/cause.ts';
 import { titleOf } from '../../../messages/content.ts';
@@ -17,7 +17,7 @@ export interface LaterContext extends RecordContext {
   lanes: Pick<Lanes, 'of'>;
 }
 
-/** All canceled messages have the same cause, whoever has canceled them. */
+/** All canceled messages share one cause, regardless of who canceled them. */
 const CAUSE = causeKey('canceled', 'canceled', 'canceled');
 
 /**
@@ -41,7 +41,7 @@ export async function cancelMessage(
 
 /**
  * Makes a waiting message due, and writes an audit entry if it was not. It does not overtake other messages of its group. `too_late` means
- * that the message has ended. The next turn of its lane finds it.
+ * that the message has ended. The next poll of its lane finds it.
  */
 export async function runMessageNow(
   messageId: string,
@@ -65,7 +65,7 @@ export async function runMessageNow(
 export const releaseGroup = (pool: Pool, messageId: string, actor: string): Promise<boolean> =>
   outcomeOf(pool, 'ingestion.release_group($1, $2)', [messageId, actor]);
 
-/** Calls a function. Its texts are escaped if the encoding of the database lacks one of their characters. */
+/** Calls an SQL function. String arguments are escaped if the database encoding cannot represent them. */
 async function outcomeOf<Outcome>(pool: Pool, call: string, values: unknown[]): Promise<Outcome> {
   const escape = (given: unknown[]) => given.map((value) => (typeof value === 'string' ? escapeUnicode(value) : value));
   const [row] = await writeOrEscape([values], escape, ([escaped]) =>
@@ -75,8 +75,8 @@ async function outcomeOf<Outcome>(pool: Pool, call: string, values: unknown[]): 
 }
 
 /**
- * The row of a waiting message is about to forget its last attempt, whose consumer may have crashed before it wrote the record. In the line,
- * the lease lasts until the record is written.
+ * Records the last attempt before a command overwrites it, because its consumer may have crashed first. Messages in the scheduler do not need
+ * this: their lease lasts until the record is written.
  */
 async function readAndRecord(messageId: string, context: LaterContext) {
   const message = (await readMessages(context.pool, [messageId])).get(messageId);
@@ -84,7 +84,7 @@ async function readAndRecord(messageId: string, context: LaterContext) {
   return message;
 }
 
-/** Resolves with the IDs of those of the messages that are canceled. */
+/** Resolves with the IDs that belong to canceled messages. */
 export async function findCanceled(pool: Pool, messageIds: readonly string[]): Promise<Set<string | undefined>> {
   const rows = await rowsOf<{ message_id: string }>(pool, {
     name: 'find_canceled',
@@ -96,7 +96,7 @@ export async function findCanceled(pool: Pool, messageIds: readonly string[]): P
 }
 
 /**
- * Puts a message into the line in place of a canceled one with the same ID. Resolves with false if it was `issued` before the command that
+ * Puts a message into the scheduler in place of a canceled one with the same ID. Resolves with false if it was `issued` before the command that
  * canceled it, or if another process has replaced it.
  */
 export function replaceCanceled(

@@ -26,11 +26,11 @@ export interface TimePlace {
 
 export const microsecondsOf = (time: string): string => `(extract(epoch from ${time}) * 1000000)::bigint::text`;
 
-/** The reverse for a parameter. Null is earlier than every time. */
+/** SQL that converts a parameter in microseconds to a timestamp. Null sorts before every time. */
 export const timeAt = (parameter: string): string =>
   `coalesce(timestamptz 'epoch' + ${parameter}::float8 * interval '1 microsecond', '-infinity')`;
 
-/** A row to compare a time and an ID with. Its parameters are `$1` and `$2`, which `valuesOf` returns. */
+/** SQL for a page cursor, to compare with `(time, id)`. `valuesOf` returns its parameters `$1` and `$2`. */
 export const AFTER = `(${timeAt('$1')}, $2::uuid)`;
 
 export const valuesOf = (after: TimePlace | undefined): unknown[] => [

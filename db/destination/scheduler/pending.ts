@@ -1,11 +1,11 @@
-// How messages enter the line. Senders only append to table `arrivals`, so they never wait for the lock of a lane.
+// How messages enter the scheduler. Senders only append to table `arrivals`, so they never wait for the lock of a lane.
 import type { Arrived } from '../../../messages/message.ts';
 import { bulkOf, type Columns } from '../../bulk.ts';
 import type { Pool, PoolClient } from '../../pool.ts';
 
 type Placed = Pick<Arrived, 'messageId' | 'placement'>;
 
-/** The columns of a placement in a bulk of messages. They are null for messages that do not use the line. */
+/** The columns of a placement in a bulk of messages. They are null for messages that do not use the scheduler. */
 export const PLACEMENT: Columns<Pick<Arrived, 'placement'>> = {
   lane: ['text', ({ placement }) => placement?.lane],
   group_key: ['text', ({ placement }) => placement?.group],
@@ -17,7 +17,7 @@ export const PLACEMENT: Columns<Pick<Arrived, 'placement'>> = {
 export const PLACED_VALUES = `lane, case when lane is not null then coalesce(group_key, '') end, greatest(at, now())`;
 
 /**
- * Returns SQL that adds an arrival for each row of `rows` that has a lane, in the order of these rows. They need the columns `message_id`,
+ * Returns SQL that adds a pending entry for each row of `rows` that has a lane, in the order of these rows. They need the columns `message_id`,
  * `lane` and `at`. Run it in the transaction that inserts their messages.
  */
 export const pendingEntriesOf = (rows: string, sentAt = 'null::timestamptz'): string => `
@@ -27,20 +27,20 @@ export const pendingEntriesOf = (rows: string, sentAt = 'null::timestamptz'): st
 
 const PENDING_ENTRIES = bulkOf<Placed>({ message_id: ['uuid', ({ messageId }) => messageId], ...PLACEMENT });
 
-/** Adds the arrivals of messages that this transaction has placed, in the order of the list. It runs no statement if none has a placement. */
+/** Adds the pending entries of messages that this transaction has placed, in the order of the list. It runs no statement if none has a placement. */
 export async function addPendingEntries(client: PoolClient, messages: readonly Placed[]): Promise<void> {
   const placed = messages.filter(({ placement }) => placement);
   if (placed.length === 0) return;
   await client.query({
-    name: 'add_arrivals',
+    name: 'add_pending_entries',
     text: pendingEntriesOf(PENDING_ENTRIES.unnest(), 'sent_at'),
     values: PENDING_ENTRIES.values(placed),
   });
 }
 
 /**
- * Makes the line look at messages again. Call it in every transaction that changes their state or due time without holding their lease,
- * after the change. Messages that do not use the line are skipped.
+ * Notifies the scheduler of changed messages. Call it in every transaction that changes their state or due time without holding their lease,
+ * after the change. Messages outside the scheduler are skipped.
  */
 export async function lookAgain(client: Pool | PoolClient, messageIds: readonly string[]): Promise<void> {
   if (messageIds.length > 0) await client.query('select ingestion.look_again($1::uuid[])', [messageIds]);

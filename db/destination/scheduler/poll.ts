@@ -1,4 +1,4 @@
-// A turn does all the scheduling of a lane's line in one statement. Its steps are in migrations/0020_line.sql.
+// A poll does all the scheduling of a lane in one statement. Its steps are in ../functions/poll.sql.
 import { escapeUnicode } from '../../../messages/failure.ts';
 import type { GroupHold } from '../../../messages/group-hold.ts';
 import { bulkOf } from '../../bulk.ts';
@@ -15,8 +15,8 @@ export interface Lease {
 export interface GrantedLease extends Lease {
   /** An earlier lease has ended without a release, so the last attempt may lack a record. */
   redelivered: boolean;
-  /** How many leases have lapsed since the last release. */
-  lapses: number;
+  /** How many leases have expired since the last release. */
+  expiries: number;
 }
 
 /** `hold` is what the handler has asked for the group of its message. */
@@ -24,18 +24,18 @@ export type ReleasedLease = Lease & { hold?: GroupHold | undefined };
 
 export interface PollRequest {
   lane: string;
-  /** The most leases to grant. They count toward the rates at once, so ask only for as many as can start. */
+  /** The maximum number of leases to grant. They count toward the rates at once, so ask only for as many as can start. */
   room: number;
   /** In milliseconds, for new and renewed leases. */
   leaseTime: number;
   renew?: readonly Lease[];
-  /** Their attempts are settled and recorded, or there was nothing to do. The row of each message decides what happens next. */
+  /** Leases whose work is settled and recorded. The state of each message decides what happens next. */
   release?: readonly ReleasedLease[];
-  /** Their messages keep their places and are redelivered, without counting a lapse. */
+  /** Unfinished leases. Their messages keep their places and are redelivered, without counting as expired. */
   giveBack?: readonly Lease[];
-  /** Set it to false after an outage, until other consumers have had time to renew their leases. The default is true. */
+  /** Whether to take back expired leases (default: true). Pass false after an outage, until other consumers have had time to renew theirs. */
   takesBack?: boolean;
-  /** A lease that is taken back counts as a lapse only if the turn runs before this time, by the clock of the database. */
+  /** An expired lease counts against its message only if the poll runs before this time, by the database clock. */
   countsExpiriesUntil?: Date | undefined;
 }
 
@@ -43,15 +43,15 @@ export interface Poll {
   granted: GrantedLease[];
   /** The IDs of the messages whose leases were renewed. The other leases of `renew` are lost. */
   renewed: Set<string>;
-  /** The time of the turn, by the clock of the database. */
+  /** The time of the poll, by the clock of the database. */
   moment: Date;
-  /** Milliseconds after which another turn will find work. It is undefined if only a bell or a release can bring more. */
+  /** Milliseconds after which another poll will find work. It is undefined if only a wake-up or a release can bring more. */
   wakeIn: number | undefined;
 }
 
 const LEASES = bulkOf<Lease>({ id: ['uuid', ({ messageId }) => messageId], lease: ['int8', ({ number }) => number] });
 
-const TURN = `
+const POLL = `
   select new_lease::float8, taken::text[], taken_lapses, taken_again, renewed::text[], moment, wake_in
     from ingestion.turn($1, $2, $3 * interval '1 ms', $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`;
 
@@ -69,8 +69,8 @@ interface PollRow {
 const MAX_ROOM = 2 ** 31 - 1;
 
 /**
- * Takes a turn of a lane that has been registered. If it rejects, the turn may have taken effect: repeating its releases does no harm, and
- * the leases that it has granted lapse.
+ * Polls a registered lane. If it rejects, the poll may still have taken effect: repeating its releases is harmless, and any leases that it
+ * granted will expire.
  */
 export function pollLane(pool: Pool, request: PollRequest): Promise<Poll> {
   return pollWith(pool, request, String).catch((error: unknown) => {
@@ -87,8 +87,8 @@ async function pollWith(pool: Pool, request: PollRequest, textOf: (service: stri
   });
   const { lane, room, leaseTime, renew = [], release = [], giveBack = [], takesBack = true } = request;
   const [row] = await rowsOf<PollRow>(pool, {
-    name: 'turn',
-    text: TURN,
+    name: 'poll',
+    text: POLL,
     values: [
       ...[lane, Math.min(room, MAX_ROOM), leaseTime, takesBack, request.countsExpiriesUntil],
       ...LEASES.values(renew),
@@ -97,13 +97,13 @@ async function pollWith(pool: Pool, request: PollRequest, textOf: (service: stri
       ...LEASES.values(giveBack),
     ],
   });
-  if (!row) throw new TypeError('a turn has returned no row');
+  if (!row) throw new TypeError('a poll has returned no row');
   return {
     granted: (row.taken ?? []).map((messageId, n) => ({
       messageId,
       number: row.new_lease ?? 0,
       redelivered: row.taken_again?.[n] ?? false,
-      lapses: row.taken_lapses?.[n] ?? 0,
+      expiries: row.taken_lapses?.[n] ?? 0,
     })),
     renewed: new Set(row.renewed),
     moment: row.moment,
@@ -111,7 +111,7 @@ async function pollWith(pool: Pool, request: PollRequest, textOf: (service: stri
   };
 }
 
-/** SQL that tells whether a turn of lane `l` would find an arrival that is due, a group that is ready, or a lease that has lapsed. */
+/** SQL that tells whether a poll of lane `l` would find a pending entry that is due, a group that is ready, or a lease that has expired. */
 export const HAS_WORK = `(
   (select at <= now() from ingestion.arrivals where lane = l.name collate "C" order by at limit 1)
   or l.paused_at is null and (select ready_at <= now() from ingestion.groups
@@ -119,7 +119,7 @@ export const HAS_WORK = `(
   or (select true from ingestion.line where lane = l.name collate "C" and lease is not null and until < now() order by group_key limit 1)
 ) is true`;
 
-/** The time of the database, until a turn has told it. */
+/** Reads the database clock. Only needed before the first poll, because each poll returns the time. */
 export async function readClock(pool: Pool): Promise<Date> {
   const [row] = await rowsOf<{ now: Date }>(pool, 'select clock_timestamp() as now');
   return row?.now ?? new Date();

@@ -10,17 +10,17 @@ export interface StoredRules extends Pick<Lane, 'name' | 'ordered' | 'deadBlocks
   /** The kinds that last used the lane. */
   kinds: string[];
   limits: ReturnType<typeof limitsOf>;
-  /** When a consumer last confirmed them, as text that is only good for comparing. */
+  /** When a consumer last confirmed the order and the limits. The strings are only compared for equality. */
   orderConfirmed: string | null;
   limitsConfirmed: string | null;
 }
 
 /**
- * Stores the rules of lanes. They apply from the next turn on, also to the messages that are waiting. Without `mayLoosen`, a lane keeps its
+ * Stores the rules of lanes. They apply from the next poll on, also to the messages that are waiting. Without `mayLoosen`, a lane keeps its
  * order and its blocking dead letters.
  */
 export async function registerRules(pool: Pool, lanes: Iterable<LaneRules>, { mayLoosen = false } = {}): Promise<void> {
-  // Each lane has statements of its own, so that no transaction holds the locks of two.
+  // Each lane is updated separately, so that no transaction locks two lanes.
   for (const lane of lanes) {
     await pool.query('insert into ingestion.lanes (name) values ($1) on conflict do nothing', [lane.name]);
     const { spacing, group_spacing, ...counts } = limitsOf(lane);
@@ -46,7 +46,7 @@ export async function readRules(database: Pool | pg.ClientBase): Promise<Map<str
   return new Map(rows.map((row) => [row.name, row]));
 }
 
-/** Notes that a running consumer has the order of some lanes in its config, and the limits of others. */
+/** Records that a running consumer agrees with the stored order of the lanes in `order`, and with the limits of those in `limits`. */
 export async function confirmRules(pool: Pool, { order, limits }: Record<'order' | 'limits', string[]>): Promise<void> {
   await pool.query(
     `update ingestion.lanes
@@ -94,7 +94,7 @@ const columnsOf = ({ concurrency, rate }: Limits) => ({
   ...(rate ? pacingOf(rate) : { burst: null, spacing: null }),
 });
 
-/** A rate allows the starts of this many milliseconds at once, so that a high rate needs no turn for each start. */
+/** A burst may use this many milliseconds' worth of a rate at once, so that a high rate does not need a poll for each start. */
 const BURST_TIME = 100;
 
 /** The spacing leaves room for the burst, so that no period has more starts than the rate allows. */

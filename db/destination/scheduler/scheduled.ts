@@ -32,7 +32,7 @@ export interface ScheduledMessage extends ListedMessage {
   lane: string;
   group: string;
   dueAt: Date;
-  /** `dueAt` as the `at` of a `TimePlace`. */
+  /** `dueAt` in microseconds, for the page cursor. */
   due: string;
 }
 

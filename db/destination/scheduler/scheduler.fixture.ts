@@ -16,18 +16,18 @@ const OUTCOMES = {
   dead: { state: 'dead', reason: 'attempts_exhausted', error, title: undefined },
 } satisfies Record<string, Outcome>;
 
-/** Scripts the line of a lane. Messages have names such as `a1`, whose letter is their group. Those that begin with `_` have none. */
-export function scriptLine(pool: Pool, lane: string, ids = new Map<string, string>()) {
+/** Scripts the scheduler of a lane. Messages have names such as `a1`, whose letter is their group. Those that begin with `_` have none. */
+export function scriptScheduler(pool: Pool, lane: string, ids = new Map<string, string>()) {
   const idOf = (name: string) => ids.get(name) ?? ids.set(name, randomUUID()).get(name) ?? '';
   const nameOf = ({ messageId }: GrantedLease) => [...ids].find(([, id]) => id === messageId)?.[0] ?? messageId;
   const leases = new Map<string, GrantedLease>();
   const leaseOf = (name: string) =>
-    leases.get(name) ?? { messageId: idOf(name), number: 0, redelivered: false, lapses: 0 };
+    leases.get(name) ?? { messageId: idOf(name), number: 0, redelivered: false, expiries: 0 };
   const change = (name: string, set: string) =>
     pool.query(`update ingestion.messages set ${set} where message_id = $1`, [idOf(name)]);
 
   /** Resolves with the names of the messages that got a lease. */
-  async function turn(request: Partial<PollRequest> = {}): Promise<string[]> {
+  async function poll(request: Partial<PollRequest> = {}): Promise<string[]> {
     const { granted } = await pollLane(pool, { lane, room: 100, leaseTime: HOUR, ...request });
     for (const lease of granted) leases.set(nameOf(lease), lease);
     return granted.map(nameOf).sort();
@@ -46,7 +46,7 @@ export function scriptLine(pool: Pool, lane: string, ids = new Map<string, strin
     ids,
     idOf,
     leaseOf,
-    turn,
+    poll,
     accept: (names: string[], { at, sentAt, kind = lane }: { at?: Date; sentAt?: number; kind?: string } = {}) =>
       insertAllWaiting(
         pool,
@@ -57,10 +57,10 @@ export function scriptLine(pool: Pool, lane: string, ids = new Map<string, strin
           return newMessage({ messageId, kind, source: 'test', traceparent: undefined, body: () => body, placement });
         }),
       ),
-    /** Ends the attempt of a message, and releases its lease in a turn. */
+    /** Ends the attempt of a message, and releases its lease in a poll. */
     async finish(name: string, how: Parameters<typeof end>[1] = 'stored', request: Partial<PollRequest> = {}) {
       await end(name, how);
-      return turn({ release: [leaseOf(name)], ...request });
+      return poll({ release: [leaseOf(name)], ...request });
     },
     /** Changes a message as an operator does. */
     async operate(name: string, set: string): Promise<void> {
@@ -82,7 +82,7 @@ export function scriptLine(pool: Pool, lane: string, ids = new Map<string, strin
         [lane, milliseconds],
       );
     },
-    /** Resolves with the number of rows that the line still has for this lane. */
+    /** Resolves with the number of rows that the scheduler still has for this lane. */
     async rows(): Promise<number> {
       const text = `select lane from ingestion.line where lane = $1 union all select lane from ingestion.groups where lane = $1
                     union all select lane from ingestion.arrivals where lane = $1`;

@@ -8,14 +8,14 @@ import { releaseGroup } from './later.ts';
 import { reportIntakeLag } from './pending.ts';
 import { pollLane } from './poll.ts';
 import { type LaneRules, registerRules } from './rules.ts';
-import { HOUR, scriptLine } from './scheduler.fixture.ts';
+import { HOUR, scriptScheduler } from './scheduler.fixture.ts';
 
 const { pool } = await openEndput();
 
-async function openLine(rules: Partial<LaneRules> = {}) {
+async function openScheduler(rules: Partial<LaneRules> = {}) {
   const lane = randomUUID();
   await registerRules(pool, [{ ...laneOf(lane), ...rules }]);
-  const script = scriptLine(pool, lane);
+  const script = scriptScheduler(pool, lane);
   /** Admits all that it can without running anything, and resolves with the messages of group `a` in their order. */
   async function admit() {
     while ((await pollLane(pool, { lane, room: 0, leaseTime: HOUR })).wakeIn === 0);
@@ -41,99 +41,99 @@ describe('a scheduled message that became due while no consumer ran', () => {
   ])(
     'joins its ordered group at its time, among %i immediate and %i scheduled others',
     async (immediate, scheduled) => {
-      const line = await openLine({ ordered: true });
-      await line.accept(['a2'], { at: inHours(1) });
-      await line.accept([...many('b', immediate), 'a1']);
-      await line.accept([...many('c', scheduled), 'a3'], { at: inHours(2) });
-      await line.accept(['a5'], { at: inHours(4) });
-      await line.pass(3 * HOUR);
-      await line.accept(['a4']);
-      await line.pass(2 * HOUR);
-      expect(await line.admit()).toEqual(['a1', 'a2', 'a3', 'a4', 'a5']);
+      const scheduler = await openScheduler({ ordered: true });
+      await scheduler.accept(['a2'], { at: inHours(1) });
+      await scheduler.accept([...many('b', immediate), 'a1']);
+      await scheduler.accept([...many('c', scheduled), 'a3'], { at: inHours(2) });
+      await scheduler.accept(['a5'], { at: inHours(4) });
+      await scheduler.pass(3 * HOUR);
+      await scheduler.accept(['a4']);
+      await scheduler.pass(2 * HOUR);
+      expect(await scheduler.admit()).toEqual(['a1', 'a2', 'a3', 'a4', 'a5']);
     },
   );
 
   test('waits for the earlier messages in the intake queue, but not for a consumer that has stopped reporting', async () => {
-    const line = await openLine({ ordered: true });
-    await registerIntake(pool, line.lane);
-    await line.accept(['a2'], { at: inHours(1) });
-    await line.accept(['a4'], { at: inHours(3) });
-    await line.pass(5 * HOUR);
-    expect(await line.admit()).toEqual([]);
-    await reportIntakeLag(pool, line.lane, HOUR);
-    await line.accept(['a1'], { sentAt: Number(inHours(-5)) });
-    expect(await line.admit()).toEqual(['a1']);
-    await line.accept(['a3'], { sentAt: Number(inHours(-3)) });
-    expect(await line.admit()).toEqual(['a1', 'a2', 'a3']);
-    await line.pass(HOUR);
-    expect(await line.admit()).toEqual(['a1', 'a2', 'a3', 'a4']);
+    const scheduler = await openScheduler({ ordered: true });
+    await registerIntake(pool, scheduler.lane);
+    await scheduler.accept(['a2'], { at: inHours(1) });
+    await scheduler.accept(['a4'], { at: inHours(3) });
+    await scheduler.pass(5 * HOUR);
+    expect(await scheduler.admit()).toEqual([]);
+    await reportIntakeLag(pool, scheduler.lane, HOUR);
+    await scheduler.accept(['a1'], { sentAt: Number(inHours(-5)) });
+    expect(await scheduler.admit()).toEqual(['a1']);
+    await scheduler.accept(['a3'], { sentAt: Number(inHours(-3)) });
+    expect(await scheduler.admit()).toEqual(['a1', 'a2', 'a3']);
+    await scheduler.pass(HOUR);
+    expect(await scheduler.admit()).toEqual(['a1', 'a2', 'a3', 'a4']);
   });
 });
 
 describe('a new version of a waiting row', () => {
   test.each(['_1 _2 _3', 'a1 a2 a3', 'a1 b1 c1'])('keeps its place among %s', async (given) => {
-    const line = await openLine();
+    const scheduler = await openScheduler();
     const names = given.split(' ');
-    await line.accept(names);
+    await scheduler.accept(names);
     const started: string[] = [];
     for (let round = 0; round < 3; round += 1) {
-      const [name = ''] = await line.turn({ room: 1 });
+      const [name = ''] = await scheduler.poll({ room: 1 });
       started.push(name);
-      await line.finish(name, 'stored', { room: 0 });
-      for (const one of names) await line.operate(one, `state = 'waiting', due_at = now(), cycle = cycle + 1`);
-      await line.admit();
+      await scheduler.finish(name, 'stored', { room: 0 });
+      for (const one of names) await scheduler.operate(one, `state = 'waiting', due_at = now(), cycle = cycle + 1`);
+      await scheduler.admit();
     }
     expect(started.sort()).toEqual(names);
   });
 
   test('takes its place along to another group', async () => {
-    const line = await openLine();
-    await line.accept(['b1', 'a1']);
-    await line.admit();
-    await line.operate('b1', `due_at = now(), group_key = 'a'`);
-    expect(await line.turn({ room: 1 })).toEqual(['b1']);
-    expect(await line.finish('b1')).toEqual(['a1']);
-    await line.finish('a1');
-    expect(await line.rows()).toBe(0);
+    const scheduler = await openScheduler();
+    await scheduler.accept(['b1', 'a1']);
+    await scheduler.admit();
+    await scheduler.operate('b1', `due_at = now(), group_key = 'a'`);
+    expect(await scheduler.poll({ room: 1 })).toEqual(['b1']);
+    expect(await scheduler.finish('b1')).toEqual(['a1']);
+    await scheduler.finish('a1');
+    expect(await scheduler.rows()).toBe(0);
   });
 });
 
 describe.each([false, true])('a group that RetryLater holds (ordered: %s)', (ordered) => {
   async function openHeld() {
-    const line = await openLine({ ordered });
-    await line.accept(['a1', 'a2', 'a3']);
-    await line.accept(['a4'], { at: inHours(1) });
-    await line.turn({ room: 1 });
-    expect(await line.finish('a1', 'retry', { release: [{ ...line.leaseOf('a1'), hold: { delay: HOUR } }] })).toEqual(
-      [],
-    );
-    return line;
+    const scheduler = await openScheduler({ ordered });
+    await scheduler.accept(['a1', 'a2', 'a3']);
+    await scheduler.accept(['a4'], { at: inHours(1) });
+    await scheduler.poll({ room: 1 });
+    expect(
+      await scheduler.finish('a1', 'retry', { release: [{ ...scheduler.leaseOf('a1'), hold: { delay: HOUR } }] }),
+    ).toEqual([]);
+    return scheduler;
   }
 
   test('is probed when one of its messages is run now', async () => {
-    const line = await openHeld();
-    await pool.query(`select ingestion.run_message_now($1, 0, 1, 'ann', null, null)`, [line.idOf('a1')]);
+    const scheduler = await openHeld();
+    await pool.query(`select ingestion.run_message_now($1, 0, 1, 'ann', null, null)`, [scheduler.idOf('a1')]);
     const probe = ordered ? 'a1' : 'a2';
-    expect(await line.turn()).toEqual([probe]);
-    expect(await line.finish(probe)).toEqual(ordered ? ['a2'] : ['a1', 'a3']);
+    expect(await scheduler.poll()).toEqual([probe]);
+    expect(await scheduler.finish(probe)).toEqual(ordered ? ['a2'] : ['a1', 'a3']);
   });
 
   test('continues with its retries when it is released, but leaves its scheduled messages waiting', async () => {
-    const line = await openHeld();
-    expect(await line.runnable()).toBe(0);
-    expect(await releaseGroup(pool, line.idOf('a3'), 'ann')).toBe(true);
-    expect(await line.turn()).toEqual(ordered ? ['a1'] : ['a1', 'a2', 'a3']);
+    const scheduler = await openHeld();
+    expect(await scheduler.runnable()).toBe(0);
+    expect(await releaseGroup(pool, scheduler.idOf('a3'), 'ann')).toBe(true);
+    expect(await scheduler.poll()).toEqual(ordered ? ['a1'] : ['a1', 'a2', 'a3']);
   });
 });
 
 test('a lease from another server is not mistaken for a probe, however high its number is', async () => {
-  const line = await openLine();
-  await line.accept(['a1', 'a2', 'a3']);
-  await line.turn({ room: 2 });
-  const restored = { ...line.leaseOf('a2'), number: 2 ** 52 };
+  const scheduler = await openScheduler();
+  await scheduler.accept(['a1', 'a2', 'a3']);
+  await scheduler.poll({ room: 2 });
+  const restored = { ...scheduler.leaseOf('a2'), number: 2 ** 52 };
   await pool.query('update ingestion.line set lease = $2 where message_id = $1', [restored.messageId, restored.number]);
-  await line.finish('a1', 'retry', { release: [{ ...line.leaseOf('a1'), hold: { delay: HOUR } }] });
-  expect(await line.finish('a2', 'stored', { release: [restored] })).toEqual([]);
+  await scheduler.finish('a1', 'retry', { release: [{ ...scheduler.leaseOf('a1'), hold: { delay: HOUR } }] });
+  expect(await scheduler.finish('a2', 'stored', { release: [restored] })).toEqual([]);
 });
 
 const perHour = { concurrency: Infinity, rate: { starts: 1, milliseconds: HOUR } };
@@ -145,13 +145,13 @@ test.each([
   ['a rate for each group', 1, { perGroup: perHour }],
   ['a total rate', 0, { total: perHour }],
 ])('with %s, the autoscaler sees the %i messages that could start', async (_, expected, rules) => {
-  const line = await openLine(rules);
-  await line.accept(['c1'], { at: inHours(1) });
-  expect(await line.runnable()).toBe(0);
-  await line.accept([...many('a', 3), ...many('b', 3)]);
-  expect(await line.runnable()).toBeGreaterThan(0);
-  await line.turn({ room: 1 });
-  expect(await line.runnable()).toBe(expected);
-  await pool.query(`update ingestion.lanes set paused_at = now(), paused_by = 'ann' where name = $1`, [line.lane]);
-  expect(await line.runnable()).toBe(0);
+  const scheduler = await openScheduler(rules);
+  await scheduler.accept(['c1'], { at: inHours(1) });
+  expect(await scheduler.runnable()).toBe(0);
+  await scheduler.accept([...many('a', 3), ...many('b', 3)]);
+  expect(await scheduler.runnable()).toBeGreaterThan(0);
+  await scheduler.poll({ room: 1 });
+  expect(await scheduler.runnable()).toBe(expected);
+  await pool.query(`update ingestion.lanes set paused_at = now(), paused_by = 'ann' where name = $1`, [scheduler.lane]);
+  expect(await scheduler.runnable()).toBe(0);
 });

@@ -3,7 +3,7 @@ import { createLineText } from '../text/line-texts.js';
 import { letterLink, messageLink } from './hash-link.js';
 import { foreignText } from './html.js';
 
-/** @import { QueuePosition } from '../../../web/scheduler/standing.ts' */
+/** @import { QueuePosition } from '../../../web/scheduler/queue-position.ts' */
 /** @import { Page } from './page.js' */
 
 export const lineText = createLineText();

@@ -1,7 +1,7 @@
 // The field `line` in the details of a message and of a dead letter.
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
-import { readQueuePosition, STATUSES } from '../../../db/destination/scheduler/standing.ts';
+import { readQueuePosition, STATUSES } from '../../../db/destination/scheduler/queue-position.ts';
 import type { KeptMessage } from '../../../messages/message.ts';
 import { onDestination } from '../requests.ts';
 import { nullable } from '../schemas.ts';
@@ -22,17 +22,20 @@ export const QueuePosition = Type.Object(
     waiting: nullable(Type.Integer(), 'Number of messages behind it. Null unless it is blocking.'),
     service: nullable(Type.String(), 'The service for which its group is held.'),
   },
-  { title: 'Standing', description: 'Missing unless the message waits in the line of its lane, or blocks its group.' },
+  {
+    title: 'Standing',
+    description: 'Missing unless the message waits in the scheduler of its lane, or blocks its group.',
+  },
 );
 export type QueuePosition = Static<typeof QueuePosition>;
 
-/** Rejects with an `ApiError`. Messages outside the line need no query. */
+/** Rejects with an `ApiError`. Messages outside the scheduler need no query. */
 export async function readShownQueuePosition(
   message: KeptMessage | undefined,
   request: FastifyRequest,
   services: Pick<Services, 'pool' | 'guard' | 'kinds' | 'lanes'>,
 ): Promise<{ line?: QueuePosition }> {
-  const standing =
+  const position =
     message?.placement && (await onDestination(() => readQueuePosition(services.pool, message.messageId)));
-  return standing ? { line: { ...standing, group: (await keysFor(request, services))(standing) } } : {};
+  return position ? { line: { ...position, group: (await keysFor(request, services))(position) } } : {};
 }

@@ -4,7 +4,7 @@ import { IS_DEFERRED } from './scheduled.ts';
 
 export const STATUSES = ['scheduled', 'ready', 'running', 'retry', 'behind', 'held', 'blocked', 'blocking'] as const;
 
-/** Why a message of the line waits, or what waits for it. */
+/** Why a message in the scheduler waits, or what waits for it. */
 export interface QueuePosition {
   lane: string;
   group: string;
@@ -17,10 +17,10 @@ export interface QueuePosition {
   service: string | null;
 }
 
-/** Resolves with undefined unless the message waits in a line, or blocks its group. */
+/** Resolves with undefined unless the message waits in the scheduler, or blocks its group. */
 export async function readQueuePosition(pool: Pool, messageId: string): Promise<QueuePosition | undefined> {
-  const [standing] = await rowsOf<QueuePosition>(pool, {
-    name: 'read_standing',
+  const [position] = await rowsOf<QueuePosition>(pool, {
+    name: 'read_queue_position',
     text: `
       select m.lane, m.group_key as "group", first.message_id as behind, g.held_for as service,
              case when m.state = 'dead' then 'blocking'
@@ -45,5 +45,5 @@ export async function readQueuePosition(pool: Pool, messageId: string): Promise<
        where m.message_id = $1::uuid and m.lane is not null and (m.state = 'waiting' or m.state = 'dead' and h.until = 'infinity')`,
     values: [messageId],
   });
-  return standing;
+  return position;
 }
