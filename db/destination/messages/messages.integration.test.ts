@@ -1,5 +1,4 @@
 import { randomUUID } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
 import { pino } from 'pino';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openEndput } from '../../../test/harness/databases.ts';
@@ -7,6 +6,7 @@ import { dead, stored, waiting } from '../../../test/harness/settlements.ts';
 import { createPool } from '../../pool.ts';
 import type { Attempt, KeptMessage } from '../../../messages/message.ts';
 import { insertAllWaiting } from './accept.ts';
+import { prepareDestination } from '../prepare.ts';
 import { expectCrash, takeCrashBack } from './crashes.ts';
 import { forgetBodies } from './bodies.ts';
 import { readMessages, sweepOverdue } from './messages.ts';
@@ -116,9 +116,7 @@ describe.each([
       await other.end();
       await pool.query(`drop database ${name} with (force)`);
     });
-    const schema = await readFile(new URL('../schema.sql', import.meta.url), 'utf8');
-    // Functions come before the tables that they use.
-    await other.query(`set check_function_bodies to off; create schema ingestion; ${schema}`);
+    await prepareDestination(japanese.href, new Map(), logger);
     const body = Buffer.from('{"a": "¦"}');
     const letter = dead({ body });
     await settle(other, [letter]);
