@@ -92,7 +92,7 @@ CREATE TABLE ingestion.forgotten (
 CREATE TABLE ingestion.groups (
   lane text COLLATE "C" NOT NULL, key text COLLATE "C" NOT NULL, head bigint, ready_at timestamp with time zone,
   rate_used_until timestamp with time zone, held_since timestamp with time zone, held_until timestamp with time zone,
-  held_for text, failed_probes integer, probe_lease bigint,
+  held_for text, held_in_turn bigint, failed_probes integer, probe_lease bigint,
   CONSTRAINT groups_pkey PRIMARY KEY (lane, key)
 ) WITH (autovacuum_vacuum_scale_factor=0, autovacuum_vacuum_threshold=5000, vacuum_index_cleanup=on);
 CREATE INDEX groups_held ON ingestion.groups USING btree (lane, held_since) WHERE (held_since IS NOT NULL);
