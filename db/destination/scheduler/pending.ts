@@ -10,7 +10,6 @@ export const PLACEMENT: Columns<Pick<Arrived, 'placement'>> = {
   lane: ['text', ({ placement }) => placement?.lane],
   group_key: ['text', ({ placement }) => placement?.group],
   at: ['timestamptz', ({ placement }) => placement?.at?.getTime()],
-  sent_at: ['timestamptz', ({ placement }) => placement?.sentAt],
 };
 
 /** Computes `lane`, `group_key` and `due_at` of a waiting message from the columns of `PLACEMENT`, where an empty key arrives as null. */
@@ -25,7 +24,11 @@ export const pendingEntriesOf = (rows: string, sentAt = 'null::timestamptz'): st
   select lane, case when at > least(${sentAt}, now()) then at else '-infinity' end, message_id, ${sentAt}
     from ${rows} where lane is not null`;
 
-const PENDING_ENTRIES = bulkOf<Placed>({ message_id: ['uuid', ({ messageId }) => messageId], ...PLACEMENT });
+const PENDING_ENTRIES = bulkOf<Placed>({
+  message_id: ['uuid', ({ messageId }) => messageId],
+  ...PLACEMENT,
+  sent_at: ['timestamptz', ({ placement }) => placement?.sentAt],
+});
 
 /** Adds the pending entries of messages that this transaction has placed, in the order of the list. It runs no statement if none has a placement. */
 export async function addPendingEntries(client: PoolClient, messages: readonly Placed[]): Promise<void> {
