@@ -1,7 +1,7 @@
 import Type from 'typebox';
 import type { HttpServer } from '../../apis/http/http-server.ts';
 import { MessageParams, PageQuery } from '../../apis/web/schemas.ts';
-import { BlockedGroupPage, BlockedMessagePage, HeldGroupPage } from '../../apis/web/scheduler/groups.ts';
+import { BlockedGroupPage, BlockedMessagePage, HeldGroupPage, ReleasedGroup } from '../../apis/web/scheduler/groups.ts';
 import { ScheduledPage, ScheduledQuery, WaitingChange } from '../../apis/web/scheduler/scheduled.ts';
 import type { MadeUpLogin } from './fake-login.ts';
 import type { MadeUpDesk } from './fake-state.ts';
@@ -20,11 +20,15 @@ export function registerMadeUpLine(app: HttpServer, { line, audit }: MadeUpDesk,
     kinds: line.scheduled.slice(0, 1).map(({ kind }) => ({ kind, count: line.scheduled.length })),
   }));
   app.get('/v0/held-groups', { schema: listOf(HeldGroupPage) }, () => ({ groups: line.held, next: null }));
-  app.post('/v0/held-groups/:message_id/release', { schema: { params: MessageParams } }, (request) => {
-    audit(login.operatorOf(request), 'release_group', request.params);
-    line.held = line.held.filter(({ message_id: id }) => id !== request.params.message_id);
-    return { ...request.params, result: 'released' };
-  });
+  app.post(
+    '/v0/held-groups/:message_id/release',
+    { schema: { params: MessageParams, response: { 200: ReleasedGroup } } },
+    (request) => {
+      audit(login.operatorOf(request), 'release_group', request.params);
+      line.held = line.held.filter(({ message_id: id }) => id !== request.params.message_id);
+      return { ...request.params, result: 'released' as const };
+    },
+  );
   const params = Type.Object({ ...MessageParams.properties, change: Type.Enum(['cancel', 'run']) });
   app.post('/v0/messages/:message_id/:change', { schema: { params, response: { 200: WaitingChange } } }, (request) => {
     const { message_id: id, change } = request.params;

@@ -77,15 +77,13 @@ const heldSchema = {
   response: { 200: HeldGroupPage },
 };
 
+export const ReleasedGroup = named('ReleasedGroup', { message_id: Type.String(), result: Type.Literal('released') });
 const releaseSchema = {
   tags,
   summary: 'Release the held group of a message',
   description: 'The hold ends, and the retries of the group become due. A handler can hold the group again.',
   params: MessageParams,
-  response: {
-    200: named('ReleasedGroup', { message_id: Type.String(), result: Type.Literal('released') }),
-    ...errorAnswers({ 409: 'The message does not belong to a held group.' }),
-  },
+  response: { 200: ReleasedGroup, ...errorAnswers({ 409: 'The message does not belong to a held group.' }) },
 };
 
 /** `GET /v0/blocked-groups`, `/v0/blocked-groups/{message_id}/messages` and `/v0/held-groups`; `POST /v0/held-groups/{message_id}/release`. */

@@ -7,7 +7,7 @@ import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
 import { groupKey, lineText, queuePositionNote } from '../view/standing.js';
 import { commandButtons, EVERY, openTable, whyStale } from './components.js';
-import { linkTo, openScheduled, releaseButton, startWaitingDialog } from './waiting.js';
+import { linkTo, openScheduled, releaseButton, reloads, startWaitingDialog } from './waiting.js';
 
 /** @import { Desk, LetterDetails } from './components.js' */
 /** @import { Lane } from './lanes.js' */
@@ -74,7 +74,9 @@ export function createLine(page, lanes) {
       every: () => EVERY,
       onAnswer: (next) => (answer = next),
     });
-    page.session.onChange(() => isOn && poll.now());
+    const reload = () => isOn && poll.now();
+    page.session.onChange(reload);
+    reloads.add(reload);
     const showAll = () =>
       openTable(page, {
         title: text(`${sort}.title`),

@@ -20,7 +20,7 @@ import { operatorButton } from './components.js';
 const { text, count } = lineText;
 
 /** Open dialogs reload after each request, even a refused one, which means that the message has changed. @type {Set<() => void>} */
-const reloads = new Set();
+export const reloads = new Set();
 
 /** @param {Named} message */
 const nameOf = ({ title, kind }) => title ?? kind ?? '';
