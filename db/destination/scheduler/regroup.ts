@@ -30,7 +30,7 @@ export interface Move {
   placement: Placement;
 }
 
-/** Returns where the config places a message of the line, or undefined if it should stay where it is. */
+/** Returns where the config places a message in the scheduler, or undefined if it should stay where it is. */
 export function placeAgain(message: Message, { kinds, lanes, stored }: Placing): Placement | undefined {
   const { placement: current, version } = message;
   if (!current) return undefined;
@@ -48,7 +48,7 @@ export function placeAgain(message: Message, { kinds, lanes, stored }: Placing):
 /** How many messages a sample takes from each of its parts. */
 const SAMPLE = 300;
 
-/** Samples each lane: the first messages of some groups, the start of the line, and both ends of the arrivals. Then the latest dead letters. */
+/** Samples each lane: the first messages of some groups, the start of the queue, and both ends of the pending entries. Then the latest dead letters. */
 const SAMPLED = `
   select e.message_id from ingestion.lanes l cross join lateral (
     (select first.message_id from (select * from ingestion.groups where lane = l.name collate "C" order by key limit ${SAMPLE}) g
@@ -69,7 +69,7 @@ export async function sampleMoves(database: Pool | pg.ClientBase, placing: Placi
   return movesAmong(database, ids, placing);
 }
 
-/** Resolves with the moves that all unfinished messages of the line need. Rejects if `stop` is aborted. */
+/** Resolves with the moves that all unfinished messages in the scheduler need. Rejects if `stop` is aborted. */
 export async function findMoves(pool: Pool, placing: Placing, stop: AbortSignal): Promise<Move[]> {
   const text = `select message_id from ingestion.messages where due_at is not null and lane is not null
                 union all select message_id from ingestion.messages where died_at is not null and state = 'dead' and lane is not null`;
@@ -110,7 +110,7 @@ const MOVED_AT_ONCE = 5_000;
 const LONGEST_REGROUPING = 30 * 60_000;
 
 /**
- * Moves messages in one transaction, because a group that was half moved would have no order. The turns of their lanes wait only for its
+ * Moves messages in one transaction, because a group that was half moved would have no order. The polls of their lanes wait only for its
  * last statement. The rules of the new lanes must be registered.
  */
 export async function moveMessages(pool: Pool, moves: readonly Move[]): Promise<void> {

@@ -19,7 +19,7 @@ import { operatorButton } from './components.js';
 
 const { text, count } = lineText;
 
-/** Open dialogs reload after each request, even a refused one, which means that the message has changed. @type {Set<() => void>} */
+/** Open dialogs and group panels reload after each request, even a refused one, which means that the message has changed. @type {Set<() => void>} */
 export const reloads = new Set();
 
 /** @param {Named} message */
