@@ -7,7 +7,7 @@ import { openEndput } from '../../../test/harness/databases.ts';
 import { inTransaction } from '../../pool.ts';
 import { runTogether } from '../../together.ts';
 import { FEWEST_COPIED } from './copy-rows.ts';
-import { createSinks } from './sinks.ts';
+import { ALL_SINKS } from '../../../tables/copy/write.ts';
 
 const { pool } = await openEndput();
 const ID = '0190a5b4-6a0e-4c3e-9d1f-2b7c3f1e4a55';
@@ -20,7 +20,7 @@ const deleted = (kind: TableKind, key: Record<string, string>) =>
   attemptOf(key, { state: 'deleted', kind, deletion: { isFollowed: true, key } });
 const store = (...attempts: Attempt[]) =>
   inTransaction(pool, async (client) => {
-    const plan = createSinks().plan(attempts, { kinds: new Map() });
+    const plan = ALL_SINKS.plan(attempts, { kinds: new Map() });
     await plan.write(client, await runTogether(client, plan.checks));
   });
 
