@@ -6,7 +6,7 @@ export const balance = new Command('balance')
   .option(...URL_OPTION)
   .addHelpText(
     'after',
-    '\nExit code: 0 if the books balance, 1 if not, 2 while messages are still in progress, 3 if the web process does not answer.',
+    '\nExit code: 0 if every row is accounted for, 1 if not, 2 while messages are still in progress, 3 if the web process does not answer.',
   )
   .action(async ({ url }: { url?: string }) => {
     const [{ askBalance }, { settingsFor }, { plain }] = await Promise.all([

@@ -3,7 +3,7 @@ import { asksWeb, EXIT_CODES, inTerminal, type WebOptions } from './web-command.
 
 export const status = asksWeb(
   new Command('status')
-    .description('shows whether anything is wrong: backlog, lag, lanes, dead letters by cause, and the books')
+    .description('shows whether anything is wrong: backlog, lag, lanes, dead letters by cause, and the balance')
     .option('--kind <name>', 'leaves out the other kinds'),
 )
   .addHelpText('after', EXIT_CODES)

@@ -15,10 +15,10 @@ import { registerCommands } from './dead-letters/commands.ts';
 import { registerOperations } from './dead-letters/operations.ts';
 import { registerMessageDetails } from './messages/details.ts';
 import { registerSearch } from './messages/search.ts';
-import { createKindReader } from './status/kinds.ts';
+import type { Health } from './status/facts.ts';
 import { exportKinds } from './status/metrics.ts';
 import { registerOverview } from './status/overview.ts';
-import { receivingSourcesOf, type RouteContext, webPartsOf } from './plugin.ts';
+import { type RouteContext, webPartsOf } from './plugin.ts';
 import { registerReleasedRoutes } from './released/routes.ts';
 import { onDestination } from './requests.ts';
 import { PAGE_POLICY, registerPages } from '../pages/files.ts';
@@ -35,13 +35,14 @@ export async function createApp(
     FeedServices &
     LoginServices & {
       registry: Registry;
+      health: Health;
       notReady: () => string | undefined;
       allowedOrigins?: readonly string[];
       trustedProxies?: string;
       isMounted?: boolean;
     },
 ) {
-  const { kinds, userSessions, login } = services;
+  const { kinds, userSessions, login, health } = services;
   const parts = await webPartsOf(kinds);
   const app = await createHttpServer({
     ...services,
@@ -87,11 +88,9 @@ export async function createApp(
   registerGroups(app, desk);
   registerScheduled(app, desk);
   exportSchedulerMetrics(services);
-  const receiving = await receivingSourcesOf(kinds);
-  const readKinds = createKindReader(services);
-  registerOverview(app, desk, readKinds, receiving);
-  exportKinds(services, readKinds);
-  registerBalance(app, desk, receiving);
+  registerOverview(app, desk, health.readFacts);
+  exportKinds(services, health.readKinds);
+  registerBalance(app, desk, health.readBalance);
   const listings = parts.flatMap(({ sourceListing }) => sourceListing ?? []);
   registerUnaccounted(app, desk, listings);
   return app;

@@ -48,7 +48,7 @@ export interface ReceivingSource {
   queue?: {
     name: string;
     /** Counts the ready messages. Rejects if the broker is unavailable or refuses. */
-    readBacklog(env: NodeJS.ProcessEnv): Promise<number | 'missing'>;
+    readBacklog(env: NodeJS.ProcessEnv): Promise<number | 'missing' | 'unsupported'>;
   };
 }
 

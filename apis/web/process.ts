@@ -46,6 +46,7 @@ import { ensureFirstOperator, readSigningSecret } from './access/first-operator.
 import { createPasswords } from './access/passwords.ts';
 import { createWebMetrics } from './metrics.ts';
 import { checkChannels, NO_DESK_URL, startNotifier } from './notifications/notifier.ts';
+import { createHealth } from './status/facts.ts';
 import { createQueueDepths } from './queue-depths.ts';
 import { createDeskBroker, startWorker } from './dead-letters/worker.ts';
 import { feedTotalsTask } from './totals/totals.ts';
@@ -134,6 +135,20 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const clients = createFeedClients({ metrics, logger });
     const queues = createQueueDepths(rabbitmq, pool);
     const readLines = createSchedulerCounter(pool, deskPool);
+    const services = {
+      ...configuration,
+      env,
+      kinds,
+      sources,
+      lanes,
+      pool,
+      deskPool,
+      queues,
+      readLines,
+      metrics,
+      logger,
+    };
+    const health = await createHealth(services);
     const broker = createDeskBroker(rabbitmq, lanes, logger);
     const tickets = createTickets(broker, lanes, logger);
     closers.push('the broker', async () => {
@@ -143,24 +158,15 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     // Once the totals were read, the process stays ready: during an outage of the destination the page still works and says so.
     let notReady: string | undefined = 'the totals have not been read yet';
     const app = await createApp({
-      ...configuration,
-      env,
-      kinds,
-      sources: config.sources,
-      lanes,
-      pool,
-      deskPool,
+      ...services,
+      health,
       userSessions,
       attemptLog,
       feed,
       clients,
-      queues,
-      readLines,
       record: recordInQueue(broker.publishAll, attemptLogTtl),
       tickets,
-      metrics,
       registry,
-      logger,
       tracing,
       passwords,
       login: { ...login, signingSecret },
@@ -202,8 +208,9 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     if (channels.length > 0) {
       if (configuration.deskUrl === undefined) logger.warn(NO_DESK_URL);
       const notifier = startNotifier({
-        ...{ channels, destinationUrl, kinds, lanes, sources, queues, readLines, metrics, logger },
-        sourceApis: configuration.sourceApis,
+        ...services,
+        channels,
+        readFacts: health.readFacts,
         deskUrl: () => configuration.deskUrl ?? (app.server.listening ? addressOf(app.server).url : undefined),
         isReady: () => notReady === undefined,
       });

@@ -1,18 +1,18 @@
-// Answers whether anything is wrong. The answer comes last, where a terminal shows it.
+// Shows whether anything is wrong. The verdict is printed last, so that it does not scroll out of view.
 import type { Addition } from '../../tables/read/table-state.ts';
 import { titleOfSource, verdictOf } from './balance.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
 import { EXIT, WebError } from './client.ts';
 import type { KindOverview, Overview, Problem, TableOverview } from '../../apis/web/status/schema.ts';
 import { BLOCKED_COLUMNS, type BlockedGroup, type Lane, LANE_COLUMNS } from './lanes.ts';
-import { type Listed, mistake, readList } from './lists.ts';
+import { mistake, readList } from './lists.ts';
 import { isOpen, type Operation, OPERATION_COLUMNS } from './operations.ts';
 import { CAUSE_COLUMNS, readCauses, shortId } from './selection.ts';
 import type { Terminal } from './terminal.ts';
 import { type Column, duration, fields, section, table, wrap } from './text.ts';
 
-/** The number of causes and blocked groups that are shown, and of the latest operations among which open ones are sought. */
-const MAX = { causes: 10, groups: 5, operations: 50 };
+/** How many causes, blocked groups and new columns are shown, and how many recent operations are searched for open ones. */
+const MAX = { causes: 10, groups: 5, additions: 10, operations: 50 };
 
 const kindColumns = (now: number): Column<KindOverview>[] => [
   { title: 'kind', of: ({ kind }) => kind },
@@ -45,13 +45,13 @@ const additionColumns = (now: number): Column<Addition & { source: string }>[] =
   { title: 'state', of: ({ waits }) => (waits === null ? '' : 'waits for a decision'), isText: true, isOptional: true },
 ];
 
-/** The overview lists a table once for each of its kinds. */
+/** Lists each addition once, although the overview repeats a table for each of its kinds. Waiting columns come first, then the newest. */
 const additionsIn = (tables: readonly TableOverview[]) =>
-  [...new Map(tables.map((one) => [`${one.source} ${one.table}`, one])).values()].flatMap(({ source, added = [] }) =>
-    added.map((one) => ({ ...one, source })),
-  );
+  [...new Map(tables.map((one) => [`${one.source} ${one.table}`, one])).values()]
+    .flatMap(({ source, added = [] }) => added.map((one) => ({ ...one, source })))
+    .sort((a, b) => Number(!a.waits) - Number(!b.waits) || (b.since ?? '').localeCompare(a.since ?? ''));
 
-const BOOK_COLUMNS: Column<Balance['sources'][number]>[] = [
+const BALANCE_COLUMNS: Column<Balance['sources'][number]>[] = [
   { title: 'source', of: ({ source }) => titleOfSource(source) },
   { title: 'rows', of: ({ rows }) => rows, isRight: true },
   { title: 'unpublished', of: ({ unpublished }) => unpublished, isOptional: true },
@@ -69,7 +69,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   const { web, width, command } = terminal;
   // This request comes first, so that a refusal or a login happens only once.
   const overview = narrowed(await web.get<Overview>('/v0/overview'), kind);
-  const [all, causes, blocked, latest, books] = await Promise.all([
+  const [all, causes, blocked, latest, balance] = await Promise.all([
     web.get<{ lanes: Lane[] }>('/v0/lanes'),
     readCauses(terminal, { state: 'dead', kind }, MAX.causes),
     readList<BlockedGroup>(terminal, { path: '/v0/blocked-groups', field: 'groups', limit: MAX.groups }),
@@ -79,40 +79,35 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
       query: { kind },
       limit: MAX.operations,
     }),
-    readBooks(terminal),
+    readBalance(terminal),
   ]);
   const lanes = all.lanes.filter(({ kinds }) => kind === undefined || kinds.includes(kind));
   const groups = blocked.rows.filter(({ dead_letter: letter }) => kind === undefined || letter.kind === kind);
   const operations = latest.rows.filter(isOpen);
   const problems = problemsIn(overview);
 
-  const isWrong = books.code === EXIT.wrong || problems.some(({ severity }) => severity !== 'unknown');
-  const isKnown = books.code !== EXIT.failed && problems.length === 0;
-  const code = isWrong ? EXIT.wrong : isKnown ? EXIT.ok : EXIT.failed;
-  const verdict = isWrong ? 'wrong' : isKnown ? 'ok' : 'unknown';
+  // The balance counts separately, because it may be seconds newer than the overview, and the overview of release 1.3.0 ignores it.
+  const ofBalance = balance.code === EXIT.wrong ? 'wrong' : balance.code === EXIT.failed ? 'unknown' : 'ok';
+  const ofProblems = problems.map(({ severity }) => (severity === 'unknown' ? 'unknown' : 'wrong'));
+  const verdict = (['wrong', 'unknown'] as const).find((one) => one === ofBalance || ofProblems.includes(one)) ?? 'ok';
+  const isExplained = verdict === 'ok' || ofProblems.includes(verdict);
   const { as_of, kinds, tables } = overview;
-  const answer = {
-    verdict,
-    as_of,
-    problems,
-    kinds,
-    tables,
-    lanes,
-    causes: causes.rows,
-    blocked_groups: groups,
-    operations,
-  };
+  const answer = { verdict, as_of, problems, kinds, tables, lanes, causes: causes.rows, blocked_groups: groups };
+  const additions = additionsIn(tables);
 
-  const rest = ({ more }: Listed<unknown>, words: string) => (more ? [`To see the others: ${command(words)}`] : []);
+  const rest = ({ more }: { more: boolean }, words: string) => (more ? [`To see the others: ${command(words)}`] : []);
   const [largest] = causes.rows;
-  terminal.print({ ...answer, books: { text: books.text, balance: books.balance } }, () => [
+  terminal.print({ ...answer, operations, books: { text: balance.text, balance: balance.balance } }, () => [
     ...section('KINDS', table(kindColumns(Date.parse(as_of)), kinds, width)),
     ...section('TABLES', table(TABLE_COLUMNS, tables, width)),
-    ...section('NEW TABLES AND COLUMNS', table(additionColumns(Date.parse(as_of)), additionsIn(tables), width)),
+    ...section('NEW TABLES AND COLUMNS', [
+      ...table(additionColumns(Date.parse(as_of)), additions.slice(0, MAX.additions), width),
+      ...rest({ more: additions.length > MAX.additions }, 'status --json'),
+    ]),
     ...section('LANES', table(LANE_COLUMNS, lanes, width)),
-    ...section('BOOKS', [
-      ...table(BOOK_COLUMNS, books.balance?.sources ?? [], width),
-      ...books.text.split('\n').flatMap((line) => wrap(line, width)),
+    ...section('BALANCE', [
+      ...table(BALANCE_COLUMNS, balance.balance?.sources ?? [], width),
+      ...balance.text.split('\n').flatMap((line) => wrap(line, width)),
     ]),
     ...section('OPEN OPERATIONS', table(OPERATION_COLUMNS, operations, width)),
     ...section('BLOCKED GROUPS', [...table(BLOCKED_COLUMNS, groups, width), ...rest(blocked, 'groups blocked')]),
@@ -123,15 +118,12 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
     ]),
     { wrong: 'SOMETHING IS WRONG', unknown: 'NOT EVERYTHING COULD BE CHECKED', ok: 'Nothing is wrong.' }[verdict],
     ...fields(
-      [
-        ...problems.map(({ severity, kind: of, text }) => [severity, of === null ? text : `${of}: ${text}`] as const),
-        ['problem', books.code === EXIT.wrong ? 'The books do not balance.' : null],
-        ['unknown', books.code === EXIT.failed ? 'The books could not be checked.' : null],
-      ],
+      problems.map(({ severity, kind: of, text }) => [severity, of === null ? text : `${of}: ${text}`]),
       width,
     ),
+    ...(isExplained ? [] : ['See the balance above.']),
   ]);
-  return code;
+  return { ok: EXIT.ok, wrong: EXIT.wrong, unknown: EXIT.failed }[verdict];
 }
 
 /** Leaves out the other kinds and their tables. Throws if there is no such kind. */
@@ -161,13 +153,11 @@ function problemsIn({ problems, kinds, tables }: Overview): (Problem & { kind: s
   return [...new Map(all.map((problem) => [`${problem.kind ?? ''} ${problem.text}`, problem])).values()];
 }
 
-/** The rest of the status is useful even if the books cannot be read. */
-async function readBooks({ web }: Terminal): Promise<{ code: number; text: string; balance: Balance | null }> {
+/** The rest of the status is useful even if the balance cannot be read. */
+async function readBalance({ web }: Terminal): Promise<{ code: number; text: string; balance: Balance | null }> {
   try {
     const balance = await web.get<Balance>('/v0/balance');
-    const { code, text } = verdictOf(balance);
-    // That is how such a project works, so it must not keep the status from ever being good.
-    return { code, text, balance };
+    return { ...verdictOf(balance), balance };
   } catch (error) {
     if (!(error instanceof WebError)) throw error;
     return { code: EXIT.failed, text: `Unknown: ${error.message}`, balance: null };

@@ -3,7 +3,6 @@ import type { MessageState } from '../../messages/message.ts';
 import { type Pool, rowsOf } from '../pool.ts';
 import type { Death } from './dead-letters/dead-letters.ts';
 import { TOTALS_NOW } from './totals.ts';
-import { IS_HELD } from './scheduler/held.ts';
 import { IS_DEFERRED } from './scheduler/scheduled.ts';
 
 export interface StateCount {
@@ -72,10 +71,3 @@ export const readTopCauses = (pool: Pool, kinds: ReadonlyMap<string, string>): P
                             where cause_key = c.cause_key and state = 'dead' and died_at is not null order by died_at desc limit 1) m`,
     values: [JSON.stringify(Object.fromEntries(kinds))],
   });
-
-/** Counts the held groups of each lane that has any. */
-export async function countHeldGroups(pool: Pool): Promise<Map<string, number>> {
-  const text = `select g.lane, count(*)::int as groups from ingestion.groups g where ${IS_HELD} group by 1`;
-  const rows = await rowsOf<{ lane: string; groups: number }>(pool, { name: 'count_held_groups', text });
-  return new Map(rows.map(({ lane, groups }) => [lane, groups]));
-}

@@ -182,6 +182,8 @@ for (const { title, broker } of eachBroker()) {
       for (const kind of [kindFrom({ queue: 'stream', url }), deadLettersOf('stream', { url })]) {
         expect(await complaintsAbout(ours, kind)).toContain('problem: queue stream is a stream');
         await expect(start(ours, [kind])).rejects.toThrow('queue stream is a stream');
+        const [stream] = queuesPart.sources?.(defineConfig({ kinds: [kind] }).kinds) ?? [];
+        expect(await stream?.queue?.readBacklog({ RABBITMQ_URL: ours })).toBe('unsupported');
       }
 
       await allowWriting('^from_a$');

@@ -6,26 +6,37 @@ import { realName } from '../../rabbitmq/topology.ts';
 import { readConfiguration } from '../../runtime/configuration.ts';
 import { rabbitmqSettings } from '../../runtime/settings.ts';
 import { type ForeignQueue, queuesOf } from './queue.ts';
-import { connectTo } from './reader.ts';
+import { connectTo, refuseStream, StreamError } from './reader.ts';
 
 export const queuesPart: WebPart = {
   sources: (kinds) =>
     queuesOf(kinds).map(({ queue }) => ({
       source: queue.source,
       by: 'queue',
-      queue: { name: realName({ prefix: '' }, queue.name), readBacklog: (env) => readBacklog(queue, env) },
+      queue: { name: realName({ prefix: '' }, queue.name), readBacklog: backlogReader(queue) },
     })),
 };
 
-async function readBacklog(queue: ForeignQueue, env: NodeJS.ProcessEnv): Promise<number | 'missing'> {
-  const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
-  const connection = await connectTo(queue, rabbitmq, `web: backlog of ${queue.source}`);
-  try {
-    return (await readQueue(connection, queue.name)).ready;
-  } catch (error) {
-    if (replyCodeOf(error) === 404) return 'missing';
-    throw error;
-  } finally {
-    await connection.close();
-  }
+function backlogReader(queue: ForeignQueue) {
+  // The broker logs an error for each probe of a queue's type, so the probe is only repeated when the number of consumers changes.
+  let probedWith: number | undefined;
+  return async (env: NodeJS.ProcessEnv) => {
+    const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
+    const connection = await connectTo(queue, rabbitmq, `web: backlog of ${queue.source}`);
+    try {
+      const { ready, consumers } = await readQueue(connection, queue.name);
+      // Counting needs fewer permissions than the probe, so its other errors are ignored.
+      const refusal =
+        consumers !== probedWith && (await refuseStream(connection, queue).catch((error: unknown) => error));
+      if (refusal instanceof StreamError) return 'unsupported';
+      probedWith = consumers;
+      return ready;
+    } catch (error) {
+      probedWith = undefined;
+      if (replyCodeOf(error) === 404) return 'missing';
+      throw error;
+    } finally {
+      await connection.close();
+    }
+  };
 }

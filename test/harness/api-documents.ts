@@ -6,6 +6,7 @@ import { createApp as createStorefront } from '../../apis/web/app.ts';
 import { createFeed } from '../../apis/web/feed/feed.ts';
 import { createFeedClients } from '../../apis/web/feed/socket.ts';
 import { createWebMetrics } from '../../apis/web/metrics.ts';
+import { createHealth } from '../../apis/web/status/facts.ts';
 import config from '../../ingestion.config.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
@@ -34,10 +35,10 @@ export function sourceApi(api: OwnApi, token = '') {
 }
 
 /** The server of a web process. Without `services`, it can only answer requests that need neither a database nor a broker. */
-export function webApp(kinds: Kinds, services: Partial<Parameters<typeof createStorefront>[0]> = {}) {
+export async function webApp(kinds: Kinds, services: Partial<Parameters<typeof createStorefront>[0]> = {}) {
   const registry = createMetricsRegistry();
   const metrics = createWebMetrics(registry, kinds);
-  return createStorefront({
+  const all: Omit<Parameters<typeof createStorefront>[0], 'health'> = {
     kinds,
     lanes: lanesOf(kinds),
     pool: unused,
@@ -62,7 +63,8 @@ export function webApp(kinds: Kinds, services: Partial<Parameters<typeof createS
     login: { signingSecret: 'x'.repeat(32), sessionTtl: 1_000, reading: 'anyone', loginsPerMinute: 1 },
     sourceApis: [],
     ...services,
-  });
+  };
+  return createStorefront({ health: await createHealth(all), ...all });
 }
 
 async function documentOf(app: Awaited<ReturnType<typeof sourceApi>>): Promise<ApiDocument> {

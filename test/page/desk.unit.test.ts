@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { Static } from 'typebox';
 import type { Operation } from '../../apis/web/dead-letters/operations.ts';
-import { partsOf, verdictOf } from '../../apis/pages/browser/desk/balance.js';
+import { judgeSource } from '../../apis/web/balance/verdict.ts';
+import { partsOf } from '../../apis/pages/browser/desk/balance.js';
 import {
   addressOfFilter,
   changeFilter,
@@ -73,7 +74,7 @@ describe('the balance', () => {
       { reachable: false, has_api: false, rows: null, unpublished: null, in_flight: null, difference: null },
     ],
   ] as const)('is %s', (verdict, of) => {
-    expect(verdictOf({ ...source, ...of })).toBe(verdict);
+    expect(judgeSource({ ...source, ...of })).toBe(verdict);
   });
 
   test('has nothing in flight if there are more orders than rows', () => {

@@ -1,14 +1,13 @@
-import { type Drift, readDrift } from '../../../tables/schema/drift.ts';
+import type { Drift } from '../../../tables/schema/drift.ts';
 import { type LaneState, readLanes } from '../../../db/destination/lanes.ts';
 import { countFailedDeletions, countSettled, readTotals, type Total } from '../../../db/destination/totals.ts';
 import { readVerifications, type Verification } from '../../../tables/verify/verifications.ts';
-import { withClient } from '../../../db/pool.ts';
 import type { Pool } from '../../../db/pool.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import { shareReading } from '../../../runtime/abort.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { HttpServer } from '../../http/http-server.ts';
-import { type TableResult, unaccountedIn } from '../../../tables/verify/result.ts';
+import type { TableResult } from '../../../tables/verify/result.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { HTTP_SOURCE } from '../../../messages/outgoing.ts';
 import { shownKeyOf } from '../../../messages/table-patterns.ts';
@@ -21,38 +20,40 @@ import { type SchedulerCounts, restingOf } from '../scheduler/counts.ts';
 import { createReceivedReader, exportReceived, receivedBalanceOf, type ReceivedSource } from './received.ts';
 import { Balance } from './schema.ts';
 import { readSource, sentBy, type StoppedTable } from './source-apis.ts';
+import { judgeBalance, judgeSource } from './verdict.ts';
 
 /** How long requests share the same balance, in milliseconds, because reading it takes a query to every server. */
 const SHARED_FOR = 500;
-/** Comparing many tables takes a while, so the drift is shared for so many times as long as reading it has taken. */
-const DRIFT_RESTS = 30;
-/** How long a scrape waits for the books of webhooks and queues, in milliseconds. */
+/** How long a scrape waits for the balance of webhooks and queues, in milliseconds. */
 const SCRAPE_TIMEOUT = 2_000;
 
-/** `GET /v0/balance`. */
-export function registerBalance(app: HttpServer, services: Services, receiving: readonly ReceivingSource[]): void {
-  const { pool, kinds, queues, readLines, sourceApis, guard, metrics, logger } = services;
+export type BalanceServices = Pick<
+  Services,
+  'pool' | 'kinds' | 'queues' | 'readLines' | 'sourceApis' | 'metrics' | 'env' | 'logger'
+>;
+
+/** The balance does not use the cached counts of the overview, because the order of its reads matters. See `BalanceReads`. */
+export function createBalanceReader(
+  services: BalanceServices,
+  receiving: readonly ReceivingSource[],
+  readDrift: () => Promise<Drift[]>,
+): () => Promise<Balance> {
+  const { pool, kinds, queues, readLines, sourceApis, metrics, logger } = services;
   const readReceived = createReceivedReader(services, receiving);
-  // Without such sources in the config, there can only be imported queues, whose books may lag by one scrape.
+  // Without receiving sources in the config, there can only be imported queues, whose numbers may lag by one scrape.
   exportReceived(metrics, readReceived, receiving.length > 0 ? responseTimeout(SCRAPE_TIMEOUT) : 0);
   const hasSettled = createStillness();
-  const driftOfCopies = shareReading(
-    () => withClient(pool, (client) => readDrift(client, kinds)),
-    (took) => took * DRIFT_RESTS,
-  );
-  const read = shareReading(
+  return shareReading(
     async () => {
-      const received = await onDestination(readReceived);
-      const [totals, failedDeletions, verifications, lanes, drift, lines] = await onDestination(() =>
-        Promise.all([
-          readTotals(pool),
-          countFailedDeletions(pool),
-          readVerifications<TableResult>(pool),
-          readLanes(pool),
-          driftOfCopies(),
-          readLines(),
-        ]),
-      );
+      const received = await readReceived();
+      const [totals, failedDeletions, verifications, lanes, drift, lines] = await Promise.all([
+        readTotals(pool),
+        countFailedDeletions(pool),
+        readVerifications<TableResult>(pool),
+        readLanes(pool),
+        readDrift(),
+        readLines(),
+      ]);
       const [ready, inHand, deadLetters] = await Promise.all([
         queues.readReady(),
         queues.readInFlight(),
@@ -86,7 +87,11 @@ export function registerBalance(app: HttpServer, services: Services, receiving: 
     },
     (took) => SHARED_FOR - took,
   );
-  const balanceSchema = {
+}
+
+/** `GET /v0/balance`. */
+export function registerBalance(app: HttpServer, { guard }: Services, read: () => Promise<Balance>): void {
+  const schema = {
     tags: ['balance'],
     summary:
       'Check for each source that rows = unpublished + in flight + scheduled + blocked + stored + dead + discarded + filtered',
@@ -95,7 +100,7 @@ export function registerBalance(app: HttpServer, services: Services, receiving: 
       'with empty queues until the system counts as quiet. Repeat the request until then.',
     response: { 200: Balance },
   };
-  app.get('/v0/balance', { onRequest: guard.reading, schema: balanceSchema }, () => read());
+  app.get('/v0/balance', { onRequest: guard.reading, schema }, () => onDestination(read));
 }
 
 export function withShownKeys(kinds: Kinds, verification: Verification<TableResult>): Verification<TableResult> {
@@ -109,11 +114,13 @@ interface SourceState {
   unpublished: number;
   running: boolean;
   changed?: number;
+  /** The latest run, while rows are changed. Updates leave all counts the same, so only new runs show that the source keeps up. */
+  run?: unknown;
   sent?: number;
   /** Progress in publishing all rows of a table for the first time, or again. */
   walk?: NonNullable<Balance['sources'][number]['walk']> | null;
   stopped?: StoppedTable[];
-  /** Its tables, once for each of their kinds. */
+  /** The source's tables, once for each of their kinds. */
   tables?: { table: string; kind: string }[];
 }
 
@@ -121,24 +128,21 @@ async function readSourceState(api: SourceApi, pool: Pool): Promise<SourceState>
   const answer = await readSource(api);
   const { rows, unpublished, state, tables = [], stopped = [], dropped = [] } = answer;
   const sent = sentBy(answer);
-  const walks = tables.flatMap(({ table, walk }) =>
+  const snapshots = tables.flatMap(({ table, walk }) =>
     walk && !stopped.some((one) => one.table === table) ? [{ table, ...walk }] : [],
   );
   const changed = tables.reduce((sum, table) => sum + table.changed, 0);
-  const running = state === 'running' || walks.length > 0;
+  const running = state === 'running' || snapshots.length > 0;
   const names = tables.map(({ table, kind }) => ({ table, kind }));
+  const droppedKinds = dropped.flatMap(({ kinds }) => kinds);
   return {
-    rows:
-      rows +
-      (await countKept(
-        pool,
-        dropped.flatMap(({ kinds }) => kinds),
-      )),
+    rows: rows + (await countKept(pool, droppedKinds)),
     unpublished,
     changed,
     running,
-    walk: walks[0] ?? null,
+    walk: snapshots[0] ?? null,
     tables: names,
+    ...(changed > 0 && { run: answer.run }),
     ...(sent > 0 && { sent }),
     ...(stopped.length > 0 && { stopped }),
   };
@@ -162,7 +166,7 @@ function stateOfReceived({ received, queues }: ReceivedSource): SourceState | un
 /** The data for the balance. The totals are read first; otherwise, rows settled in between would make `in_flight` negative. */
 export interface BalanceReads {
   totals: readonly Total[];
-  /** The books of webhooks and queues. They replace the totals of these sources, which belong to another snapshot. */
+  /** The counts of webhooks and queues. They replace the totals of these sources, which were read at a different moment. */
   received?: readonly ReceivedSource[];
   /** Dead letters of rows that the source no longer has, by source. */
   failedDeletions?: ReadonlyMap<string, number>;
@@ -185,9 +189,9 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
   const totals = shownTotals(reads.totals, undefined, now);
   const resting = totals.sources.map((one) => restingOf(one, reads.lines));
   const waiting = resting.reduce((left, { scheduled, blocked }) => left - scheduled - blocked, totals.waiting.count);
-  const books = new Map(reads.received?.map((book) => [book.source, book]));
+  const receivers = new Map(reads.received?.map((receiver) => [receiver.source, receiver]));
   const states = new Map(reads.sources);
-  for (const [source, book] of books) states.set(source, stateOfReceived(book));
+  for (const [source, receiver] of receivers) states.set(source, stateOfReceived(receiver));
   const counted = new Map(totals.sources.map((one) => [one.source, one]));
   const active = [
     ...totals.sources.filter((one) => one.stored > 0),
@@ -195,8 +199,8 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
   ];
   const known = new Set([...states.keys(), ...active.map(({ source }) => source)]);
   const sources = [...known].sort().map((source) => {
-    const book = books.get(source);
-    const own = book ?? counted.get(source) ?? nothingOf(source);
+    const receiver = receivers.get(source);
+    const own = receiver ?? counted.get(source) ?? nothingOf(source);
     const { stored, dead, discarded } = own;
     const { scheduled, blocked } = restingOf(own, reads.lines);
     const state = states.get(source);
@@ -208,6 +212,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
       (sum, one) => (one.source === source && one.reason === 'filtered' ? sum + one.messages : sum),
       0,
     );
+    const accounted = stored + dead + discarded + filtered + scheduled + blocked - failedDeletions;
     return {
       source,
       has_api: states.has(source),
@@ -215,38 +220,26 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
       ...counts,
       ...(drift && drift.length > 0 && { drift }),
       ...(verified.length > 0 && { verified }),
-      ...(book && { received: { ...receivedBalanceOf(book), waiting: book.waiting - scheduled - blocked } }),
+      ...(receiver && {
+        received: { ...receivedBalanceOf(receiver), waiting: receiver.waiting - scheduled - blocked },
+      }),
       stored,
       dead,
       discarded,
       ...(filtered > 0 && { filtered }),
       ...(scheduled > 0 && { scheduled }),
       ...(blocked > 0 && { blocked }),
-      in_flight:
-        // The rows of a stopped table may be missing in the count.
-        state === undefined || state.stopped
-          ? null
-          : state.rows -
-            state.unpublished -
-            stored -
-            dead -
-            discarded -
-            filtered -
-            scheduled -
-            blocked +
-            failedDeletions,
+      // The rows of a stopped table may be missing from the count.
+      in_flight: state === undefined || state.stopped ? null : state.rows - state.unpublished - accounted,
     };
   });
   // A name that only occurs in dead letters is not a source.
-  const strangers = totals.sources.filter(({ source }) => !known.has(source));
-  const lettersIn = (state: 'dead' | 'discarded') => strangers.reduce((sum, one) => sum + one[state], 0);
+  const unrecognized = totals.sources.filter(({ source }) => !known.has(source));
+  const lettersIn = (state: 'dead' | 'discarded') => unrecognized.reduce((sum, one) => sum + one[state], 0);
   const unknown = { dead: lettersIn('dead'), discarded: lettersIn('discarded') };
   const isCurrent = [...states.values()].every((state) => !state?.changed);
-  const hasStopped = [...states.values()].some((state) => state?.stopped);
   const received = sources.flatMap((source) => source.received ?? []);
-  const isOff = received.some((one) => one.unaccounted !== 0 || one.queues.some(({ state }) => state === 'missing'));
-  const comesOut = isCurrent && sources.every(({ in_flight: inFlight }) => (inFlight ?? 0) === 0);
-  const differs = sources.some(({ verified }) => verified?.some(({ result }) => result && unaccountedIn(result) > 0));
+  const addsUp = isCurrent && sources.every(({ in_flight: inFlight }) => (inFlight ?? 0) === 0);
   const counts = sources.map((source) => ({ ...source, verified: undefined, received: undefined }));
   const isStill = hasSettled(JSON.stringify([counts, unknown, waiting, queues.ready]));
   const held = reads.lanes?.flatMap(({ name: lane, service }) => (service === null ? [] : { lane, service })) ?? [];
@@ -257,14 +250,19 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
     // A message whose first attempt was postponed, because its table takes no rows, looks like a scheduled one.
     (held.length === 0 || resting.every(({ scheduled }) => scheduled === 0)) &&
     queues.ready === 0 &&
-    (comesOut || (queues.inHand === 0 && isStill));
+    (addsUp || (queues.inHand === 0 && isStill));
   const asked = sources.filter((source) => source.has_api);
   const isKnown = quiet && asked.length > 0 && asked.every(({ reachable }) => reachable);
-  return {
+  // These verdicts hold even while messages are in flight.
+  const isOff = sources.some((one) =>
+    ['stopped', 'different', 'unaccounted'].includes(judgeSource({ ...one, difference: null })),
+  );
+  const compared = sources.map((source) => ({ ...source, difference: quiet ? source.in_flight : null }));
+  const balance = {
     as_of: now.toISOString(),
     quiet,
-    balanced: hasStopped || differs || isOff ? false : isKnown ? comesOut : null,
-    sources: sources.map((source) => ({ ...source, difference: quiet ? source.in_flight : null })),
+    balanced: isOff ? false : isKnown ? addsUp : null,
+    sources: compared.map((source) => ({ ...source, verdict: judgeSource(source) })),
     unknown,
     queues: {
       primary_queue: queues.ready ?? null,
@@ -274,6 +272,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
       ...(held.length > 0 && { held }),
     },
   };
+  return { ...balance, verdict: judgeBalance(balance) };
 }
 
 /** Leaves out tables that a source no longer has. `tables` is undefined if it does not respond. */
@@ -285,7 +284,7 @@ function verifiedOf(source: string, tables: SourceState['tables'], all: BalanceR
   });
 }
 
-/** In milliseconds. The broker counts unacknowledged messages every 5 s, and the management API reports them up to 5 s later. */
+/** How long the counts must stay the same before rows count as missing, in milliseconds. The broker reports unacknowledged messages with a delay of up to 10 s. */
 const STILL = 12_000;
 
 export function createStillness(clock: () => number = Date.now) {

@@ -36,6 +36,7 @@ test('matching books are balanced at once, and dead letters without a source are
   expect(balance.sources).toEqual([
     {
       source: 'system_1',
+      verdict: 'balanced',
       has_api: true,
       reachable: true,
       running: false,
@@ -223,4 +224,26 @@ test('the backlog of a queue counts as unpublished, and its duplicates and ignor
 test('ignored types are listed with their counts, the most frequent first', () => {
   const balance = balanceOf(queueBooks({ ignoredTypes: { sent: 1, payed: 2 } }, 'readable', 0), moving, NOW);
   expect(balanceTable(balance)).toContain('queue:billing has ignored: payed (2), sent (1)');
+});
+
+test.each([
+  ['the same run', 1, 'wrong'],
+  ['another run', 2, 'in_progress'],
+])('a changed row that is seen again after a minute with %s', (_, run, state) => {
+  let now = 0;
+  const hasSettled = createStillness(() => (now += 60_000));
+  const read = (id: number) => {
+    const sources = new Map([['system_1', { rows: 10, unpublished: 2, running: false, changed: 1, run: { id } }]]);
+    return balanceOf(quietBooks({ sources }), hasSettled, NOW).verdict?.state;
+  };
+  expect([read(1), read(run)]).toEqual(['in_progress', state]);
+});
+
+test('a queue that is a stream is a fault with a remedy, and no reason to try again later', () => {
+  const counts = { received: 0, duplicates: 0, ignored: 0, waiting: 0, stored: 0, dead: 0, discarded: 0 };
+  const received: ReceivedSource[] = [
+    { source: 'queue:log', ...counts, queues: [{ name: 'log', state: 'unsupported', backlog: null }] },
+  ];
+  const { code, text } = verdictOf(balanceOf(quietBooks({ received }), moving, NOW));
+  expect([code, text]).toEqual([EXIT.wrong, expect.stringMatching(/log is a stream.*classic or quorum/)]);
 });

@@ -1,5 +1,5 @@
-// The books of webhooks and of the queues of other programs. The destination counts what it receives in the transaction that stores it, so
-// these books are exact at any time, even while messages flow.
+// The balance of webhooks and of the queues of other programs. The destination counts what it receives in the transaction that stores it, so
+// these counts are exact at any time, even while messages flow.
 import Type, { type Static } from 'typebox';
 import { readReceivedBalance, type ReceivedBook } from '../../../db/destination/totals.ts';
 import { MAX_IGNORED_TYPES } from '../../../messages/ignored.ts';
@@ -13,8 +13,8 @@ import type { Services } from '../services.ts';
 
 const QueueState = Type.Object({
   name: Type.String(),
-  state: Type.Enum(['readable', 'missing', 'unreachable'], {
-    description: 'unreachable: its broker does not respond, or refuses the login.',
+  state: Type.Enum(['readable', 'missing', 'unreachable', 'unsupported'], {
+    description: 'unreachable: its broker does not respond, or refuses the login. unsupported: it is a stream.',
   }),
   backlog: nullable(Type.Integer(), 'Messages that are ready in the queue. Null unless it is readable.'),
 });
@@ -53,7 +53,7 @@ export const receivedBalanceOf = (source: ReceivedSource): ReceivedBalance => {
 const BROKER_TIMEOUT = 5_000;
 
 /**
- * Returns a function that reads the books of the sources in the config, and of all others that have received messages, such as imported
+ * Returns a function that reads the balance of the sources in the config, and of all others that have received messages, such as imported
  * queues. It rejects with the error of the destination database.
  */
 export function createReceivedReader(
@@ -67,9 +67,9 @@ export function createReceivedReader(
   return async () => {
     // The queues come first. Otherwise, a message that leaves its queue in between would be counted nowhere.
     const states = await Promise.all(readers.map(({ read }) => read()));
-    return (await readReceivedBalance(pool, names)).map((book) => ({
-      ...book,
-      queues: states.filter((_, n) => readers[n]?.source === book.source),
+    return (await readReceivedBalance(pool, names)).map((counts) => ({
+      ...counts,
+      queues: states.filter((_, n) => readers[n]?.source === counts.source),
     }));
   };
 }
@@ -93,7 +93,7 @@ function queueReader(queue: NonNullable<ReceivingSource['queue']>, env: NodeJS.P
   };
 }
 
-/** Reads the books for each scrape. A scrape waits `timeout` milliseconds for them, and otherwise gets the previous values. */
+/** Reads the counts for each scrape. A scrape waits `timeout` milliseconds for them, and otherwise gets the previous values. */
 export function exportReceived(metrics: WebMetrics, read: () => Promise<ReceivedSource[]>, timeout: number): void {
   const { received, unaccounted, queueBacklog, queueReadable } = metrics;
   const gauges = [received, unaccounted, queueBacklog, queueReadable];
@@ -102,13 +102,13 @@ export function exportReceived(metrics: WebMetrics, read: () => Promise<Received
       const sources = await read().catch(() => undefined);
       if (sources === undefined) return;
       for (const gauge of gauges) gauge.reset();
-      for (const book of sources) {
-        const { source } = book;
-        received.set({ source, outcome: 'new' }, book.received);
-        received.set({ source, outcome: 'duplicate' }, book.duplicates);
-        received.set({ source, outcome: 'ignored' }, book.ignored);
-        unaccounted.set({ source }, receivedBalanceOf(book).unaccounted);
-        for (const { name: queue, backlog } of book.queues) {
+      for (const counts of sources) {
+        const { source } = counts;
+        received.set({ source, outcome: 'new' }, counts.received);
+        received.set({ source, outcome: 'duplicate' }, counts.duplicates);
+        received.set({ source, outcome: 'ignored' }, counts.ignored);
+        unaccounted.set({ source }, receivedBalanceOf(counts).unaccounted);
+        for (const { name: queue, backlog } of counts.queues) {
           queueReadable.set({ source, queue }, Number(backlog !== null));
           if (backlog !== null) queueBacklog.set({ source, queue }, backlog);
         }

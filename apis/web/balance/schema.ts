@@ -11,17 +11,26 @@ export const Balance = named('Balance', {
     description:
       'True if nothing is in flight: no run, no messages in any lane, in the quarantine or in the queue of a source, and no waiting retries. ' +
       'Scheduled and blocked messages are not in flight. ' +
-      'If the books do not balance, it also requires some seconds without a change, because the broker reports unacknowledged messages with a delay.',
+      'If the counts do not add up, it also requires some seconds without a change, because the broker reports unacknowledged messages with a delay.',
   }),
   balanced: nullable(
     Type.Boolean(),
     'Whether every row of every source is accounted for, and none has changed since it was published. ' +
       'False while a table is stopped or is known to differ from the destination, a received message is unaccounted for, or the queue of a ' +
-      'source is missing. Otherwise null while the system is not quiet or a source is unavailable. Ignores sources without an API.',
+      'source is missing or unsupported. Otherwise null while the system is not quiet or a source is unavailable. Ignores sources without an API.',
+  ),
+  verdict: Type.Optional(
+    Type.Object({
+      state: Type.Enum(['ok', 'wrong', 'in_progress', 'unknown']),
+      text: Type.String({ description: 'Explains the state in English, with remedies.' }),
+    }),
   ),
   sources: Type.Array(
     Type.Object({
       source: Type.String(),
+      verdict: Type.Optional(
+        Type.Enum(['balanced', 'moving', 'unchecked', 'away', 'changed', 'unaccounted', 'stopped', 'different']),
+      ),
       has_api: Type.Optional(
         Type.Boolean({
           description:

@@ -18,6 +18,7 @@ export type StoppedTable = Static<typeof StoppedTable>;
 const SourceAnswer = Type.Object({
   system: Type.String(),
   state: Type.String(),
+  run: Type.Optional(Type.Unknown()),
   rows: Type.Integer(),
   unpublished: Type.Integer(),
   rabbitmq_prefix: Type.Optional(Type.String()),

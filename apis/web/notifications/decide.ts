@@ -1,14 +1,28 @@
-// Decides what a channel is notified of, by comparing the troubles that exist with those that it knows.
-import type { Absence, Notification, Trouble } from './trouble.ts';
+// Decides what a channel is notified of, by comparing the current problems with its tracked ones.
+import { RELEASED_TYPES } from '../../../db/destination/notifications/outbox.ts';
+import type { Absence } from '../status/rule.ts';
+import type { StoredProblem } from './select.ts';
+
+/** Reports that problems of one type exist, or that they are over. The outbox stores this shape. */
+export interface Notification {
+  type: StoredProblem['type'];
+  status: 'open' | 'over';
+  /** The largest problems. `new` counts the dead letters that were not reported before. */
+  troubles: (StoredProblem & { new?: number })[];
+  /** The number of problems that are not listed. */
+  more: number;
+  /** The new dead letters of all causes, including unlisted causes. */
+  letters: number;
+}
 
 /** All durations are in milliseconds. */
 export interface Timing {
   /** The shortest time between two digests of a cause. */
   every: number;
-  /** A digest is sent once no letter has died for `quiet`, or once its first letter has waited for `gather`. */
+  /** A digest is sent once no message has died for `quiet`, or once its first dead letter has waited for `gather`. */
   quiet: number;
   gather: number;
-  /** Other troubles are reported once they have lasted this long, and any trouble is over once it has been gone this long. */
+  /** Other problems are reported once they have lasted this long, and any problem is over once it has been gone this long. */
   steady: number;
 }
 
@@ -19,13 +33,13 @@ export const timingOf = (every: number): Timing => ({
   steady: Math.min(every, 30_000),
 });
 
-/** What a channel knows about a trouble. Times are in milliseconds since 1970. */
+/** The state of a problem in one channel. Times are in milliseconds since 1970. */
 export interface Tracked {
-  trouble: Trouble;
+  problem: StoredProblem;
   /** Whether the last notification about it said that it exists. */
   isOpen: boolean;
   reportedAt: number | null;
-  /** What has not been reported yet: a number of dead letters, or 1 for another trouble. `isBacklog` if it is older than the channel. */
+  /** `count` is the number of unreported dead letters, or 1 for any other unreported problem. `isBacklog` means that it predates the channel. */
   pending: { count: number; since: number; grewAt: number; isBacklog: boolean } | null;
   goneSince: number | null;
 }
@@ -34,16 +48,16 @@ export interface Observation {
   now: number;
   /** Whether the channel is new. */
   isFirst: boolean;
-  /** `recent` counts the letters that are known to have died since the previous observation. */
-  found: readonly { trouble: Trouble; recent?: number }[];
-  absenceOf: (trouble: Trouble) => Absence;
+  /** `recent` counts the messages that are known to have died since the previous observation. */
+  found: readonly { problem: StoredProblem; recent?: number }[];
+  absenceOf: (problem: StoredProblem) => Absence;
 }
 
-/** If more troubles of a type are due at once, they share one notification, which lists this many. */
+/** If more problems of a type are due at once, they share one notification, which lists this many. */
 const MAX_LISTED = 5;
-/** Once so many troubles of a type were reported within a period, further ones share one notification per `gather`. */
+/** Once so many problems of a type were reported within a period, further ones share one notification per `gather`. */
 const CROWD = 10;
-/** A trouble other than dead letters that returns is reported again after the period, or after this many milliseconds. */
+/** A problem other than dead letters that returns is reported again after the period, or after this many milliseconds. */
 const LONGEST_SILENCE = 15 * 60_000;
 
 export const OTHER_CAUSES = 'dead_letters:others';
@@ -55,66 +69,70 @@ export function decide(
   timing: Timing,
 ): { after: Map<string, Tracked>; notifications: Notification[] } {
   const { now, found, absenceOf } = observation;
-  const after = new Map(found.map((one) => [one.trouble.key, trackFound(one, before, observation)]));
+  const after = new Map(found.map((one) => [one.problem.key, trackFound(one, before, observation)]));
   const present = new Set(after.values());
   for (const [key, tracked] of before) {
-    const next = after.has(key) ? undefined : trackAbsent(tracked, absenceOf(tracked.trouble), now, timing);
+    const next = after.has(key) ? undefined : trackAbsent(tracked, absenceOf(tracked.problem), now, timing);
     if (next) after.set(key, next);
   }
 
   const notifications: Notification[] = [];
   const all = [...after.values()];
-  for (const type of new Set(all.map(({ trouble }) => trouble.type))) {
-    const ofType = all.filter(({ trouble }) => trouble.type === type);
-    for (const group of groupsToOpen(ofType, present, now, timing)) {
+  for (const type of new Set(all.map(({ problem }) => problem.type))) {
+    const ofType = all.filter(({ problem }) => problem.type === type);
+    // A stopped consumer affects all lanes at once, so problems that are due together share a notification. Receivers of the types of
+    // release 1.3.0 expect one for each problem.
+    const merge = (groups: Tracked[][]) =>
+      groups.length < 2 || RELEASED_TYPES.includes(type) ? groups : [groups.flat()];
+    for (const group of merge(groupsToOpen(ofType, present, now, timing))) {
       notifications.push(notificationOf(type, 'open', group));
-      for (const one of group) after.set(one.trouble.key, { ...one, isOpen: true, reportedAt: now, pending: null });
+      for (const one of group) after.set(one.problem.key, { ...one, isOpen: true, reportedAt: now, pending: null });
     }
-    for (const group of groupsToClose(ofType, now, timing)) {
+    for (const group of merge(groupsToClose(ofType, now, timing))) {
       notifications.push(notificationOf(type, 'over', group));
-      for (const one of group) after.set(one.trouble.key, { ...one, isOpen: false });
+      for (const one of group) after.set(one.problem.key, { ...one, isOpen: false });
     }
   }
   return { after, notifications };
 }
 
-const sizeOf = (trouble: Trouble): number => (trouble.type === 'dead_letters' ? trouble.count : 1);
+const sizeOf = (problem: StoredProblem): number => (problem.type === 'dead_letters' ? problem.count : 1);
 
 function trackFound(
-  { trouble, recent = 0 }: Observation['found'][number],
+  { problem, recent = 0 }: Observation['found'][number],
   before: ReadonlyMap<string, Tracked>,
   { now, isFirst }: Observation,
 ): Tracked {
-  const known = before.get(trouble.key);
+  const known = before.get(problem.key);
   const { isOpen = false, reportedAt = null, pending = null } = known ?? {};
   let gained = isOpen || pending ? 0 : 1;
-  if (trouble.type === 'dead_letters') {
-    // A cause that is tracked from now on may have been reported among the others.
-    const untracked = before.has(OTHER_CAUSES) ? trouble.count : 0;
-    const previous = !known ? untracked : known.goneSince === null ? sizeOf(known.trouble) : 0;
-    // The totals show a death that was committed late. The times show one that has replaced a letter, as after a redrive.
-    gained = Math.max(trouble.count - previous, recent);
+  if (problem.type === 'dead_letters') {
+    // A newly tracked cause may already have been reported as part of `OTHER_CAUSES`.
+    const untracked = before.has(OTHER_CAUSES) ? problem.count : 0;
+    const previous = !known ? untracked : known.goneSince === null ? sizeOf(known.problem) : 0;
+    // The count catches deaths that were committed late. `recent` catches those that leave the count unchanged, as after a failed redrive.
+    gained = Math.max(problem.count - previous, recent);
   }
-  const count = Math.min(sizeOf(trouble), (pending?.count ?? 0) + gained);
+  const count = Math.min(sizeOf(problem), (pending?.count ?? 0) + gained);
   const begun = pending ?? { since: now, grewAt: now, isBacklog: isFirst };
   const next = count === 0 ? null : { ...begun, count, ...(gained > 0 && { grewAt: now }) };
-  return { trouble, isOpen, reportedAt, pending: next, goneSince: null };
+  return { problem, isOpen, reportedAt, pending: next, goneSince: null };
 }
 
-/** Returns undefined if the trouble can be forgotten. */
+/** Returns undefined if the problem can be forgotten. */
 function trackAbsent(tracked: Tracked, absence: Absence, now: number, timing: Timing): Tracked | undefined {
   if (absence === 'unwatched') return undefined;
   if (absence === 'unknown') return { ...tracked, goneSince: null };
-  // It is remembered until it may be reported again, so that a trouble that comes and goes cannot flood the channel.
+  // A resolved problem is remembered until it may be reported again, so that flapping cannot flood the channel.
   if (!tracked.isOpen && mayReport(tracked, now, timing)) return undefined;
   return { ...tracked, pending: null, goneSince: tracked.goneSince ?? now };
 }
 
-const mayReport = ({ trouble, reportedAt }: Tracked, now: number, { every }: Timing): boolean =>
+const mayReport = ({ problem, reportedAt }: Tracked, now: number, { every }: Timing): boolean =>
   reportedAt === null ||
-  now - reportedAt >= (trouble.type === 'dead_letters' ? every : Math.min(every, LONGEST_SILENCE));
+  now - reportedAt >= (problem.type === 'dead_letters' ? every : Math.min(every, LONGEST_SILENCE));
 
-/** Selects the troubles of one type that are reported now. Each group becomes one notification. */
+/** Selects the problems of one type that are reported now. Each group becomes one notification. */
 function groupsToOpen(
   all: readonly Tracked[],
   present: ReadonlySet<Tracked>,
@@ -122,20 +140,20 @@ function groupsToOpen(
   timing: Timing,
 ): Tracked[][] {
   const waiting = all.filter((one) => one.pending && present.has(one) && mayReport(one, now, timing));
-  const hasWaited = ({ trouble, pending }: Tracked) =>
-    now - (pending?.since ?? now) >= (trouble.type === 'dead_letters' ? timing.gather : timing.steady);
-  const isRipe = (one: Tracked) =>
-    hasWaited(one) || (one.trouble.type === 'dead_letters' && now - (one.pending?.grewAt ?? now) >= timing.quiet);
+  const hasWaited = ({ problem, pending }: Tracked) =>
+    now - (pending?.since ?? now) >= (problem.type === 'dead_letters' ? timing.gather : timing.steady);
+  const isDue = (one: Tracked) =>
+    hasWaited(one) || (one.problem.type === 'dead_letters' && now - (one.pending?.grewAt ?? now) >= timing.quiet);
   const reportedWithin = (time: number) =>
     all.filter(({ reportedAt }) => reportedAt !== null && now - reportedAt < time).length;
 
   const isCrowded = reportedWithin(timing.every) >= CROWD;
   if (!isCrowded && waiting.length <= MAX_LISTED && !waiting.some(({ pending }) => pending?.isBacklog))
-    return waiting.filter(isRipe).map((one) => [one]);
+    return waiting.filter(isDue).map((one) => [one]);
   if (waiting.length === 0 || (isCrowded && reportedWithin(timing.gather) > 0)) return [];
-  if (!waiting.every(isRipe) && !waiting.some(hasWaited)) return [];
-  // A death is a fact, but another trouble that has only just begun may still pass.
-  return [waiting.filter((one) => one.trouble.type === 'dead_letters' || isRipe(one))];
+  if (!waiting.every(isDue) && !waiting.some(hasWaited)) return [];
+  // Dead letters are always included, but any other problem that has only just begun may still resolve itself.
+  return [waiting.filter((one) => one.problem.type === 'dead_letters' || isDue(one))];
 }
 
 function groupsToClose(all: readonly Tracked[], now: number, { steady }: Timing): Tracked[][] {
@@ -147,22 +165,22 @@ function groupsToClose(all: readonly Tracked[], now: number, { steady }: Timing)
 }
 
 function notificationOf(
-  type: Trouble['type'],
+  type: StoredProblem['type'],
   status: Notification['status'],
   group: readonly Tracked[],
 ): Notification {
   const all = group
-    .map(({ trouble, pending }) => ({ trouble, letters: type === 'dead_letters' ? (pending?.count ?? 0) : 0 }))
-    .toSorted((a, b) => b.letters - a.letters || a.trouble.key.localeCompare(b.trouble.key));
-  const listed = all.filter(({ trouble }) => trouble.key !== OTHER_CAUSES).slice(0, MAX_LISTED);
-  // It is not known which of the other causes have new letters, but there cannot be more of them than letters.
-  const counts = all.map(({ trouble, letters }) =>
-    trouble.type === 'dead_letters' && trouble.cause_key === null ? Math.min(trouble.causes, letters) : 1,
+    .map(({ problem, pending }) => ({ problem, letters: type === 'dead_letters' ? (pending?.count ?? 0) : 0 }))
+    .toSorted((a, b) => b.letters - a.letters || a.problem.key.localeCompare(b.problem.key));
+  const listed = all.filter(({ problem }) => problem.key !== OTHER_CAUSES).slice(0, MAX_LISTED);
+  // It is not known which of the other causes have new letters, but there cannot be more such causes than dead letters.
+  const counts = all.map(({ problem, letters }) =>
+    problem.type === 'dead_letters' && problem.cause_key === null ? Math.min(problem.causes, letters) : 1,
   );
   return {
     type,
     status,
-    troubles: listed.map(({ trouble, letters }) => (letters > 0 ? { ...trouble, new: letters } : trouble)),
+    troubles: listed.map(({ problem, letters }) => (letters > 0 ? { ...problem, new: letters } : problem)),
     more: counts.reduce((sum, count) => sum + count, 0) - listed.length,
     letters: all.reduce((sum, { letters }) => sum + letters, 0),
   };

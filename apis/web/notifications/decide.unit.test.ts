@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
-import { decide, timingOf, type Tracked } from './decide.ts';
-import type { Absence, Notification, Trouble } from './trouble.ts';
+import { decide, type Notification, timingOf, type Tracked } from './decide.ts';
+import type { Absence } from '../status/rule.ts';
+import type { StoredProblem } from './select.ts';
 
-const letters = (cause: string, count: number): Trouble => ({
+const letters = (cause: string, count: number): StoredProblem => ({
   type: 'dead_letters',
   key: `dead_letters:${cause}`,
   kinds: ['mail'],
@@ -12,16 +13,16 @@ const letters = (cause: string, count: number): Trouble => ({
   count,
   by_kind: [{ kind: 'mail', count }],
 });
-const held: Trouble = { type: 'lane_held', key: 'lane_held:mail', kinds: ['mail'], lane: 'mail' };
+const held: StoredProblem = { type: 'lane_held', key: 'lane_held:mail', kinds: ['mail'], lane: 'mail' };
 const times = <T>(length: number, make: (n: number) => T) => Array.from({ length }, (_, n) => make(n));
 
-/** Looks every 5 s, with a period of 15 minutes. `at` returns what exists at a second, or the state of what does not. */
-function simulate(seconds: number, at: (second: number) => Trouble[] | Absence) {
+/** Checks every 5 s, with a period of 15 minutes. `at` returns what exists at a second, or the state of what does not. */
+function simulate(seconds: number, at: (second: number) => StoredProblem[] | Absence) {
   let tracked = new Map<string, Tracked>();
   const sent: (Notification & { second: number })[] = [];
   for (let second = 0; second <= seconds; second += 5) {
     const seen = at(second);
-    const found = Array.isArray(seen) ? seen.map((trouble) => ({ trouble })) : [];
+    const found = Array.isArray(seen) ? seen.map((problem) => ({ problem })) : [];
     const absenceOf = () => (Array.isArray(seen) ? 'over' : seen);
     const result = decide(tracked, { now: second * 1_000, isFirst: second === 0, found, absenceOf }, timingOf(900_000));
     tracked = result.after;
@@ -88,7 +89,7 @@ test('a brief hold is not reported, and one that comes and goes is reported once
   ]);
 });
 
-test('a trouble is not over while its state is unknown, or because it has left the config', () => {
+test('a problem is not over while its state is unknown, or because it has left the config', () => {
   expect(simulate(600, (s) => (s < 60 ? [held] : s < 500 ? 'unknown' : 'over')).log).toEqual([
     [30, 'open', 0],
     [530, 'over', 0],

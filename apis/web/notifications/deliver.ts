@@ -13,16 +13,17 @@ import { backoffDelay, inTime } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import type { WebMetrics } from '../metrics.ts';
+import { RULES } from '../status/problems.ts';
+import type { Notification } from './decide.ts';
 import { storedNamesOf } from './plan.ts';
 import { post, POST_TIMEOUT, type Posted } from './post.ts';
 import { type Details, reportOf } from './report.ts';
-import type { Survey } from './survey.ts';
-import type { Notification } from './trouble.ts';
+import type { HealthCheck } from './select.ts';
 
 export interface DeliveryContext {
   pool: Pool;
   kinds: Kinds;
-  survey: () => Promise<Survey>;
+  checkHealth: () => Promise<HealthCheck>;
   deskUrl: () => string | undefined;
   metrics: Pick<WebMetrics, 'notifications'>;
   logger: Logger;
@@ -36,24 +37,36 @@ const LEASE = DETAILS_TIMEOUT + POST_TIMEOUT + 10_000;
 /** Slack accepts one post per second. */
 const SPACING = 1_000;
 const BACKOFF = { shortest: 2_000, longest: 60_000 };
-/** A notification that is rejected so often is dropped, because it would hold up all later ones. */
+/** A notification that is rejected this many times is dropped, because it would hold up all later ones. */
 const MAX_REJECTIONS = 8;
 
 /** Posts the oldest notification, unless there is none or the channel has to wait. Rejects with errors of the database. */
 export async function deliverNext(context: DeliveryContext, channel: ConfiguredChannel): Promise<void> {
-  const { pool, kinds, metrics, logger, stop } = context;
-  const leased = await leaseNotification<Notification>(pool, channel.name, LEASE);
+  const { pool, logger, stop } = context;
+  const leased = await leaseNotification<Notification>(pool, channel.name, LEASE, Object.keys(RULES));
   if (!leased) return;
   // A notification without an example is better than none.
   const details = await inTime(readDetails(context, leased.content), DETAILS_TIMEOUT);
-  const report = reportOf(leased.content, details ?? new Map(), {
-    deskUrl: context.deskUrl(),
-    isConfigured: (kind) => kinds.has(kind),
+  const release = await send(context, channel, leased, details);
+  // Unless this is recorded, the notification is posted again when the lease ends.
+  await retry(() => releaseNotification(pool, leased, release), {
+    stop,
+    onFailure: (err) =>
+      logger.debug({ err, channel: channel.name }, 'the result of a notification could not be recorded'),
   });
-  const posted = await post(channel, report, leased, stop);
-  const release = releaseOf(posted, leased);
+}
 
-  const fields = { channel: channel.name, notification_id: leased.id, type: report.event };
+export type Queued = Omit<Leased<Notification>, 'channel' | 'lease'>;
+
+/** Posts a notification, logs and counts the outcome, and decides whether to retry. It does not need the destination. */
+export async function send(context: DeliveryContext, channel: ConfiguredChannel, queued: Queued, details?: Details) {
+  const { kinds, deskUrl, metrics, logger, stop } = context;
+  const isConfigured = (kind: string) => kinds.has(kind);
+  const report = reportOf(queued.content, details ?? new Map(), { deskUrl: deskUrl(), isConfigured });
+  const posted = await post(channel, report, queued, stop);
+  const release = releaseOf(posted, queued);
+
+  const fields = { channel: channel.name, notification_id: queued.id, type: report.event };
   const outcome = posted.outcome === 'sent' ? 'sent' : release.isDone ? 'dropped' : 'failed';
   metrics.notifications.inc({ channel: channel.name, outcome });
   if (posted.outcome === 'sent') logger.info(fields, `sent a notification: ${report.title}`);
@@ -63,17 +76,10 @@ export async function deliverNext(context: DeliveryContext, channel: ConfiguredC
       { ...fields, retry_in_ms: release.wait },
       `a notification could not be sent, and will be retried: ${posted.problem}`,
     );
-  // Unless this is recorded, the notification is posted again when the lease ends.
-  await retry(() => releaseNotification(pool, leased, release), {
-    stop,
-    onFailure: (err) => logger.debug({ ...fields, err }, 'the result of a notification could not be recorded'),
-  });
+  return release;
 }
 
-function releaseOf(
-  posted: Posted,
-  { failures, rejections }: Pick<Leased<unknown>, 'failures' | 'rejections'>,
-): Release {
+function releaseOf(posted: Posted, { failures, rejections }: Queued): Release {
   if (posted.outcome === 'sent') return { isDone: true, isRejected: false, problem: undefined, wait: SPACING };
   const isRejected = posted.outcome === 'rejected';
   return {
@@ -84,19 +90,19 @@ function releaseOf(
   };
 }
 
-/** Texts from messages are read only now, so the outbox has nothing that would have to be erased. */
+/** Texts from messages are read only now, so an erasure never has to clean the outbox. */
 async function readDetails(
-  { pool, kinds, survey }: DeliveryContext,
+  { pool, kinds, checkHealth }: DeliveryContext,
   { type, status, troubles }: Notification,
 ): Promise<Details> {
   if (status === 'over') return new Map();
   if (type !== 'dead_letters')
-    return new Map((await survey()).found.map(({ trouble, detail }) => [trouble.key, { detail }]));
-  const examples = troubles.map(async (trouble) => {
-    const causeKey = trouble.type === 'dead_letters' ? trouble.cause_key : null;
+    return new Map((await checkHealth()).found.map(({ problem, detail }) => [problem.key, { detail }]));
+  const examples = troubles.map(async (problem) => {
+    const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
     const example =
-      causeKey === null ? undefined : await findExample(pool, causeKey, storedNamesOf(trouble.kinds, kinds));
-    return [trouble.key, { example }] as const;
+      causeKey === null ? undefined : await findExample(pool, causeKey, storedNamesOf(problem.kinds, kinds));
+    return [problem.key, { example }] as const;
   });
   return new Map(await Promise.all(examples));
 }

@@ -16,13 +16,13 @@ import { createEndput, type TestDatabase } from '../../../test/harness/databases
 import { createWebMetrics } from '../metrics.ts';
 import { deliverNext } from './deliver.ts';
 import { planNotifications } from './plan.ts';
-import type { Survey } from './survey.ts';
-import type { Notification } from './trouble.ts';
+import type { HealthCheck, StoredProblem } from './select.ts';
+import type { Notification } from './decide.ts';
 
 const SECRET = `whsec_${Buffer.from('a secret for this test').toString('base64')}`;
 const kinds = kindsOf(order);
 const logger = pino({ level: 'silent' });
-const survey: Survey = { found: [], absenceOf: () => 'over' };
+const healthy: HealthCheck = { found: [], absenceOf: () => 'over' };
 
 let database: TestDatabase;
 let pool: Pool;
@@ -46,15 +46,14 @@ const die = (client: Pool | PoolClient, count: number, { kind = 'order', cause =
        from generate_series(1, $1::int) n`,
     [count, kind, error],
   );
-/** Nothing is gathered, so each look reports what has changed. */
-const look = (name: string, only?: string[]) =>
-  planNotifications({ pool, kinds }, { name, kinds: only }, survey, {
-    every: 0,
-    quiet: 0,
-    gather: 0,
-    steady: 0,
-    interval: 0,
-  });
+/** Nothing is gathered, so each check reports what has changed. */
+const check = (name: string, only?: string[], problems: StoredProblem[] = []) =>
+  planNotifications(
+    { pool, kinds },
+    { name, kinds: only },
+    { ...healthy, found: problems.map((problem) => ({ problem })) },
+    { every: 0, quiet: 0, gather: 0, steady: 0, interval: 0 },
+  );
 async function takeOutbox(): Promise<Notification[]> {
   const sql =
     'with taken as (delete from ingestion.notifications returning *) select content from taken order by place';
@@ -78,7 +77,7 @@ async function receive(create: (url: string) => Channel, responses: [number, Rec
   const context = {
     ...{ pool, kinds, logger, stop: new AbortController().signal },
     metrics: createWebMetrics(createMetricsRegistry({}, { isEmbedded: true }), kinds),
-    survey: () => Promise.resolve(survey),
+    checkHealth: () => Promise.resolve(healthy),
     deskUrl: () => 'https://ops.example.com/ingestion',
   };
   return { requests, deliver: () => Promise.all(channels.map((channel) => deliverNext(context, channel))) };
@@ -88,10 +87,10 @@ test('several processes send one signed digest with counts, an example and a lin
   const { requests, deliver } = await receive((url) => webhook(url, { secret: SECRET }));
   await die(pool, 500);
   await die(pool, 20, { kind: 'mail' });
-  await Promise.all([look('webhook'), look('webhook'), look('webhook')]);
+  await Promise.all([check('webhook'), check('webhook'), check('webhook')]);
   await Promise.all([deliver(), deliver(), deliver()]);
   await pool.query(`update ingestion.messages set state = 'discarded'`);
-  await look('webhook');
+  await check('webhook');
   await endWait();
   await deliver();
 
@@ -113,27 +112,27 @@ test('several processes send one signed digest with counts, an example and a lin
   ]);
 });
 
-test('a death counts if it is committed after a later one, or if it replaces a letter between two looks', async () => {
+test('a death counts if it is committed after a later one, or if it replaces a letter between two checks', async () => {
   await withClient(pool, async (slow) => {
     await slow.query('begin; set local idle_in_transaction_session_timeout to 0');
     await die(slow, 2);
     await die(pool, 5);
-    await look('slack');
+    await check('slack');
     await slow.query('commit');
   });
-  await look('slack');
-  await look('slack');
+  await check('slack');
+  await check('slack');
   await pool.query('update ingestion.messages set died_at = now(), cycle = 1');
-  await look('slack');
+  await check('slack');
   expect((await takeOutbox()).map(({ letters }) => letters)).toEqual([5, 2, 7]);
 });
 
 test('a backlog with very many causes is one summary, and a channel for some kinds counts only those', async () => {
   await die(pool, 1_200, { cause: 'n' });
   await die(pool, 30, { kind: 'mail', cause: '1' });
-  await look('all');
-  await look('all');
-  await look('mail', ['mail']);
+  await check('all');
+  await check('all');
+  await check('mail', ['mail']);
   expect(await takeOutbox()).toMatchObject([
     { letters: 1_230, more: 1_195, troubles: [{ count: 31 }, {}, {}, {}, {}] },
     { letters: 30, more: 0, troubles: [{ kinds: ['mail'] }] },
@@ -149,8 +148,8 @@ test('a notification outlasts a crash, a 429 and a redirect with the same ID, an
     ],
   );
   await die(pool, 1);
-  await look('webhook');
-  const crashed = await leaseNotification(pool, 'webhook', 3_600_000);
+  await check('webhook');
+  const crashed = await leaseNotification(pool, 'webhook', 3_600_000, ['dead_letters']);
   await deliver();
   expect(requests).toEqual([]);
 
@@ -177,14 +176,14 @@ test('the outbox of a failing channel stays small, a rejected notification is dr
   );
   for (let n = 0; n < 13; n += 1) {
     await die(pool, 1);
-    await look('slack');
+    await check('slack');
   }
   for (let n = 0; n < 8; n += 1) {
     expect(await readChannels(pool)).toMatchObject([{ waiting: 10 }]);
     await endWait();
     await deliver();
   }
-  await look('slack');
+  await check('slack');
   expect((await takeOutbox()).map(({ letters }) => letters)).toEqual([1, 1, 1, 1, 1, 1, 1, 1, 1, 3]);
 });
 
@@ -192,7 +191,7 @@ test('text from a message cannot mention anyone or become a link in Slack, and i
   const { requests, deliver } = await receive(slack);
   const error = `<!channel> @here <https://evil.example|sign in> www.evil.example ${'&'.repeat(5_000)}`;
   await die(pool, 1, { error, kind: '<@U123>' });
-  await look('slack');
+  await check('slack');
   const stored = 'select n::text, t::text from ingestion.notifications n, ingestion.notified_troubles t';
   expect(JSON.stringify(await rowsOf(pool, stored))).toMatch(/^(?!.*evil).*dead_letters/);
   await deliver();
@@ -208,4 +207,36 @@ test('text from a message cannot mention anyone or become a link in Slack, and i
     expect(plain.length).toBeLessThanOrEqual(3_000);
   }
   expect(textsOf('mrkdwn')).toEqual([expect.stringMatching(/^<https:\/\/ops\.example\.com\/[^<>]+> +`[\w -]+`$/)]);
+});
+
+test('release 1.3.0 only sees the types that it knows, and all types are delivered in order', async () => {
+  const { requests, deliver } = await receive((url) => webhook(url, { secret: SECRET }));
+  const broker: StoredProblem = { type: 'broker_unavailable', key: 'broker_unavailable', kinds: [] };
+  const held: StoredProblem = { type: 'lane_held', key: 'lane_held:mail', kinds: [], lane: 'mail' };
+  for (const problems of [[broker], [broker, held], [broker, held]]) await check('webhook', undefined, problems);
+  // That release selects its rows by the name of the channel.
+  const seenIn = (table: string) => rowsOf(pool, `select * from ingestion.${table} where channel = 'webhook'`);
+  expect(await seenIn('notified_troubles')).toMatchObject([{ key: held.key, state: { trouble: held, isOpen: true } }]);
+  expect(await seenIn('notifications')).toMatchObject([{ content: { troubles: [held] } }]);
+
+  await check('webhook', undefined, [held]);
+  for (const waiting of [3, 2, 1]) {
+    expect(await readChannels(pool)).toMatchObject([{ name: 'webhook', waiting }]);
+    await endWait();
+    await deliver();
+  }
+  expect(requests.map(({ body }) => (JSON.parse(body) as Notification).type)).toEqual([
+    'broker_unavailable.open',
+    'lane_held.open',
+    'broker_unavailable.over',
+  ]);
+});
+
+test('a problem of a later release is neither resolved nor delivered', async () => {
+  const { requests, deliver } = await receive(slack);
+  await check('slack', undefined, [{ type: 'disk_full' as 'late', key: 'disk_full', kinds: [] }]);
+  await check('slack');
+  await deliver();
+  expect(requests).toEqual([]);
+  expect(await takeOutbox()).toMatchObject([{ type: 'disk_full', status: 'open' }]);
 });

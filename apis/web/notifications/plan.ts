@@ -1,22 +1,23 @@
-// Compares the troubles with those that a channel knows, and writes the resulting notifications to its outbox.
+// Compares the current problems with a channel's tracked ones, and writes the resulting notifications to its outbox.
 import { isDeepStrictEqual } from 'node:util';
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import {
-  beginLook,
+  beginCheck,
   type CauseCount,
   countCauses,
-  endLook,
+  endCheck,
   readTracked,
 } from '../../../db/destination/notifications/problems.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
 import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
 import { decide, type Observation, OTHER_CAUSES, type Timing, type Tracked } from './decide.ts';
-import type { Survey } from './survey.ts';
-import type { Absence, Trouble } from './trouble.ts';
+import { RULES } from '../status/problems.ts';
+import type { Absence } from '../status/rule.ts';
+import type { HealthCheck, StoredProblem } from './select.ts';
 
-/** While so many notifications wait, no more are written. A channel that recovers then learns what is wrong by that time. */
+/** No notifications are added while this many wait. When the channel recovers, it is notified of the problems that exist then. */
 const MAX_WAITING = 10;
-/** The kinds that a trouble lists. A message may name any kind. */
+/** Limits the kinds in a digest, because publishers can invent any number of them. */
 const MAX_KINDS = 50;
 
 /** Returns the names and aliases under which the messages of some kinds are stored. */
@@ -30,35 +31,35 @@ export const storedNamesOf = (names: readonly string[], kinds: Kinds): string[] 
 export const planNotifications = (
   { pool, kinds }: { pool: Pool; kinds: Kinds },
   channel: Pick<ConfiguredChannel, 'name' | 'kinds'>,
-  survey: Survey,
+  health: HealthCheck,
   { interval, ...timing }: Timing & { interval: number },
 ): Promise<void> =>
   inTransaction(pool, async (client) => {
-    const look = await beginLook(client, channel.name, interval);
-    if (!look) return;
-    if (look.waiting >= MAX_WAITING) return endLook(client, channel.name, {});
+    const check = await beginCheck(client, channel.name, interval, Object.keys(RULES));
+    if (!check) return;
+    if (check.waiting >= MAX_WAITING) return endCheck(client, channel.name, {});
 
     const wanted = channel.kinds && storedNamesOf(channel.kinds, kinds);
-    const isWanted = (trouble: Trouble) =>
-      !wanted || trouble.kinds.length === 0 || trouble.kinds.some((kind) => wanted.includes(kind));
-    const absenceOf = (trouble: Trouble): Absence => {
-      // The other causes also vanish when there is room to track them individually.
-      if (!isWanted(trouble) || trouble.key === OTHER_CAUSES) return 'unwatched';
-      return trouble.type === 'dead_letters' ? 'over' : survey.absenceOf(trouble);
+    const isWanted = (problem: StoredProblem) =>
+      !wanted || problem.kinds.length === 0 || problem.kinds.some((kind) => wanted.includes(kind));
+    const absenceOf = (problem: StoredProblem): Absence => {
+      // The sum of the other causes also disappears when they become tracked individually, so it is never reported as over.
+      if (!isWanted(problem) || problem.key === OTHER_CAUSES) return 'unwatched';
+      return problem.type === 'dead_letters' ? 'over' : health.absenceOf(problem);
     };
-    const before = await readTracked<Tracked>(client, channel.name);
-    const tracked = [...before.values()].flatMap(({ trouble }) =>
-      trouble.type === 'dead_letters' ? (trouble.cause_key ?? []) : [],
-    );
+    // Problems of unknown types belong to a newer release that runs beside this one.
+    const states = (await readTracked<Tracked>(client, channel.name)).filter(({ problem }) => problem.type in RULES);
+    const before = new Map(states.map((state) => [state.problem.key, state]));
+    const tracked = states.flatMap(({ problem }) => (problem.type === 'dead_letters' ? (problem.cause_key ?? []) : []));
     const { counts, deathsUntil } = await countCauses(client, channel.name, { kinds: wanted, tracked });
     const found = [
       ...counts.map((count) => lettersOf(count, kinds)),
-      ...survey.found.filter(({ trouble }) => isWanted(trouble)),
+      ...health.found.filter(({ problem }) => isWanted(problem)),
     ];
-    const { after, notifications } = decide(before, { ...look, found, absenceOf }, timing);
-    await endLook(client, channel.name, {
+    const { after, notifications } = decide(before, { ...check, found, absenceOf }, timing);
+    await endCheck(client, channel.name, {
       deathsUntil,
-      changed: [...after].flatMap(([key, state]) => (isDeepStrictEqual(state, before.get(key)) ? [] : { key, state })),
+      changed: [...after].flatMap(([key, state]) => (isDeepStrictEqual(state, before.get(key)) ? [] : state)),
       removed: [...before.keys()].filter((key) => !after.has(key)),
       notifications,
     });
@@ -77,7 +78,7 @@ function lettersOf(
     .map(([kind, count]) => ({ kind, count }))
     .toSorted((a, b) => b.count - a.count || a.kind.localeCompare(b.kind))
     .slice(0, MAX_KINDS);
-  const trouble: Trouble = {
+  const problem: StoredProblem = {
     type: 'dead_letters',
     key: causeKey === null ? OTHER_CAUSES : `dead_letters:${causeKey}`,
     kinds: largest.map(({ kind }) => kind),
@@ -87,5 +88,5 @@ function lettersOf(
     count: stored.reduce((sum, { count }) => sum + count, 0),
     by_kind: largest,
   };
-  return { trouble, recent };
+  return { problem, recent };
 }

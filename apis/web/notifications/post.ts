@@ -9,7 +9,7 @@ import type { Report } from './report.ts';
 import { slackMessageOf } from './slack.ts';
 
 /**
- * `unavailable` is expected to pass. `refused` means that the channel needs an operator, and `rejected` that the receiver does not accept
+ * `unavailable` is temporary. `refused` means that the channel needs an operator, and `rejected` that the receiver does not accept
  * this request.
  */
 export type Posted =

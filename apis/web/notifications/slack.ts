@@ -3,10 +3,10 @@ import { type Item, type Report, shorten } from './report.ts';
 
 const escape = (text: string): string => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 
-/** Slack does not parse plain text. This also covers clients and bridges that look for URLs and mentions in any text. */
+/** Breaks URLs and mentions. Slack does not parse plain text, but some clients and bridges do. */
 const defuse = (text: string): string => escape(text).replaceAll('://', '[:]//').replaceAll('@', '\uff20');
 
-/** Also keeps a foreign text on one line, and replaces the dots in host names with a character that looks the same. */
+/** Keeps untrusted text on one line, and replaces the dots in host names with a character that looks the same. */
 const quote = (text: string): string =>
   text
     .replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu, ' ')

@@ -1,25 +1,18 @@
 // Collects the numbers of each kind from the destination and the broker, for the overview and the metrics.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Activity, readActivity } from '../../../db/destination/activity.ts';
-import {
-  countHeldGroups,
-  countStates,
-  countWaiting,
-  type StateCount,
-  type WaitingCount,
-} from '../../../db/destination/by-kind.ts';
+import { countStates, countWaiting, type StateCount, type WaitingCount } from '../../../db/destination/by-kind.ts';
 import { type LaneState, readLanes } from '../../../db/destination/lanes.ts';
 import { replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { intakeQueue, laneQueue, type Name } from '../../../rabbitmq/topology.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import { byKind, sumOf } from '../by-kind.ts';
 import type { Services } from '../services.ts';
-import type { LaneOverview } from './schema.ts';
-import type { KindFacts } from './verdict.ts';
+import type { KindOverview, LaneOverview } from './schema.ts';
 
-export type KindServices = Pick<Services, 'pool' | 'deskPool' | 'kinds' | 'lanes'> & {
-  queues: Pick<Services['queues'], 'readQueue'>;
-};
+export type KindFacts = Omit<KindOverview, 'verdict' | 'problems' | 'tables' | 'top_cause'>;
+export type LaneFacts = LaneOverview & { kinds: string[] };
+type KindServices = Pick<Services, 'pool' | 'deskPool' | 'lanes' | 'queues'>;
 
 interface QueueState {
   ready: number;
@@ -31,27 +24,30 @@ export interface KindReads {
   waiting: readonly WaitingCount[];
   activity: readonly Activity[];
   lanes: readonly LaneState[];
-  heldGroups: ReadonlyMap<string, number>;
   /** By lane. A state is undefined if the broker does not respond. */
   queues: ReadonlyMap<string, QueueState | undefined>;
 }
 
-/** Counting a large backlog takes a while, so the result is used for `RESTS` times as long, up to `LONGEST_REST` milliseconds. */
-const RESTS = 20;
-const LONGEST_REST = 30_000;
-/** Milliseconds for which a reader waits for a new count before it uses the previous one. */
-const COUNT_TIMEOUT = 1_000;
-/** Milliseconds. A consumer that changes its prefetch limit is absent for a moment. */
-const ABSENCE = 250;
+/** Counting a large backlog is slow, so the result is cached for `REST_FACTOR` times as long as it took, up to `MAX_REST` milliseconds. */
+const REST_FACTOR = 20;
+const MAX_REST = 30_000;
+/** A consumer that changes its prefetch limit unsubscribes briefly, so a queue without consumers is read again after this many milliseconds. */
+const RECHECK_DELAY = 250;
 
-/** Returns a function that rejects with the error of the destination database. */
+/** If `read` takes more than a second, the caller gets the previous result instead, provided that it is less than a minute old. */
+export function orPrevious<T>(read: () => Promise<T>): () => Promise<T> {
+  let previous: { value: T; at: number } | undefined;
+  return async () => {
+    const next = read().then((value) => (previous = { value, at: performance.now() }));
+    const fallback = previous && performance.now() - previous.at < 60_000 ? previous : next;
+    return ((await inTime(next, 1_000)) ?? (await fallback)).value;
+  };
+}
+
+/** The reader rejects if the destination cannot be read. */
 export function createKindReader({ pool, deskPool, lanes, queues }: KindServices): () => Promise<KindReads> {
-  let previous: WaitingCount[] | undefined;
-  const count = shareReading(
-    async () => (previous = await countWaiting(deskPool)),
-    (took) => Math.min(took * RESTS, LONGEST_REST),
-  );
-  const readWaiting = async () => (previous ? ((await inTime(count(), COUNT_TIMEOUT)) ?? previous) : count());
+  const cachedFor = (took: number) => Math.min(took * REST_FACTOR, MAX_REST);
+  const readWaiting = orPrevious(shareReading(() => countWaiting(deskPool), cachedFor));
 
   // A queue is missing until its first consumer has started.
   const readQueue = (queue: Name): Promise<QueueState | undefined> =>
@@ -60,7 +56,7 @@ export function createKindReader({ pool, deskPool, lanes, queues }: KindServices
       .catch((error: unknown) => (replyCodeOf(error) === 404 ? { ready: 0, consumers: 0 } : undefined));
   async function readLane(name: string, hasIntake: boolean): Promise<QueueState | undefined> {
     let own = await readQueue(laneQueue(name));
-    if (own?.consumers === 0) own = await sleep(ABSENCE).then(() => readQueue(laneQueue(name)));
+    if (own?.consumers === 0) own = await sleep(RECHECK_DELAY).then(() => readQueue(laneQueue(name)));
     const intake = own && hasIntake ? await readQueue(intakeQueue(name)) : { ready: 0 };
     return own && intake && { ...own, ready: own.ready + intake.ready };
   }
@@ -72,11 +68,7 @@ export function createKindReader({ pool, deskPool, lanes, queues }: KindServices
       return [name, await readLane(name, hasIntake)] as const;
     });
     // These statements run one after the other, so that they leave the other connections to requests.
-    const readCounts = async () => ({
-      states: await countStates(pool),
-      activity: await readActivity(pool),
-      heldGroups: await countHeldGroups(pool),
-    });
+    const readCounts = async () => ({ states: await countStates(pool), activity: await readActivity(pool) });
     const [counts, waiting, depths] = await Promise.all([readCounts(), readWaiting(), Promise.all(ofLanes)]);
     return { ...counts, waiting, lanes: known, queues: new Map(depths) };
   };
@@ -88,8 +80,8 @@ function timeOf(choose: (...times: number[]) => number, times: readonly (Date | 
   return known.length === 0 ? null : new Date(choose(...known)).toISOString();
 }
 
-/** Returns the kinds of the config, and all others that have dead or waiting messages, sorted by name. */
-export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 'kinds' | 'lanes'>): KindFacts[] {
+/** Returns the lanes and kinds of the config, plus any other kinds that have dead or waiting messages. Kinds are sorted by name. */
+export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 'kinds' | 'lanes'>) {
   const states = new Map(byKind(reads.states, kinds));
   const waiting = new Map(byKind(reads.waiting, kinds));
   const activity = new Map(byKind(reads.activity, kinds));
@@ -131,12 +123,13 @@ export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 
   });
 
   const laneNames = new Map([...configured].map((kind) => [kind, lanes.of(kind)]));
-  function laneOf(name: string): LaneOverview {
+  function laneOf(name: string): LaneFacts {
     const users = numbers.filter(({ kind }) => laneNames.get(kind) === name);
     const state = reads.lanes.find((lane) => lane.name === name);
     const queue = reads.queues.get(name);
     return {
       name,
+      kinds: lanes.kindsIn(name),
       shared: users.length > 1,
       queued: queue?.ready ?? null,
       consumers: queue?.consumers ?? null,
@@ -150,9 +143,7 @@ export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 
       waits_since: state?.since?.toISOString() ?? null,
     };
   }
-  const shownLanes = new Map([...new Set(laneNames.values())].map((name) => [name, laneOf(name)]));
-  return numbers.map((one) => {
-    const lane = shownLanes.get(laneNames.get(one.kind) ?? '') ?? null;
-    return { ...one, lane, heldGroups: reads.heldGroups.get(lane?.name ?? '') ?? 0 };
-  });
+  const all = new Map([...lanes.all.keys()].map((name) => [name, laneOf(name)]));
+  const withLanes = numbers.map((one): KindFacts => ({ ...one, lane: all.get(laneNames.get(one.kind) ?? '') ?? null }));
+  return { kinds: withLanes, lanes: [...all.values()] };
 }

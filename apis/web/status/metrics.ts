@@ -40,7 +40,7 @@ export function exportKinds(
     async () => {
       const reads = await read().catch(() => undefined);
       for (const one of Object.values(gauges)) one.reset();
-      for (const facts of reads ? factsOfKinds(reads, services) : []) {
+      for (const facts of reads ? factsOfKinds(reads, services).kinds : []) {
         const { lane, oldest_waiting_at: since } = facts;
         const kind = facts.configured ? facts.kind : UNKNOWN_KIND;
         for (const state of STATES) gauges.messages.inc({ kind, state }, facts[state]);

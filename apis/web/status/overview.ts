@@ -1,30 +1,12 @@
-import { readTopCauses } from '../../../db/destination/by-kind.ts';
-import { learnTables } from '../../../tables/schema/descriptions.ts';
-import { readDrift } from '../../../tables/schema/drift.ts';
-import { readVerifications } from '../../../tables/verify/verifications.ts';
-import { withClient } from '../../../db/pool.ts';
-import { causeUnder } from '../../../messages/cause.ts';
-import { filledIn } from '../../../messages/table-names.ts';
-import { shareReading } from '../../../runtime/abort.ts';
+// Arranges the problems by kind and table, for the first page and the command `status`.
 import type { HttpServer } from '../../http/http-server.ts';
-import type { TableResult } from '../../../tables/verify/result.ts';
-import { createReceivedReader } from '../balance/received.ts';
-import { readSources } from '../balance/source-apis.ts';
-import { currentName } from '../by-kind.ts';
-import type { ReceivingSource } from '../plugin.ts';
 import { onDestination } from '../requests.ts';
 import type { Services } from '../services.ts';
-import { factsOfKinds, type KindReads } from './kinds.ts';
-import { Overview } from './schema.ts';
-import { factsOfTables } from './tables.ts';
-import { judge, type KindFacts } from './verdict.ts';
-
-/** Every open page asks for the overview, so a reading is shared for a multiple of the time it took, within limits in milliseconds. */
-const sharedFor = (rests: number, shortest: number, longest: number) => (took: number) =>
-  Math.min(longest, Math.max(shortest, took * rests));
-
-/** The names of unknown kinds come from messages, so there may be any number. Those with the most dead letters are listed. */
-const MAX_UNKNOWN = 50;
+import type { Facts } from './facts.ts';
+import { findProblems, RULES } from './problems.ts';
+import type { Finding } from './rule.ts';
+import { Overview, type Problem } from './schema.ts';
+import type { TableFacts } from './tables.ts';
 
 const schema = {
   tags: ['messages'],
@@ -34,73 +16,55 @@ const schema = {
   response: { 200: Overview },
 };
 
-export type OverviewServices = Pick<
-  Services,
-  'pool' | 'kinds' | 'lanes' | 'sources' | 'sourceApis' | 'env' | 'logger' | 'guard'
->;
-
 /** `GET /v0/overview`. */
-export function registerOverview(
-  app: HttpServer,
-  services: OverviewServices,
-  readKinds: () => Promise<KindReads>,
-  receiving: readonly ReceivingSource[],
-): void {
-  const { pool, kinds, sources = {}, sourceApis, guard, logger } = services;
-  // Sources name their tables with the schema.
-  const named = Object.entries(sources).flatMap(([source, { attached }]) =>
-    (attached?.tables ?? []).map((target) => ({ ...target, table: filledIn(target.table, ''), source })),
-  );
-  const readAnswers = shareReading(() => readSources(sourceApis, logger), sharedFor(5, 1_500, 10_000));
-  const readReceived = shareReading(createReceivedReader(services, receiving), sharedFor(5, 5_000, 15_000));
-  const readDrifts = shareReading(
-    () => withClient(pool, (client) => readDrift(client, kinds)),
-    sharedFor(30, 5_000, 60_000),
-  );
-
-  async function readDestination() {
-    const matched = await learnTables(pool, kinds);
-    const known = [...named, ...matched].map(({ source, table, kind }) => ({ source, table, kind: kind.name }));
-    const reads = await readKinds();
-    const facts = withoutRareUnknown(factsOfKinds(reads, services));
-    const listed = new Set(facts.map(({ kind }) => kind));
-    const names = reads.states.map(({ kind }) => [kind, currentName(kind, kinds)] as const);
-    const causes = await readTopCauses(pool, new Map(names.filter(([, name]) => listed.has(name))));
-    const withCauses = facts.map((one) => {
-      const top = causes.find(({ kind }) => kind === one.kind);
-      const cause = top && { cause_key: top.causeKey, cause: causeUnder(top.causeKey, top), count: top.letters };
-      return { ...one, top_cause: cause ?? null };
-    });
-    const verifications = await readVerifications<TableResult>(pool);
-    return { ...reads, kinds: withCauses, known, verifications, drift: await readDrifts() };
-  }
-
-  const read = shareReading(
-    async () => {
-      const [reads, answers, received] = await Promise.all([
-        onDestination(readDestination),
-        readAnswers(),
-        receiving.some(({ queue }) => queue) ? onDestination(readReceived) : [],
-      ]);
-      const facts = {
-        isBrokerUp: ![...reads.queues.values()].includes(undefined),
-        unavailableSources: [...answers].flatMap(([source, answer]) => (answer ? [] : source)),
-        outdatedSources: [...answers].flatMap(([name, answer]) =>
-          answer?.outdated ? { name, detail: answer.outdated } : [],
-        ),
-        unavailableQueues: received.flatMap(({ queues }) => queues.filter(({ state }) => state !== 'readable')),
-        kinds: reads.kinds,
-        tables: factsOfTables({ ...reads, answers }, kinds),
-      };
-      return judge(facts, new Date());
-    },
-    sharedFor(2, 1_500, 5_000),
-  );
-  app.get('/v0/overview', { onRequest: guard.reading, schema }, () => read());
+export function registerOverview(app: HttpServer, { guard }: Services, readFacts: () => Promise<Facts>): void {
+  app.get('/v0/overview', { onRequest: guard.reading, schema }, async () => overviewOf(await onDestination(readFacts)));
 }
 
-function withoutRareUnknown(all: readonly KindFacts[]): KindFacts[] {
-  const unknown = all.filter(({ configured }) => !configured).sort((a, b) => b.dead - a.dead);
-  const rare = new Set(unknown.slice(MAX_UNKNOWN));
-  return all.filter((kind) => !rare.has(kind));
+export function overviewOf(facts: Facts): Overview {
+  const all = findProblems(facts).filter(({ type }) => RULES[type].severity !== null);
+  const unsure = all.flatMap((one) =>
+    one.type === 'broker_unavailable' ? { ...one, severity: 'unknown' as const } : [],
+  );
+  const lanes = new Map(facts.kinds.map(({ kind, lane }) => [kind, lane?.name]));
+  const inLane = ({ lane }: Finding, kind: string | null) => lane !== undefined && lane === lanes.get(kind ?? '');
+  const inKind = (one: Finding, kind: string) => inLane(one, kind) || (one.kind === kind && one.table === undefined);
+  const inTable = (one: Finding, { source, table, kind }: TableFacts) =>
+    one.source === source &&
+    (one.type === 'source_unavailable' || (one.table === table && (one.kind ?? kind) === kind));
+
+  const kinds = facts.kinds.map((kind) => {
+    const own = facts.tables.filter((table) => table.kind === kind.kind);
+    const found = all.filter((one) => inKind(one, kind.kind) || own.some((table) => inTable(one, table)));
+    return { ...kind, tables: own.map(({ source, table }) => ({ source, table })), ...judge([...found, ...unsure]) };
+  });
+  const tables = facts.tables.map((table) => {
+    const found = all.filter((one) => inTable(one, table) || inLane(one, table.kind));
+    if (table.dead > 0) found.push({ type: 'dead_letters', kinds: [], count: table.dead });
+    // A source without an API is a choice, so this note does not affect the verdict of the system.
+    const text = `The state of table ${table.table} is unknown. Add source ${table.source} to SOURCE_API_URLS.`;
+    const note: Problem = { code: 'not_watched', severity: 'unknown', text, name: table.table };
+    return { ...table, ...judge([...found, ...unsure], facts.answers.has(table.source) ? [] : [note]) };
+  });
+  // The system lists every problem that has no row, so that none stays invisible.
+  const hasRow = (one: Finding) =>
+    one.table ? tables.some((table) => inTable(one, table)) : kinds.some(({ kind }) => inKind(one, kind));
+  const { problems } = judge(all.filter((one) => !hasRow(one)));
+  return { as_of: facts.now.toISOString(), verdict: judge(all).verdict, problems, kinds, tables };
+}
+
+function judge(found: readonly Finding[], notes: readonly Problem[] = []): Pick<Overview, 'verdict' | 'problems'> {
+  const distinct = [...new Map(found.map(problemOf).map((one) => [one.text, one])).values(), ...notes];
+  const problems = ['problem', 'warning', 'unknown'].flatMap((one) =>
+    distinct.filter(({ severity }) => severity === one),
+  );
+  return { verdict: problems[0]?.severity ?? 'ok', problems };
+}
+
+function problemOf(found: Finding): Problem {
+  const rule = RULES[found.type];
+  const { type: code, severity = rule.severity, count, since, detail } = found;
+  const text = rule.text?.(found) ?? `${rule.summary(found)}. ${detail ?? ''}`.trim();
+  const name = found.table ?? found.lane ?? found.queue ?? found.source;
+  return { code, severity, text, name, count, since, detail, section: rule.section } as Problem;
 }

@@ -8,7 +8,6 @@ const count = (description: string) => Type.Integer({ description });
 const Verdict = Type.Enum(['ok', 'unknown', 'warning', 'problem'], {
   description: 'The worst severity of the problems, or ok if there are none.',
 });
-export type Verdict = Static<typeof Verdict>;
 
 export const Problem = named('Problem', {
   code: Type.Enum([
@@ -31,6 +30,8 @@ export const Problem = named('Problem', {
     'drift',
     'lagging',
     'not_watched',
+    'unbalanced',
+    'check_failed',
   ]),
   severity: Type.Enum(['unknown', 'warning', 'problem']),
   text: Type.String({ description: 'Describes the problem in English.' }),
@@ -38,6 +39,7 @@ export const Problem = named('Problem', {
   count: Type.Optional(count('Messages, attempts, groups, rows or seconds, depending on the code.')),
   since: Type.Optional(Time('When it began or was found')),
   detail: Type.Optional(Type.String({ description: 'The service, the operator, or the reason and its remedy.' })),
+  section: Type.Optional(Type.String({ description: 'The part of the desk that shows more, as in /desk#lanes.' })),
 });
 export type Problem = Static<typeof Problem>;
 
@@ -131,7 +133,7 @@ export type TableOverview = Static<typeof TableOverview>;
 export const Overview = named('Overview', {
   as_of: Time('When it was read'),
   verdict: Verdict,
-  problems: Type.Array(Problem, { description: 'Those of the whole system. Kinds and tables list their own.' }),
+  problems: Type.Array(Problem, { description: 'The problems of the whole system. Kinds and tables list their own.' }),
   kinds: Type.Array(KindOverview, { description: 'Sorted by name.' }),
   tables: Type.Array(TableOverview, { description: 'Once for each of their kinds. Sorted by source, name and kind.' }),
 });

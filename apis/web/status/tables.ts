@@ -1,15 +1,16 @@
 // Combines what the sources and the destination know about each attached table.
 import type { StateCount } from '../../../db/destination/by-kind.ts';
-import type { Drift } from '../../../tables/schema/drift.ts';
 import type { Verification } from '../../../tables/verify/verifications.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { identityOf } from '../../../messages/table-names.ts';
 import { isConclusive, type TableResult, unaccountedIn } from '../../../tables/verify/result.ts';
 import type { SourceAnswer } from '../balance/source-apis.ts';
 import { currentName, sumOf } from '../by-kind.ts';
-import type { TableFacts } from './verdict.ts';
+import type { TableOverview } from './schema.ts';
 
-export interface NamedTable {
+export type TableFacts = Omit<TableOverview, 'verdict' | 'problems'>;
+
+interface NamedTable {
   source: string;
   table: string;
   kind: string;
@@ -18,11 +19,10 @@ export interface NamedTable {
 export interface TableReads {
   /** The answer of each source that has an API, or undefined if it does not respond. */
   answers: ReadonlyMap<string, SourceAnswer | undefined>;
-  /** The tables that the config names or patterns have matched. They stand in for those of a source that does not list its own. */
+  /** The tables that the config names or patterns have matched. They are shown if their source does not respond. */
   known: readonly NamedTable[];
   states: readonly StateCount[];
   verifications: readonly Verification<TableResult>[];
-  drift: readonly Drift[];
 }
 
 type Row = Pick<TableFacts, 'source' | 'table' | 'kind'>;
@@ -57,8 +57,8 @@ function factsOf({ source, table, kind: named }: Row, reads: TableReads, kinds: 
   const answer = reads.answers.get(source);
   const counts = answer?.tables?.find((one) => one.table === table && one.kind === named);
   const stopped = answer?.stopped?.find((one) => one.table === table)?.reason;
-  const walk = stopped === undefined ? counts?.walk : undefined;
-  const working = counts ? (walk ? 'copying' : 'following') : answer ? 'dropped' : 'unknown';
+  const snapshot = stopped === undefined ? counts?.walk : undefined;
+  const working = counts ? (snapshot ? 'copying' : 'following') : answer ? 'dropped' : 'unknown';
   // Waiting deletions count as negative.
   const unpublished = counts ? Math.abs(counts.unpublished) + counts.changed : null;
   const isOwn = (one: { source: string; kind: string }) =>
@@ -74,10 +74,8 @@ function factsOf({ source, table, kind: named }: Row, reads: TableReads, kinds: 
     source,
     table,
     kind,
-    api: answer ? 'responds' : reads.answers.has(source) ? 'unavailable' : 'unlisted',
     state: stopped === undefined ? working : 'stopped',
-    stopped,
-    copy: walk ? { ...walk, first: counts?.last_walk === null } : null,
+    copy: snapshot ? { ...snapshot, first: counts?.last_walk === null } : null,
     rows: counts?.rows ?? null,
     unpublished,
     lag_seconds: counts?.lag_seconds ?? (unpublished === 0 ? 0 : null),
@@ -86,6 +84,5 @@ function factsOf({ source, table, kind: named }: Row, reads: TableReads, kinds: 
     dead: inState('dead'),
     verified_at: verified?.endedAt.toISOString() ?? null,
     differences: found > 0 || (verified && isConclusive(verified.result)) ? found : null,
-    drift: reads.drift.filter((one) => one.source === source && one.table === table),
   };
 }

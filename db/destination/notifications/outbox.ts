@@ -2,6 +2,17 @@
 import type pg from 'pg';
 import { type Pool, rowsOf } from '../../pool.ts';
 
+/**
+ * Release 1.3.0 knows only these types. It would resolve a tracked problem of any other type, and fail to deliver its notification. So the
+ * other types are stored under a second channel name, `EXTENSION`, which that release never reads. Both names share one lease.
+ */
+export const RELEASED_TYPES = [
+  ...['dead_letters', 'lane_held', 'groups_blocked', 'table_stopped'],
+  ...['column_waiting', 'schema_added', 'source_unavailable', 'differences'],
+];
+/** The second name of channel `$1`, in SQL. Names in a config cannot contain a slash. */
+export const EXTENSION = "$1 || '/2'";
+
 export interface Leased<Content> {
   channel: string;
   lease: string;
@@ -13,21 +24,22 @@ export interface Leased<Content> {
   rejections: number;
 }
 
-/** Leases the oldest notification of a channel for `duration` milliseconds. Resolves with undefined if none may be posted now. */
+/** Leases the oldest notification of these `types` for `duration` milliseconds. Resolves with undefined if none may be posted now. */
 export async function leaseNotification<Content>(
   pool: Pool,
   channel: string,
   duration: number,
+  types: readonly string[],
 ): Promise<Leased<Content> | undefined> {
   // If another process changes the channel meanwhile, the lease differs, so a notification that it has just delivered is not leased again.
   const [leased] = await rowsOf<Leased<Content>>(
     pool,
     `update ingestion.notification_channels c set lease = gen_random_uuid(), not_before = now() + $2 * interval '1 ms'
        from (select *, (select lease from ingestion.notification_channels where name = $1) as seen_lease
-               from ingestion.notifications where channel = $1 order by place limit 1) n
+               from ingestion.notifications where channel in ($1, ${EXTENSION}) and content ->> 'type' = any ($3) order by place limit 1) n
       where c.name = $1 and c.not_before <= now() and c.lease is not distinct from n.seen_lease
-     returning n.channel, c.lease, c.failures, n.id, n.created_at as "createdAt", n.content, n.rejections`,
-    [channel, duration],
+     returning c.name as channel, c.lease, c.failures, n.id, n.created_at as "createdAt", n.content, n.rejections`,
+    [channel, duration, types],
   );
   return leased;
 }
@@ -49,8 +61,8 @@ export async function releaseNotification(
   { isDone, isRejected, problem, wait }: Release,
 ): Promise<void> {
   await pool.query(
-    `with done as (delete from ingestion.notifications where channel = $1 and id = $3 and $4),
-          rejected as (update ingestion.notifications set rejections = rejections + 1 where channel = $1 and id = $3 and $5 and not $4)
+    `with done as (delete from ingestion.notifications where id = $3 and $4),
+          rejected as (update ingestion.notifications set rejections = rejections + 1 where id = $3 and $5 and not $4)
      update ingestion.notification_channels
         set lease = gen_random_uuid(), not_before = now() + $7 * interval '1 ms', problem = $6::text,
             failures = case when $6::text is null then 0 else failures + 1 end
@@ -59,7 +71,7 @@ export async function releaseNotification(
   );
 }
 
-export interface ChannelState {
+interface ChannelState {
   name: string;
   problem: string | null;
   waiting: number;
@@ -71,5 +83,6 @@ export const readChannels = (client: Pool | pg.ClientBase): Promise<ChannelState
   rowsOf(
     client,
     `select c.name, c.problem, count(n.id)::int as waiting, coalesce(date_part('epoch', now() - min(n.created_at)), 0) as oldest
-       from ingestion.notification_channels c left join ingestion.notifications n on n.channel = c.name group by c.name`,
+       from ingestion.notification_channels c left join ingestion.notifications n on split_part(n.channel, '/', 1) = c.name
+      where c.name not like '%/%' group by c.name`,
   );

@@ -2,73 +2,84 @@
 import type { DeadLetterReason } from '../../../messages/message.ts';
 import { type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';
+import { EXTENSION, RELEASED_TYPES } from './outbox.ts';
 
 /** A channel that no web process has had in its config for this long is deleted. */
 const ABANDONED_AFTER = '7 days';
 
-export interface Look {
+interface Check {
   /** The clock of the database, in milliseconds since 1970. */
   now: number;
   isFirst: boolean;
-  /** The number of notifications in the outbox. */
+  /** The number of notifications in the outbox whose types this process can deliver. */
   waiting: number;
 }
 
 /**
- * Locks the troubles of a channel until the transaction ends. Resolves with undefined if another process holds the lock, or if one has
- * looked within the last `interval` milliseconds.
+ * Locks the problems of a channel until the transaction ends. Resolves with undefined if another process holds the lock, or if one has
+ * checked within the last `interval` milliseconds. A check by release 1.3.0 does not count, because it skips the newer types.
  */
-export async function beginLook(client: PoolClient, channel: string, interval: number): Promise<Look | undefined> {
+export async function beginCheck(
+  client: PoolClient,
+  channel: string,
+  interval: number,
+  types: readonly string[],
+): Promise<Check | undefined> {
   if (!(await takesLock(client, `order-ingestion notify ${channel}`))) return undefined;
-  const [look] = await rowsOf<Look & { isDue: boolean }>(
+  const [check] = await rowsOf<Check & { isDue: boolean }>(
     client,
     `select floor(date_part('epoch', clock_timestamp()) * 1000) as now, c.name is null as "isFirst",
-            (c.looked_at between clock_timestamp() - $2 * interval '1 ms' and clock_timestamp()) is not true as "isDue",
-            (select count(*)::int from ingestion.notifications where channel = $1) as waiting
-       from (select) one left join ingestion.notification_channels c on c.name = $1`,
-    [channel, interval],
+            (e.looked_at between clock_timestamp() - $2 * interval '1 ms' and clock_timestamp()) is not true as "isDue",
+            (select count(*)::int from ingestion.notifications where channel in ($1, e.name) and content ->> 'type' = any ($3)) as waiting
+       from (select) one left join ingestion.notification_channels c on c.name = $1
+       left join ingestion.notification_channels e on e.name = ${EXTENSION}`,
+    [channel, interval, types],
   );
-  return look?.isDue ? look : undefined;
+  return check?.isDue ? check : undefined;
 }
 
-export async function readTracked<State>(client: PoolClient, channel: string): Promise<Map<string, State>> {
-  const text = 'select key, state from ingestion.notified_troubles where channel = $1';
-  const rows = await rowsOf<{ key: string; state: State }>(client, text, [channel]);
-  return new Map(rows.map(({ key, state }) => [key, state]));
+/** The field `problem` of a state is stored under its released name, `trouble`. */
+export async function readTracked<State>(client: PoolClient, channel: string): Promise<State[]> {
+  const text = `select state - 'trouble' || jsonb_build_object('problem', state -> 'trouble') as state
+                  from ingestion.notified_troubles where channel in ($1, ${EXTENSION})`;
+  return (await rowsOf<{ state: State }>(client, text, [channel])).map(({ state }) => state);
 }
 
-export interface LookResult {
+interface CheckResult {
   deathsUntil?: string;
-  changed?: readonly { key: string; state: object }[];
+  changed?: readonly { problem: { key: string; type: string } }[];
   removed?: readonly string[];
   notifications?: readonly object[];
 }
 
 /** Saves the new states together with the notifications that follow from them. */
-export async function endLook(
+export async function endCheck(
   client: PoolClient,
   channel: string,
-  { deathsUntil, changed = [], removed = [], notifications = [] }: LookResult,
+  { deathsUntil, changed = [], removed = [], notifications = [] }: CheckResult,
 ): Promise<void> {
+  const channelOf = (json: string) => `case when ${json} ->> 'type' = any ($6) then $1 else ${EXTENSION} end`;
+  const states = changed.map(({ problem, ...state }) => ({ ...state, trouble: problem }));
   await client.query(
-    `with looked as (
-       insert into ingestion.notification_channels as c (name, deaths_until) values ($1, $2)
+    `with checked as (
+       insert into ingestion.notification_channels as c (name, deaths_until) values ($1, $2), (${EXTENSION}, null)
        on conflict (name) do update set looked_at = now(), deaths_until = coalesce(excluded.deaths_until, c.deaths_until)
      ), changed as (
-       insert into ingestion.notified_troubles select $1, key, state from jsonb_to_recordset($3) as t (key text, state jsonb)
+       insert into ingestion.notified_troubles
+       select ${channelOf("state -> 'trouble'")}, state -> 'trouble' ->> 'key', state from jsonb_array_elements($3) as t (state)
        on conflict (channel, key) do update set state = excluded.state
      ), removed as (
-       delete from ingestion.notified_troubles where channel = $1 and key = any ($4::text[])
+       delete from ingestion.notified_troubles where channel in ($1, ${EXTENSION}) and key = any ($4::text[])
      )
      insert into ingestion.notifications (channel, content)
-     select $1, content from jsonb_array_elements($5) with ordinality as n (content, nth) order by nth`,
-    [channel, deathsUntil, JSON.stringify(changed), removed, JSON.stringify(notifications)],
+     select ${channelOf('content')}, content from jsonb_array_elements($5) with ordinality as n (content, nth) order by nth`,
+    [channel, deathsUntil, JSON.stringify(states), removed, JSON.stringify(notifications), RELEASED_TYPES],
   );
 }
 
 export async function deleteAbandonedChannels(pool: Pool, configured: readonly string[]): Promise<void> {
   await pool.query(
-    `delete from ingestion.notification_channels where name <> all ($1::text[]) and looked_at < now() - interval '${ABANDONED_AFTER}'`,
+    `delete from ingestion.notification_channels where split_part(name, '/', 1) <> all ($1::text[]) and looked_at < now() - interval '${ABANDONED_AFTER}'`,
     [configured],
   );
 }
@@ -80,18 +91,18 @@ export interface CauseCount {
   causes: number;
   reason: DeadLetterReason | null;
   kinds: { kind: string; count: number }[];
-  /** How many of the letters have died since the channel's last look. It lacks deaths that were committed after a later one. */
+  /** The number of deaths since the channel's last check. It misses deaths that were committed out of order. */
   recent: number;
 }
 
 /** A channel tracks about this many causes individually, and in any case the `LARGEST` ones. */
 const MAX_CAUSES = 1_000;
 const LARGEST = 20;
-/** Limits the duration of the statement. The totals show the other deaths. */
+/** Limits how many recent deaths are read. Any further ones still show in the totals. */
 const MAX_RECENT = 100_000;
 
 /**
- * Counts the dead letters of each cause, in one snapshot. It reads the totals and the letters that have died since the last look, so its
+ * Counts the dead letters of each cause, in one snapshot. It reads the totals and the letters that have died since the last check, so its
  * cost does not depend on the number of older ones.
  */
 export async function countCauses(
@@ -141,7 +152,7 @@ export interface Example {
   errorMessage: string;
 }
 
-/** The index of causes lacks the kind, so this limits how many letters of other kinds are read at each of its ends. */
+/** The index of causes lacks the kind, so only this many of a cause's newest and oldest dead letters are searched. */
 const MAX_SEARCHED = 10_000;
 
 /** Finds a dead letter with this cause and one of these kinds, the newest if possible. */

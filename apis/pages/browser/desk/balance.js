@@ -9,6 +9,7 @@ import { extension } from './extension.js';
 /** @import { Desk } from './components.js' */
 /** @import { UnaccountedRow } from './extension.js' */
 /** @typedef {Balance['sources'][number]} SourceBalance */
+/** @typedef {NonNullable<SourceBalance['verdict']>} Verdict */
 /** @typedef {NonNullable<SourceBalance['received']>} Received */
 /** @typedef {import('typebox').Static<typeof import('../../../web/balance/unaccounted.ts').UnaccountedPage>} UnaccountedPage */
 
@@ -22,7 +23,7 @@ const ICONS = {
   stopped: 'alert',
   different: 'alert',
 };
-/** The problems of stopped tables that have a text of their own. */
+/** The problems of stopped tables that have a translated text. */
 const PROBLEMS = /** @type {const} */ ([
   'unusable',
   'not_attached',
@@ -48,27 +49,10 @@ const PARTS = /** @type {const} */ ([
 
 /** @typedef {NonNullable<SourceBalance['verified']>[number]} Verified */
 
-/** The rows of a table that differ although the books account for them. @param {Verified} verified */
+/** Counts the rows of a table that differ, except dead letters. @param {Verified} verified */
 const differencesOf = ({ result }) => (result ? result.missing + result.different + result.surplus - result.dead : 0);
 /** @param {SourceBalance} source */
 const allDifferencesOf = ({ verified = [] }) => verified.reduce((sum, one) => sum + differencesOf(one), 0);
-
-/** `unaccounted`: rows are missing, or there are more messages than rows. @param {SourceBalance} source */
-export function verdictOf(source) {
-  const { received } = source;
-  if (received) {
-    if (received.unaccounted !== 0) return 'unaccounted';
-    if (received.queues.some(({ state }) => state === 'missing')) return 'stopped';
-    if (!source.reachable) return 'away';
-    return received.waiting > 0 || source.unpublished ? 'moving' : 'balanced';
-  }
-  if (source.stopped) return 'stopped';
-  if (allDifferencesOf(source) > 0) return 'different';
-  if (!source.reachable) return source.has_api === false ? 'unchecked' : 'away';
-  if (source.difference === null) return 'moving';
-  if (source.difference !== 0) return 'unaccounted';
-  return source.changed ? 'changed' : 'balanced';
-}
 
 /**
  * With more messages than rows `in_flight` is negative, which is shown as 0. Scheduled and blocked messages only appear if there are any.
@@ -132,12 +116,12 @@ export function startBalance(page) {
   }
 
   /** Progress in publishing all rows of a table. @param {NonNullable<SourceBalance['walk']>} walk */
-  function walkOf({ table, rows, rate, seconds_left: left }) {
+  function progressOf({ table, rows, rate, seconds_left: left }) {
     const said = text('balance.walk', { table, rows: number(rows), rate: number(rate) });
     return left === null ? said : `${said} ${text('balance.walk.left', { time: page.formats.duration(left * 1000) })}`;
   }
 
-  /** @param {SourceBalance} source @param {ReturnType<typeof verdictOf>} verdict */
+  /** @param {SourceBalance} source @param {Verdict} verdict */
   function said(source, verdict) {
     if (verdict === 'unaccounted') return link(source);
     if (verdict === 'stopped') return count('balance.stopped', source.stopped?.length ?? 0);
@@ -145,7 +129,7 @@ export function startBalance(page) {
     return verdict === 'changed' ? count('balance.changed', source.changed ?? 0) : text(`balance.${verdict}`);
   }
 
-  /** @param {Received} received @param {ReturnType<typeof verdictOf>} verdict */
+  /** @param {Received} received @param {Verdict} verdict */
   function saidOfReceived({ unaccounted }, verdict) {
     if (verdict === 'unaccounted')
       return unaccounted > 0 ? count('received.missing', unaccounted) : count('received.too-many', -unaccounted);
@@ -215,8 +199,9 @@ export function startBalance(page) {
   }
 
   /** @param {SourceBalance} source */
-  function book(source) {
-    const verdict = verdictOf(source);
+  function sourceCard(source) {
+    // During an upgrade, a web process of release 1.3.0 may respond, which sends no verdict.
+    const { verdict = 'moving' } = source;
     const isOff = ['unaccounted', 'stopped', 'different'].includes(verdict);
     const { received, rows } = source;
     const parts = received ? receivedPartsOf(source, received) : partsOf(source);
@@ -230,8 +215,8 @@ export function startBalance(page) {
             ${icon(ICONS[verdict])} ${received ? saidOfReceived(received, verdict) : said(source, verdict)}
           </p>
         </div>
-        ${source.stopped?.map(stoppedNote)} ${source.walk ? html`<p class="note">${walkOf(source.walk)}</p>` : nothing}
-        ${bar(parts)}
+        ${source.stopped?.map(stoppedNote)}
+        ${source.walk ? html`<p class="note">${progressOf(source.walk)}</p>` : nothing} ${bar(parts)}
         <dl class="legend">
           ${parts.map((part) => legendEntry(part.name, text('label' in part ? part.label : `balance.${part.name}`), number(part.count)))}
         </dl>
@@ -260,7 +245,7 @@ export function startBalance(page) {
         },
         html`
           <ul class="books">
-            ${isBusy ? bones('bone', 2) : balance?.sources.map(book)}
+            ${isBusy ? bones('bone', 2) : balance?.sources.map(sourceCard)}
           </ul>
           <p class="panel-state note">${unknown > 0 ? count('balance.unknown', unknown) : ''}</p>
         `,

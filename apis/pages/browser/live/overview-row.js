@@ -18,31 +18,22 @@ export const LOOKS = {
   problem: { tone: 'bad', symbol: 'dead' },
 };
 
-/** The part of the desk that has more about a problem. @type {Partial<Record<Problem['code'], string>>} */
-const PLACES = {
-  ...{ lane_held: 'lanes', lane_paused: 'lanes', groups_held: 'held', blocked: 'blocked' },
-  ...{ source_unavailable: 'balance', queue_unavailable: 'balance', table_stopped: 'balance' },
-  ...{ differences: 'balance', drift: 'balance' },
-};
-
 /** @param {Record<string, string>} filter */
 const lettersAt = (filter) => `desk?${new URLSearchParams(filter)}#groups`;
 
 /** Says what is wrong, in the language of the page. @param {LivePage} page @param {Problem} problem @param {string} now */
 export function problemNote({ text: { count, known }, formats }, problem, now) {
-  const { code, name = '', detail = '', since } = problem;
+  const { code, name = '', detail = '', since, section } = problem;
   const n = problem.count ?? 0;
   const age = formats
     .duration(since ? Math.max(1000, Date.parse(now) - Date.parse(since)) : n * 1000)
     .replace(/\.$/, '');
+  const template = known(`problem.${code}`, '');
   // A newer server may report a problem that this page has no text for.
-  const key = /** @type {Parameters<typeof count>[0]} */ (`problem.${code}`);
-  const said = foreignText(known(key, '') === '' ? problem.text : count(key, n, { name, detail, age }));
-  const place = PLACES[code];
-  const reason = ['table_stopped', 'column_waiting', 'drift', 'source_outdated'].includes(code)
-    ? html`<span lang="en">${foreignText(detail)}</span>`
-    : nothing;
-  return html`<p>${place ? html`<a href="desk#${place}">${said}</a>` : said} ${reason}</p>`;
+  const said = foreignText(template ? count(`problem.${code}`, n, { name, detail, age }) : problem.text);
+  const addsDetail = detail && template && !template.includes('{detail}');
+  const reason = addsDetail ? html`<span lang="en">${foreignText(detail)}</span>` : nothing;
+  return html`<p>${section ? html`<a href="desk#${section}">${said}</a>` : said} ${reason}</p>`;
 }
 
 /** @param {LivePage} page @param {Row} row @param {string} now the time of the answer */

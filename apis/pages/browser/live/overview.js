@@ -22,7 +22,7 @@ const SEVERITY = { problem: 3, warning: 2, unknown: 1, ok: 0 };
 const hasProblem = (/** @type {Row} */ { verdict }) => SEVERITY[verdict] >= SEVERITY.warning;
 
 /**
- * One row for each kind with its tables, and one for each table without a kind. Trouble comes first, then whatever is active. The order
+ * One row for each kind with its tables, and one for each table without a kind. Rows with problems come first, then active ones. The order
  * does not depend on rates, so that rows stay where they are. @param {Overview} overview @returns {Row[]}
  */
 function rowsOf({ kinds, tables }) {
@@ -87,8 +87,8 @@ export function startOverview(page) {
   /** @param {Overview} of */
   function headline({ verdict, problems }) {
     if (verdict === 'ok' || verdict === 'unknown') return text(`verdict.${verdict}`);
-    const troubled = rows.filter(hasProblem).length;
-    return problems.length > 0 || troubled === 0 ? text('verdict.system') : count('verdict.kinds', troubled);
+    const affected = rows.filter(hasProblem).length;
+    return problems.length > 0 || affected === 0 ? text('verdict.system') : count('verdict.kinds', affected);
   }
 
   /** @param {Overview} of */
@@ -139,7 +139,7 @@ export function startOverview(page) {
   const matches = (/** @type {Row} */ { name, tables }) =>
     [name, ...tables.map(({ table }) => table)].some((one) => one.toLowerCase().includes(words));
 
-  function turn() {
+  function toggle() {
     showsAll = !showsAll;
     page.draw();
   }
@@ -147,8 +147,8 @@ export function startOverview(page) {
   /** @param {readonly Row[]} folded */
   function foldLabel(folded) {
     if (showsAll) return text('overview.fewer');
-    const trouble = folded.filter(({ verdict }) => verdict !== 'ok').length;
-    return count(trouble > 0 ? 'overview.more.trouble' : 'overview.more', folded.length, { trouble });
+    const problems = folded.filter(({ verdict }) => verdict !== 'ok').length;
+    return count(problems > 0 ? 'overview.more.problems' : 'overview.more', folded.length, { problems });
   }
 
   /** @param {Overview} of */
@@ -181,7 +181,13 @@ export function startOverview(page) {
         </table>
       </div>
       <p class="panel-state note" role="status">${shown.length === 0 ? text('overview.none') : ''}</p>
-      <button type="button" class="button wide" aria-expanded=${showsAll} ?hidden=${folded.length === 0} @click=${turn}>
+      <button
+        type="button"
+        class="button wide"
+        aria-expanded=${showsAll}
+        ?hidden=${folded.length === 0}
+        @click=${toggle}
+      >
         ${foldLabel(folded)}
       </button>
     `;

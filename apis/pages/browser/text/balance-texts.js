@@ -1,4 +1,4 @@
-/** The texts about the books. @satisfies {import('./texts.js').Texts} */
+/** The texts of the balance. @satisfies {import('./texts.js').Texts} */
 export const balanceTexts = {
   'balance.title': ['Balance', 'Balanço'],
   'balance.rows': ['{n} {row|rows}', '{n} {linha|linhas}'],
@@ -110,11 +110,15 @@ export const balanceTexts = {
     'Messages were deleted from the destination, or another sender uses this name. See “Balance” in the manual.',
     'Mensagens foram apagadas do destino, ou outro remetente usa este nome. Veja “Balance” no manual.',
   ],
-  'received.stopped': ['Queue missing', 'Fila inexistente'],
+  'received.stopped': ['Queue unusable', 'Fila inutilizável'],
   'received.away': ['Queue unreachable', 'Fila inacessível'],
   'received.queue.missing': [
     'Queue {name} does not exist. Create it, or correct its name in the config.',
     'A fila {name} não existe. Crie a fila ou corrija o nome na configuração.',
+  ],
+  'received.queue.unsupported': [
+    'Queue {name} is a stream. Use a classic or quorum queue.',
+    'A fila {name} é um stream. Use uma fila clássica ou quorum.',
   ],
   'received.queue.unreachable': [
     'The broker of queue {name} does not respond or refuses the login. The command doctor says why.',

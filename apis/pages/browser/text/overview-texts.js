@@ -15,7 +15,7 @@ export const overviewTexts = {
   'overview.filter': ['Filter by kind or table', 'Filtrar por tipo ou tabela'],
   'overview.none': ['No kind or table has this name.', 'Nenhum tipo ou tabela tem este nome.'],
   'overview.more': ['Show {n} more, all without problems', 'Mostrar mais {n}, sem problemas'],
-  'overview.more.trouble': ['Show {n} more, {trouble} with problems', 'Mostrar mais {n}, {trouble} com problemas'],
+  'overview.more.problems': ['Show {n} more, {problems} with problems', 'Mostrar mais {n}, {problems} com problemas'],
   'overview.fewer': ['Show fewer', 'Mostrar menos'],
   'overview.column.rate': ['Rate', 'Taxa'],
   'overview.column.backlog': ['Backlog', 'Pendentes'],
@@ -47,10 +47,7 @@ export const overviewTexts = {
   'problem.broker_unavailable': ['The message broker is unavailable.', 'O broker de mensagens está indisponível.'],
   'problem.source_unavailable': ['Source {name} does not respond.', 'A origem {name} não responde.'],
   'problem.source_outdated': ['Source {name} needs an update.', 'A origem {name} precisa de uma atualização.'],
-  'problem.queue_unavailable': [
-    'Queue {name} is missing or unreachable.',
-    'A fila {name} não existe ou está inacessível.',
-  ],
+  'problem.queue_unavailable': ['Queue {name} cannot be read.', 'Não é possível ler a fila {name}.'],
   'problem.no_consumer': ['No consumer reads lane {name}.', 'Nenhum consumidor lê a fila {name}.'],
   'problem.lane_held': ['Lane {name} has waited for {detail} for {age}.', 'A fila {name} aguarda {detail} há {age}.'],
   'problem.lane_paused': ['{detail} paused lane {name} {age} ago.', '{detail} pausou a fila {name} há {age}.'],
@@ -79,6 +76,15 @@ export const overviewTexts = {
   'problem.column_waiting': [
     'A column of table {name} waits for a decision.',
     'Uma coluna da tabela {name} aguarda uma decisão.',
+  ],
+  'problem.unbalanced': ['Source {name} is not balanced.', 'O balanço da origem {name} não confere.'],
+  'problem.check_failed': [
+    'The health check is incomplete. The log of the web process says why.',
+    'A verificação está incompleta. O log do processo web explica o motivo.',
+  ],
+  'problem.not_watched': [
+    'Add the source of {name} to SOURCE_API_URLS.',
+    'Inclua a origem de {name} em SOURCE_API_URLS.',
   ],
   'problem.lagging': ['Table {name} is {age} behind.', 'A tabela {name} está {age} atrasada.'],
 };

@@ -1,0 +1,90 @@
+// Reads the state of the system once for the overview and all notification channels. problems.ts decides what it means.
+import { readTopCauses } from '../../../db/destination/by-kind.ts';
+import { withClient } from '../../../db/pool.ts';
+import { causeUnder } from '../../../messages/cause.ts';
+import { filledIn } from '../../../messages/table-names.ts';
+import { shareReading } from '../../../runtime/abort.ts';
+import { logFailure } from '../../../runtime/programming-errors.ts';
+import { learnTables } from '../../../tables/schema/descriptions.ts';
+import { type Drift, readDrift } from '../../../tables/schema/drift.ts';
+import type { TableResult } from '../../../tables/verify/result.ts';
+import { readVerifications } from '../../../tables/verify/verifications.ts';
+import { type BalanceServices, createBalanceReader } from '../balance/balance.ts';
+import type { Balance } from '../balance/schema.ts';
+import { readSources } from '../balance/source-apis.ts';
+import { currentName } from '../by-kind.ts';
+import { receivingSourcesOf } from '../plugin.ts';
+import { linesOf, type SchedulerCount } from '../scheduler/counts.ts';
+import type { Services } from '../services.ts';
+import { createKindReader, factsOfKinds, type KindFacts, type LaneFacts, orPrevious } from './kinds.ts';
+import type { KindOverview } from './schema.ts';
+import { factsOfTables, type TableFacts, type TableReads } from './tables.ts';
+
+export interface Facts extends Pick<TableReads, 'answers' | 'verifications'>, Pick<Services, 'sources'> {
+  now: Date;
+  kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
+  lanes: readonly LaneFacts[];
+  tables: readonly TableFacts[];
+  /** The following facts are undefined if they could not be read. The scheduler's counts are by lane. */
+  scheduler: ReadonlyMap<string, Pick<SchedulerCount, 'blocked' | 'blockedGroups' | 'heldGroups'>> | undefined;
+  drift: readonly Drift[] | undefined;
+  balance: Pick<Balance, 'sources'> | undefined;
+}
+
+/** Caches a result for `factor` times as long as reading it took, within limits in milliseconds. */
+const sharedFor = (factor: number, shortest: number, longest: number) => (took: number) =>
+  Math.min(longest, Math.max(shortest, took * factor));
+
+/** The names of unknown kinds come from messages, so there may be any number. Only those with the most dead letters are listed. */
+const MAX_UNKNOWN = 50;
+
+/** Creates the readers that routes, metrics and notifications share. They reject if the destination cannot be read. */
+export async function createHealth(services: BalanceServices & Pick<Services, 'deskPool' | 'lanes' | 'sources'>) {
+  const { pool, kinds, sources = {}, sourceApis, logger } = services;
+  // Sources qualify table names with their schema.
+  const named = Object.entries(sources).flatMap(([source, { attached }]) =>
+    (attached?.tables ?? []).map((target) => ({ ...target, table: filledIn(target.table, ''), source })),
+  );
+  const readKinds = createKindReader(services);
+  const readAnswers = shareReading(() => readSources(sourceApis, logger), sharedFor(5, 1_500, 10_000));
+  const readDrifts = shareReading(
+    () => withClient(pool, (client) => readDrift(client, kinds)),
+    sharedFor(30, 0, 60_000),
+  );
+  const readBalance = createBalanceReader(services, await receivingSourcesOf(kinds), readDrifts);
+
+  /** A slow or failing part must not hide the other facts. */
+  function optional<T>(name: string, read: () => Promise<T>) {
+    const log = (err: unknown) => void logFailure(logger, { err }, `the health check could not read the ${name}`);
+    return orPrevious(() => read().catch(log));
+  }
+  const parts = {
+    scheduler: optional('scheduler', async () => linesOf(await services.readLines(), services)),
+    drift: optional('drift', readDrifts),
+    balance: optional('balance', shareReading(readBalance, sharedFor(10, 5_000, 15_000))),
+  };
+
+  async function readFacts(): Promise<Facts> {
+    const matched = await learnTables(pool, kinds);
+    const known = [...named, ...matched].map(({ source, table, kind }) => ({ source, table, kind: kind.name }));
+    // This comes first, so that an outage of the destination fails once instead of in every part.
+    const verifications = await readVerifications<TableResult>(pool);
+    const reading = [readKinds(), readAnswers(), parts.scheduler(), parts.drift(), parts.balance()] as const;
+    const [reads, answers, scheduler, drift, balance] = await Promise.all(reading);
+
+    const { kinds: all, lanes } = factsOfKinds(reads, services);
+    const unknown = all.filter(({ configured }) => !configured).sort((a, b) => b.dead - a.dead);
+    const omitted = new Set(unknown.slice(MAX_UNKNOWN).map(({ kind }) => kind));
+    const names = reads.states.map(({ kind }) => [kind, currentName(kind, kinds)] as const);
+    const causes = await readTopCauses(pool, new Map(names.filter(([, name]) => !omitted.has(name))));
+    const shown = all.flatMap((one) => {
+      const top = causes.find(({ kind }) => kind === one.kind);
+      const cause = top && { cause_key: top.causeKey, cause: causeUnder(top.causeKey, top), count: top.letters };
+      return omitted.has(one.kind) ? [] : { ...one, top_cause: cause ?? null };
+    });
+    const tables = factsOfTables({ answers, known, states: reads.states, verifications }, kinds);
+    return { now: new Date(), kinds: shown, lanes, tables, sources, answers, verifications, scheduler, drift, balance };
+  }
+  return { readKinds, readBalance, readFacts: shareReading(readFacts, sharedFor(2, 1_500, 5_000)) };
+}
+export type Health = Awaited<ReturnType<typeof createHealth>>;

@@ -1,0 +1,306 @@
+// The one list of what can be wrong. The pages, the terminal and notifications only present its findings.
+// To add a problem, add its code to schema.ts. The compiler then asks for its rule here, its texts for the page, and its test case.
+import { counted } from '../../../runtime/progress.ts';
+import { REPORTED_FOR } from '../../../tables/read/table-state.ts';
+import { isConclusive, unaccountedIn } from '../../../tables/verify/result.ts';
+import { explainDifference } from '../balance/verdict.ts';
+import { groupedBy } from '../by-kind.ts';
+import type { Facts } from './facts.ts';
+import type { Finding, ProblemType, Rule } from './rule.ts';
+import { eachKind, eachLane, eachSource, ifAny, kindsOf, overIf, overInLane, overInSource, rule } from './rule.ts';
+
+/** A message or a change is late after this many seconds. The alerts use the same limit. */
+const LATE = 300;
+/** A kind is failing after this many failed attempts in a minute without a success. */
+const FAILURES = 10;
+/** These problems keep all messages of a lane from being processed. */
+const STANDSTILL: ProblemType[] = ['broker_unavailable', 'no_consumer', 'lane_held', 'lane_paused'];
+
+export const findProblems = (facts: Facts): Finding[] =>
+  Object.entries(RULES).flatMap(([type, one]) => one.find(facts).map((found) => ({ type, ...found }) as Finding));
+
+const number = (count: number) => count.toLocaleString('en-US');
+const isLate = (since: string | null, { now }: Facts): since is string =>
+  since !== null && now.getTime() - Date.parse(since) > LATE * 1_000;
+const messagesWait = (count: number) => counted(count, 'message waits', 'messages wait');
+
+/** Omits the tables that their source no longer has, whose results are kept until they are retired. */
+const currentVerifications = ({ verifications, answers }: Facts) =>
+  verifications.filter(({ source, table, kind }) => {
+    const { tables, stopped = [] } = answers.get(source) ?? {};
+    const isListed = tables?.some((one) => one.table === table && one.kind === kind) ?? true;
+    return isListed || stopped.some((one) => one.table === table);
+  });
+
+/** Problems of equal severity are shown in this order. */
+export const RULES: Record<ProblemType, Rule> = {
+  destination_unavailable: rule({
+    severity: null,
+    // There are no facts without the destination. The overview responds with 503, and notifications/outage.ts reports the problem.
+    find: () => [],
+    summary: () => 'The destination database does not respond',
+    absence: () => 'over',
+    over: () => 'the destination database responds again',
+  }),
+  check_failed: rule({
+    severity: 'unknown',
+    find: ({ scheduler, drift, balance }) => (scheduler && drift && balance ? [] : [{ kinds: [] }]),
+    summary: () => 'The health check is incomplete. The log of the web process says why',
+    absence: () => 'over',
+    over: () => 'the health check is complete again',
+  }),
+  broker_unavailable: rule({
+    severity: 'problem',
+    find: ({ lanes }) => (lanes.some(({ consumers }) => consumers === null) ? [{ kinds: [] }] : []),
+    summary: () => 'The broker does not respond',
+    absence: () => 'over',
+    over: () => 'the broker responds again',
+  }),
+  source_unavailable: rule({
+    severity: 'problem',
+    section: 'balance',
+    find: (facts) => eachSource(facts, (answer) => (answer ? [] : [{}])),
+    summary: ({ source }) => `Source ${source} does not respond`,
+    text: ({ source }) => `The API of source ${source} does not respond, or cannot read its database.`,
+    absence: overInSource,
+    over: ({ source }) => `source ${source} responds again`,
+    many: ['# sources do not respond', '# sources respond again'],
+  }),
+  source_outdated: rule({
+    severity: 'warning',
+    find: (facts) => eachSource(facts, (answer) => (answer?.outdated ? [{ detail: answer.outdated }] : [])),
+    summary: ({ source }) => `Source ${source} needs an update`,
+    absence: overInSource,
+    over: ({ source }) => `source ${source} is up to date`,
+  }),
+  queue_unavailable: rule({
+    severity: 'problem',
+    section: 'balance',
+    find: ({ balance }) =>
+      (balance?.sources ?? [])
+        .flatMap(({ received }) => received?.queues ?? [])
+        .flatMap(({ name, state }) => (state === 'readable' ? [] : { kinds: [], queue: name, state })),
+    summary: ({ queue, state }) => `Queue ${queue} is ${state}`,
+    absence: (_, { balance }) => overIf(balance),
+    over: ({ queue }) => `queue ${queue} is no longer unavailable`,
+    causes: ['broker_unavailable'],
+  }),
+  unbalanced: rule({
+    severity: 'problem',
+    section: 'balance',
+    find: (facts) =>
+      (facts.balance?.sources ?? []).flatMap((one) => {
+        const detail = explainDifference(one);
+        return detail ? { kinds: kindsOf(facts, one.source), source: one.source, detail } : [];
+      }),
+    summary: ({ source }) => `Source ${source} is not balanced`,
+    absence({ source }, { balance }) {
+      const one = balance?.sources.find((other) => other.source === source);
+      // Rows can only be compared while the system is quiet, but the counts of received messages are always exact.
+      return balance && !one?.has_api ? 'unwatched' : overIf(one?.received ?? one?.difference === 0);
+    },
+    over: ({ source }) => `source ${source} is balanced again`,
+  }),
+  table_stopped: rule({
+    severity: 'problem',
+    section: 'balance',
+    find: (facts) =>
+      eachSource(facts, (one) =>
+        (one?.stopped ?? []).map(({ table, problem, reason: detail }) => ({ table, problem, detail })),
+      ),
+    summary: ({ source, table }) => `Table ${table} of source ${source} is stopped`,
+    text: ({ table, detail }) => `Table ${table} is stopped. ${detail}`,
+    absence: overInSource,
+    over: ({ source, table }) => `table ${table} of source ${source} is no longer stopped`,
+    many: ['# tables are stopped', '# tables are no longer stopped'],
+  }),
+  schema_added: rule({
+    severity: null,
+    section: 'balance',
+    // Columns that were added together are reported together. `columns` is empty if the table itself is new.
+    find: (facts) =>
+      eachSource(facts, (answer) =>
+        groupedBy(answer?.added ?? [], ({ table, since }) => `${table} ${since}`).flatMap(([, all]) =>
+          all[0]?.since
+            ? { table: all[0].table, since: all[0].since, columns: all.flatMap((one) => one.column ?? []) }
+            : [],
+        ),
+      ),
+    summary: ({ source, table, columns }) =>
+      columns.length === 0
+        ? `Source ${source} has the new table ${table}`
+        : `Table ${table} of source ${source} has ${counted(columns.length, 'new column')}: ${columns.join(', ')}`,
+    // An addition is never over. It is remembered for as long as its source could report it again.
+    absence: ({ source, since }, { answers, now }) =>
+      answers.get(source) && now.getTime() - Date.parse(since) > REPORTED_FOR ? 'unwatched' : 'unknown',
+    over: () => '',
+    many: ['# tables are new or have new columns', ''],
+  }),
+  column_waiting: rule({
+    severity: 'warning',
+    section: 'balance',
+    find: (facts) =>
+      eachSource(facts, (answer) =>
+        (answer?.added ?? []).flatMap(({ table, column, waits }) =>
+          waits && column ? { table, column, detail: waits } : [],
+        ),
+      ),
+    summary: ({ source, table, column }) =>
+      `Column ${column} of table ${table} of source ${source} waits for a decision`,
+    text: ({ detail }) => `${detail}.`,
+    absence: overInSource,
+    over: ({ source, table, column }) => `column ${column} of table ${table} of source ${source} no longer waits`,
+    many: ['# columns wait for a decision', '# columns no longer wait'],
+  }),
+  differences: rule({
+    severity: 'problem',
+    section: 'balance',
+    find: (facts) =>
+      currentVerifications(facts).flatMap(({ source, table, kind, endedAt, result }) => {
+        const [{ missing, different, surplus }, count, since] = [result, unaccountedIn(result), endedAt.toISOString()];
+        return count > 0 ? { kinds: [kind], source, table, kind, missing, different, surplus, count, since } : [];
+      }),
+    summary: ({ source, table, missing, different, surplus }) =>
+      `Table ${table} of source ${source} differs from the destination: ${number(missing)} missing, ${number(different)} different, ${number(surplus)} surplus`,
+    text: ({ table, count }) =>
+      `${counted(count, 'row')} of table ${table} differed from the destination at the last comparison.`,
+    // Release 1.3.0 stores `kinds`, but not `kind`.
+    absence({ source, table, kinds: [kind] }, facts) {
+      const latest = currentVerifications(facts).find(
+        (v) => v.source === source && v.table === table && v.kind === kind,
+      );
+      return latest ? overIf(isConclusive(latest.result)) : 'unwatched';
+    },
+    over: ({ source, table }) => `verify found no more differences in table ${table} of source ${source}`,
+    many: ['# tables differ from the destination', 'verify found no more differences in # tables'],
+  }),
+  drift: rule({
+    severity: 'warning',
+    section: 'balance',
+    find: ({ drift = [], tables }) =>
+      drift.flatMap(({ source, table, isStopped, reason: detail }) => {
+        const kinds = tables.flatMap((one) => (one.source === source && one.table === table ? (one.kind ?? []) : []));
+        return kinds.length > 0
+          ? { kinds, source, table, detail, ...(isStopped && { severity: 'problem' as const }) }
+          : [];
+      }),
+    summary: ({ table }) => `The copy of table ${table} does not match its source`,
+    text: ({ table, detail }) => `The copy of table ${table} does not match its source: ${detail}`,
+    absence: (_, { drift }) => overIf(drift),
+    over: ({ table }) => `the copy of table ${table} matches its source again`,
+  }),
+  lagging: rule({
+    severity: 'warning',
+    find: ({ tables }) =>
+      tables.flatMap(({ source, table, kind, lag_seconds: lag }) =>
+        kind && lag && lag > LATE ? { kinds: [kind], source, table, kind, count: Math.round(lag) } : [],
+      ),
+    summary: ({ table }) => `Changes of table ${table} have waited in the source for more than ${LATE / 60} minutes`,
+    absence: overInSource,
+    over: ({ table }) => `table ${table} no longer lags`,
+    causes: [...STANDSTILL, 'table_stopped'],
+  }),
+  no_consumer: rule({
+    severity: 'problem',
+    find: (facts) => eachLane(facts, ({ consumers, kinds }) => consumers === 0 && kinds.length > 0 && {}),
+    summary: ({ lane }) => `No consumer reads lane ${lane}`,
+    absence: (stored, facts) => overInLane(stored, facts, ({ consumers }) => consumers !== null),
+    over: ({ lane }) => `lane ${lane} has a consumer again`,
+    many: ['# lanes have no consumer', '# lanes have a consumer again'],
+  }),
+  lane_held: rule({
+    severity: 'problem',
+    section: 'lanes',
+    find: (facts) =>
+      eachLane(
+        facts,
+        ({ waits_for: detail, waits_since: since }) => detail !== null && since !== null && { detail, since },
+      ),
+    summary: ({ lane }) => `Lane ${lane} is held`,
+    text: ({ lane, detail }) => `Lane ${lane} waits for ${detail.replace(/\.$/, '')}.`,
+    // A hold also disappears with its consumer, and a paused lane does not try its service.
+    absence: (stored, facts) => overInLane(stored, facts, (lane) => lane.consumers && lane.paused_at === null),
+    over: ({ lane }) => `lane ${lane} is no longer held`,
+    many: ['# lanes are held', '# lanes are no longer held'],
+  }),
+  lane_paused: rule({
+    severity: 'warning',
+    section: 'lanes',
+    find: (facts) =>
+      eachLane(
+        facts,
+        ({ paused_at: since, paused_by: by }) => since !== null && { since, detail: by ?? 'an operator' },
+      ),
+    summary: ({ lane }) => `Lane ${lane} is paused`,
+    text: ({ lane, detail }) => `Lane ${lane} was paused by ${detail}.`,
+    absence: (stored, facts) => overInLane(stored, facts, () => true),
+    over: ({ lane }) => `lane ${lane} was resumed`,
+  }),
+  groups_held: rule({
+    severity: 'warning',
+    section: 'held',
+    find: (facts) => eachLane(facts, ({ name }) => ifAny(facts.scheduler?.get(name)?.heldGroups)),
+    summary: ({ lane, count }) => `Handlers hold ${counted(count, 'group')} of lane ${lane}`,
+    absence: (stored, facts) => overInLane(stored, facts, () => facts.scheduler),
+    over: ({ lane }) => `no group of lane ${lane} is held`,
+    causes: STANDSTILL,
+  }),
+  dead_letters: rule({
+    severity: 'problem',
+    section: 'groups',
+    find: (facts) => eachKind(facts, ({ dead }) => ifAny(dead)),
+    summary: ({ count }) => `${counted(count, 'dead letter needs', 'dead letters need')} a decision`,
+    // Channels get a digest for each cause instead of each kind. See notifications/plan.ts.
+    notifiedAs: 'dead_letters',
+  }),
+  blocked: rule({
+    severity: 'problem',
+    section: 'blocked',
+    find: (facts) => eachKind(facts, ({ blocked }) => ifAny(blocked)),
+    summary: ({ count }) => `${messagesWait(count)} behind a dead letter`,
+    notifiedAs: 'groups_blocked',
+  }),
+  groups_blocked: rule({
+    severity: null,
+    section: 'blocked',
+    find: ({ scheduler = [], lanes }) =>
+      [...scheduler].flatMap(([lane, { blockedGroups: groups, blocked: messages }]) =>
+        groups > 0 ? { kinds: lanes.find(({ name }) => name === lane)?.kinds ?? [], lane, groups, messages } : [],
+      ),
+    summary: ({ lane, groups, messages }) =>
+      `Dead letters block ${counted(groups, 'group')} in lane ${lane}, with ${counted(messages, 'message')} waiting`,
+    absence: (_, { scheduler }) => overIf(scheduler),
+    over: ({ lane }) => `no group in lane ${lane} is blocked`,
+    many: ['Dead letters block groups in # lanes', '# lanes no longer have blocked groups'],
+  }),
+  failing: rule({
+    severity: 'warning',
+    find: (facts) =>
+      eachKind(facts, ({ last_minute: last }) => last?.succeeded === 0 && ifAny(last.retrying + last.dead, FAILURES)),
+    summary: ({ count }) => `${counted(count, 'attempt')} failed in the last minute, and no message succeeded`,
+    // Failures also become rare when the backoff grows, which is not a recovery.
+    absence: ({ kind }, { kinds }) =>
+      overIf(!kinds.some((one) => one.kind === kind && one.retries > 0 && !one.last_minute?.succeeded)),
+    over: () => 'attempts no longer keep failing',
+    causes: STANDSTILL,
+  }),
+  late: rule({
+    severity: 'warning',
+    find: (facts) => eachKind(facts, ({ oldest_waiting_at: since }) => isLate(since, facts) && { since }),
+    summary: () => `The oldest message has waited for more than ${LATE / 60} minutes`,
+    absence: () => 'over',
+    over: () => 'no message is late',
+    causes: [...STANDSTILL, 'groups_held', 'not_configured'],
+  }),
+  not_configured: rule({
+    severity: 'warning',
+    find: (facts) =>
+      eachKind(
+        facts,
+        ({ configured, backlog, retries, scheduled }) => !configured && ifAny(backlog + retries + scheduled),
+      ),
+    summary: ({ count }) => `${messagesWait(count)}, but the config lacks this kind`,
+    absence: () => 'over',
+    over: () => 'messages no longer wait for this kind to be configured',
+  }),
+};

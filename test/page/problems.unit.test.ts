@@ -1,0 +1,149 @@
+import { describe, expect, test } from 'vitest';
+import { problemNote } from '../../apis/pages/browser/live/overview-row.js';
+import { createFormats, createText } from '../../apis/pages/browser/text/language.js';
+import { texts } from '../../apis/pages/browser/text/texts.js';
+import {
+  balanceWith,
+  type Changes,
+  COUNTS,
+  EARLIER,
+  factsWith,
+  notifiedOf,
+  TABLE,
+  verified,
+} from '../../apis/web/status/facts.fixture.ts';
+import { overviewOf } from '../../apis/web/status/overview.ts';
+import type { ProblemType } from '../../apis/web/status/rule.ts';
+import { serveRequests } from '../../cli/desk/client.fixture.ts';
+import { showStatus } from '../../cli/desk/status.ts';
+import { runAction } from '../../cli/desk/terminal.fixture.ts';
+
+/** Stands for any text that may quote a message or a row. */
+const DETAIL = 'ada@example.com';
+const scheduler = (counts: object) => new Map([['copies', { blocked: 0, blockedGroups: 0, heldGroups: 0, ...counts }]]);
+const silent = { answers: new Map([['crm', undefined]]) };
+const stopped = { answer: { stopped: [{ table: 'people', problem: 'locked', reason: DETAIL }] } };
+const noBroker = { lane: { consumers: null } };
+const noConsumer = { lane: { consumers: 0 } };
+const column = { table: 'people', column: 'token', since: null, waits: null };
+
+/** `key` is that of the notification. In the state `unsure`, the problem is invisible, but may still exist. */
+type Case = [verdict: 'ok' | 'unknown' | 'warning' | 'problem', key: string | null, state: Changes, unsure?: Changes];
+
+// An outage of the destination and the digests of dead letters need servers. See test/problems.integration.test.ts.
+const CASES: Record<Exclude<ProblemType, 'destination_unavailable' | 'groups_blocked'>, Case> = {
+  check_failed: ['unknown', 'check_failed', { drift: undefined }, { scheduler: undefined }],
+  broker_unavailable: ['problem', 'broker_unavailable', noBroker],
+  source_unavailable: ['problem', 'source_unavailable:crm', silent],
+  source_outdated: ['warning', 'source_outdated:crm', { answer: { outdated: DETAIL } }, silent],
+  queue_unavailable: [
+    'problem',
+    'queue_unavailable:mail',
+    { balance: balanceWith({ queues: [{ name: 'mail', state: 'missing', backlog: null }] }) },
+    { balance: undefined },
+  ],
+  unbalanced: [
+    'problem',
+    'unbalanced:crm',
+    { balance: balanceWith({ missing: 3 }) },
+    { balance: balanceWith({ missing: 3, ready: 1 }) },
+  ],
+  table_stopped: ['problem', 'table_stopped:crm:people', stopped, silent],
+  schema_added: ['ok', `schema_added:crm:people:${EARLIER}`, { answer: { added: [{ ...column, since: EARLIER }] } }],
+  column_waiting: [
+    'warning',
+    'column_waiting:crm:people:token',
+    { answer: { added: [{ ...column, waits: DETAIL }] } },
+    stopped,
+  ],
+  differences: [
+    'problem',
+    'differences:crm:people:people',
+    { verifications: verified({ missing: 3 }) },
+    { verifications: verified({ problem: 'timeout' }) },
+  ],
+  drift: [
+    'warning',
+    'drift:crm:people',
+    { drift: [{ ...TABLE, isStopped: false, reason: DETAIL }] },
+    { drift: undefined },
+  ],
+  lagging: ['warning', 'lagging:crm:people:people', { answer: { tables: [{ ...COUNTS, lag_seconds: 301 }] } }, silent],
+  no_consumer: ['problem', 'no_consumer:copies', noConsumer, noBroker],
+  lane_held: ['problem', 'lane_held:copies', { lane: { waits_for: DETAIL, waits_since: EARLIER } }, noConsumer],
+  lane_paused: ['warning', 'lane_paused:copies', { lane: { paused_at: EARLIER, paused_by: DETAIL } }],
+  groups_held: ['warning', 'groups_held:copies', { scheduler: scheduler({ heldGroups: 2 }) }, { scheduler: undefined }],
+  dead_letters: ['problem', null, { kind: { dead: 1 } }],
+  blocked: [
+    'problem',
+    'groups_blocked:copies',
+    { kind: { blocked: 9 }, scheduler: scheduler({ blockedGroups: 2, blocked: 9 }) },
+    { scheduler: undefined },
+  ],
+  failing: [
+    'warning',
+    'failing:people',
+    { kind: { last_minute: { succeeded: 0, retrying: 10, dead: 0 } } },
+    { kind: { retries: 10 } },
+  ],
+  late: ['warning', 'late:people', { kind: { oldest_waiting_at: EARLIER } }, noConsumer],
+  not_configured: ['warning', 'not_configured:people', { kind: { configured: false, lane: null, retries: 1 } }],
+};
+
+async function status(state: Changes, balance: object = state.balance ?? balanceWith()) {
+  const answers: Record<string, object> = { '/v0/overview': overviewOf(factsWith(state)), '/v0/balance': balance };
+  const empty = { lanes: [], groups: [], operations: [], next: null };
+  const url = await serveRequests((request, response) =>
+    response.end(JSON.stringify(answers[request.url ?? ''] ?? empty)),
+  );
+  return runAction(url, (terminal) => showStatus(terminal, {}));
+}
+
+describe.each(Object.entries(CASES))('%s', (code, [verdict, key, state, unsure]) => {
+  test(`is ${verdict} on the page and in the terminal`, async () => {
+    const overview = overviewOf(factsWith(state));
+    const shown = [overview, ...overview.kinds].flatMap(({ problems }) => problems);
+    expect([overview.verdict, ...new Set(shown.map((one) => one.code))]).toEqual(
+      verdict === 'ok' ? ['ok'] : [verdict, code],
+    );
+    const terminal = await status(state);
+    expect(terminal.code).toBe({ ok: 0, warning: 1, problem: 1, unknown: 3 }[verdict]);
+    for (const problem of shown) {
+      expect(terminal.text).toContain(problem.text);
+      const [english, portuguese] = ['en', 'pt-BR'].map((locale) => {
+        const page = { text: createText(texts, locale), formats: createFormats(locale) };
+        return JSON.stringify(problemNote(page as never, problem, overview.as_of));
+      });
+      expect(english).toContain(problem.detail ?? '');
+      expect(portuguese).not.toBe(english);
+      expect(`${english} ${portuguese} ${problem.text}`).not.toMatch(/undefined|\{\w+\}/);
+    }
+  });
+
+  if (key !== null)
+    test('is notified once without its detail, and resolved only when it is known to be over', () => {
+      const eventsOf: typeof notifiedOf = (...states) =>
+        notifiedOf(...states).filter(({ stored }) => stored.troubles[0]?.key === key);
+      const [open, over] = ['open', 'over'].map((end) => ({ event: `${key.replace(/:.*/, '')}.${end}` }));
+      expect(notifiedOf({}, state)).toMatchObject([open]);
+      expect(eventsOf(state, undefined, unsure, state)).toMatchObject([open]);
+      expect(eventsOf(state, {})).toMatchObject(code === 'schema_added' ? [open] : [open, over]);
+      expect(JSON.stringify(eventsOf(state, {}))).not.toMatch(new RegExp(`${DETAIL}|undefined`));
+    });
+});
+
+test('the terminal reports missing rows to which a web process of release 1.3.0 adds no verdict', async () => {
+  const { code, text } = await status({}, { ...balanceWith({ missing: 3 }), verdict: undefined });
+  expect([code, text]).toEqual([1, expect.stringMatching(/3 rows are unaccounted for.*SOMETHING IS WRONG/s)]);
+});
+
+test('the terminal lists ten new columns, and waiting ones first', async () => {
+  const added = Array.from({ length: 500 }, (_, n) => ({
+    ...column,
+    column: `c${n}`,
+    waits: n === 499 ? 'Decide' : null,
+  }));
+  const { text } = await status({ answer: { added } });
+  expect(text.match(/\bc\d+/g)).toMatchObject({ length: 10, 0: 'c499' });
+  expect(text).toContain('status --json');
+});
