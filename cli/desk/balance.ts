@@ -48,7 +48,7 @@ export function verdictOf(balance: Balance): { code: number; text: string } {
   return { code: { ok: EXIT.ok, wrong: EXIT.wrong, in_progress: EXIT.inProgress, unknown: EXIT.failed }[state], text };
 }
 
-/** Messages that came by HTTP are stored under the name of the demonstration's web process. */
+/** Messages that came by HTTP are stored under the name of the demonstration's web process, which would confuse other projects. */
 export const titleOfSource = (source: string): string =>
   source === RELEASED_SERVICES.web && !isDemonstration() ? '(HTTP)' : source;
 

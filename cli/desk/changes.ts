@@ -17,7 +17,7 @@ export interface ChangeOptions extends FilterOptions, WaitOptions {
   all?: boolean;
   dryRun?: boolean;
   comment?: string;
-  /** The share of a step that may die again. */
+  /** The share of each canary step's messages that may die again, from 0 to 1. */
   canary?: number;
   rate?: number;
   again?: boolean;
@@ -27,46 +27,46 @@ export type Action = 'redrive' | 'discard' | 'restore';
 
 export async function changeLetters(
   terminal: Terminal,
-  act: Action,
+  action: Action,
   given: readonly string[],
   options: ChangeOptions,
 ): Promise<number> {
   const { all, dryRun, comment, canary, rate, again } = options;
   const ids = readIds(given, options);
   if (ids.length === 0 && !hasFilter(options) && !all && !dryRun)
-    throw mistake(`Say which letters to ${act}: give their IDs, a filter such as --kind or --cause, or --all.`);
-  if (act === 'discard' && !comment?.trim() && !dryRun)
+    throw mistake(`Say which letters to ${action}: give their IDs, a filter such as --kind or --cause, or --all.`);
+  if (action === 'discard' && !comment?.trim() && !dryRun)
     throw mistake('Say why you discard these letters, with --comment. It stays in their history.');
   const command = {
     selection:
       ids.length > 0
         ? { message_ids: ids }
-        : { filter: await readFilter(terminal, { ...options, discarded: act === 'restore' }) },
+        : { filter: await readFilter(terminal, { ...options, discarded: action === 'restore' }) },
     // The API requires a reason even for a dry run.
-    ...(act === 'discard' ? { reason: comment ?? 'dry run' } : { comment }),
+    ...(action === 'discard' ? { reason: comment ?? 'dry run' } : { comment }),
     ...(canary !== undefined && { canary: { max_dead_share: canary } }),
     rate,
     again,
     dry_run: dryRun,
   };
-  const path = `/v0/dead-letters/${act}`;
-  if (dryRun) return printDryRun(terminal, act, await terminal.web.post(path, command));
+  const path = `/v0/dead-letters/${action}`;
+  if (dryRun) return printDryRun(terminal, action, await terminal.web.post(path, command));
 
   const operation = await terminal.web.post<Operation>(path, command);
   const missing = ids.length - operation.messages.total;
-  const state = act === 'restore' ? 'discarded' : again ? 'sent-back' : 'dead';
+  const state = action === 'restore' ? 'discarded' : again ? 'sent-back' : 'dead';
   if (missing > 0)
-    terminal.note(`The ${act} leaves out ${number(missing)} of these IDs: they are not ${state} letters.`);
+    terminal.note(`The ${action} leaves out ${number(missing)} of these IDs: they are not ${state} letters.`);
   const code = await reportChange(terminal, operation, options);
   return missing > 0 && code === EXIT.ok ? EXIT.wrong : code;
 }
 
-function printDryRun({ print, width }: Terminal, act: Action, answer: Static<typeof DryRunAnswer>): number {
+function printDryRun({ print, width }: Terminal, action: Action, answer: Static<typeof DryRunAnswer>): number {
   const { count, kinds, sources, causes, refusals = [], unchecked = 0 } = answer;
   const refused = refusals.reduce((sum, refusal) => sum + refusal.count, 0);
   const letters = { title: 'letters', of: (row: { count: number }) => row.count };
   const effectOf = ({ sends_back: sendsBack }: (typeof kinds)[number]) =>
-    sendsBack && act === 'redrive' ? 'They are sent back to the queues in which they died.' : '';
+    sendsBack && action === 'redrive' ? 'They are sent back to the queues in which they died.' : '';
   print(answer, () => [
     ...section(
       'KINDS',
@@ -101,7 +101,7 @@ function printDryRun({ print, width }: Terminal, act: Action, answer: Static<typ
     ...(unchecked > 0
       ? [`${counted(unchecked, 'letter')} could not be checked: they are too many, or their broker is unavailable.`]
       : []),
-    `This would ${act} ${counted(count, 'letter')}${refused > 0 ? `, of which ${number(refused)} would stay dead` : ''}. Nothing was changed.`,
+    `This would ${action} ${counted(count, 'letter')}${refused > 0 ? `, of which ${number(refused)} would stay dead` : ''}. Nothing was changed.`,
   ]);
   return EXIT.ok;
 }

@@ -8,7 +8,7 @@ import { launcherSettings } from '../../runtime/launcher-settings.ts';
 /** The exit codes of all commands that ask the web process. `failed`: it is unreachable, or it has refused the command. */
 export const EXIT = { ok: 0, wrong: 1, inProgress: 2, failed: 3 } as const;
 
-/** In milliseconds. Starting an operation counts its letters, which takes a while if there are millions. */
+/** In milliseconds. Starting an operation counts its dead letters, which takes a while if there are millions. */
 const TIMEOUTS = { GET: 60_000, POST: 240_000 };
 
 /** A request has failed. `code` is the one in the response of the API, if there is one, and the message says what to do. */
@@ -29,7 +29,7 @@ export type Query = Record<string, string | number | boolean | undefined>;
 
 /** Each function rejects with a `WebError`. Paths begin with a slash. */
 export interface WebClient {
-  /** Without a login and without a slash at the end. */
+  /** The base URL, without credentials or a trailing slash. */
   url: string;
   get: <Answer>(path: string, query?: Query) => Promise<Answer>;
   /** A body that is a string is sent as it is, so that its numbers keep all their digits. */

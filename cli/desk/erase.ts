@@ -81,7 +81,7 @@ function selectionOf(ids: readonly string[], { kind, table, source, key, group }
   );
 }
 
-/** Resolves with the reason if the erasure is not finished. */
+/** Waits until the attempt log and the queues are clean. If they are not, resolves with the reason. */
 async function waitForStores({ web, watch, progress }: Terminal, id: number): Promise<string | undefined> {
   const goesOn = 'The web processes keep at it. Repeat the command to check.';
   const last = await watch(

@@ -66,10 +66,10 @@ export interface ShowOptions extends FilterOptions {
   original?: boolean;
 }
 
-/** The number of characters of a body that are shown with a letter. */
+/** How many characters of a body `show` prints. */
 const BODY_SHOWN = 4_000;
 
-/** Without an ID, it shows the newest letter that matches. */
+/** Without an ID, shows the newest dead letter that matches the filters. */
 export async function showLetter(terminal: Terminal, given: string | undefined, options: ShowOptions): Promise<number> {
   const { web, width } = terminal;
   let [id] = readIds(given === undefined ? [] : [given], options);
@@ -129,7 +129,7 @@ const HISTORY_COLUMNS: Column<LetterDetails['history'][number]>[] = [
   { title: 'comment', of: ({ comment }) => comment, isText: true, isOptional: true },
 ];
 
-/** Writes a line of JSON for each letter. It holds one page at a time, and continues where it was after a restart of the web process. */
+/** Writes a line of JSON for each dead letter. The export keeps one page in memory, and resumes after a restart of the web process. */
 export async function exportLetters(
   terminal: Terminal,
   given: readonly string[],
@@ -144,7 +144,7 @@ export async function exportLetters(
     let after: string | undefined;
     do {
       const read = () => web.get<ExportPage>('/v0/dead-letters/export', { ...query, after });
-      // A web process that was never reached is not worth waiting for.
+      // The first request is not retried, so that a wrong URL fails at once.
       const { dead_letters: letters, next } = await (count === 0 ? read() : persist(read));
       if (query.message_id !== undefined && letters.length === 0) throw notALetter(query.message_id);
       let lines = '';
@@ -167,7 +167,7 @@ export async function exportLetters(
   return EXIT.ok;
 }
 
-/** Resolves with null if the body cannot be had, so that one letter does not end the export. */
+/** Resolves with null if the body no longer exists, so that one dead letter does not abort the export. */
 const readLargeBody = ({ web, persist, note }: Terminal, id: string): Promise<Buffer | null> =>
   persist(() => web.download(`/v0/dead-letters/${id}/body`)).catch((error: unknown) => {
     if (!(error instanceof WebError && error.status === 404)) throw error;
@@ -175,7 +175,7 @@ const readLargeBody = ({ web, persist, note }: Terminal, id: string): Promise<Bu
     return null;
   });
 
-/** A body of JSON is copied as text, so that its numbers keep all their digits. Any other body is written in Base64. */
+/** A JSON body is copied as text, so that its numbers keep all their digits. Any other body is written in Base64. */
 function lineOf(letter: ExportedLetter, body: Buffer | null): string {
   const json = body ? jsonIn(body) : 'null';
   const field = json === undefined ? `"body_base64":"${body?.toString('base64') ?? ''}"` : `"body":${json}`;

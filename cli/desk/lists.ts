@@ -22,7 +22,7 @@ export type Page<Field extends string, Row> = Record<Field, Row[]> & { next: str
 
 export interface Listing {
   path: string;
-  /** The field of a page that has its rows. */
+  /** The field of the response that contains the rows. */
   field: string;
   query?: Query;
   limit: number;
@@ -30,7 +30,7 @@ export interface Listing {
 
 export interface Listed<Row> {
   rows: Row[];
-  /** Whether the list goes on after the limit. */
+  /** Whether there are more rows than the limit. */
   more: boolean;
 }
 

@@ -91,10 +91,10 @@ export const listScheduled = (terminal: Terminal, { kind, limit }: FindOptions):
     ],
   });
 
-/** Says where a message stands in the line of its lane. */
-export function queuePositionOf(standing: QueuePosition | undefined): string | undefined {
-  if (!standing) return undefined;
-  const { lane, group, status, behind, waiting, service } = standing;
+/** Describes the position of a message in the scheduler of its lane. */
+export function queuePositionOf(position: QueuePosition | undefined): string | undefined {
+  if (!position) return undefined;
+  const { lane, group, status, behind, waiting, service } = position;
   return [
     `${status} in lane ${lane}`,
     group && `group ${group}`,

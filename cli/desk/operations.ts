@@ -12,7 +12,7 @@ import { ago, type Column, fields, moment, number, wrap } from './text.ts';
 
 export type Operation = Static<typeof schemas.Operation>;
 
-/** Milliseconds without progress after which a command that waits looks for the reason. */
+/** After this many milliseconds without progress, `--wait` explains what may be causing the delay. */
 const EXPLAIN_AFTER = 10_000;
 
 const hasOutcomes = ({ kind }: Operation): boolean => kind === 'redrive' || kind === 'edit';
@@ -23,7 +23,7 @@ const pendingIn = (operation: Operation): number => {
   return hasOutcomes(operation) ? Math.max(0, sent - stored - dead) : 0;
 };
 
-/** An operation is `done` once it has sent everything, which may be long before the outcomes. */
+/** An operation is `done` once it has sent everything, but its messages may be processed much later. */
 const isWorking = (operation: Operation): boolean =>
   operation.state === 'running' || (operation.state === 'done' && pendingIn(operation) > 0);
 
@@ -141,7 +141,7 @@ function verdictOf(operation: Operation, { command, width }: Terminal): string[]
   return say(messages.skipped > 0 ? 'Done. The skipped letters had been changed in the meantime.' : 'Done.');
 }
 
-/** Resolves with the operation once it no longer works, or the user stops waiting. */
+/** Resolves with the operation once it has ended or paused, or when the user stops waiting. */
 async function follow(terminal: Terminal, first: Operation, timeout: number | undefined): Promise<Operation> {
   const { web, progress, note } = terminal;
   const { id, kind } = first;
@@ -170,12 +170,12 @@ async function follow(terminal: Terminal, first: Operation, timeout: number | un
   return (await terminal.watch(read, (operation) => !isWorking(operation), goesOn, timeout)) ?? first;
 }
 
-/** What may keep the messages of an operation waiting. Each text has a key that stays the same while its numbers change. */
+/** Lists possible reasons why the messages of an operation are waiting. Each text has a key that stays the same while its numbers change. */
 function delaysOf({ kinds, waits_for: waitsFor }: Operation, overview: Overview): [key: string, text: string][] {
   const own = overview.kinds.filter(({ kind }) => kinds.includes(kind));
   const problems = [...overview.problems, ...own.flatMap(({ problems }) => problems)];
   const delays: [string, string][] = problems
-    .filter(({ code }) => code !== 'dead_letters')
+    .filter(({ code }) => code !== 'dead_letters' && code !== 'unbalanced')
     .map(({ code, name = '', text }) => [`${code} ${name}`, text]);
   if (waitsFor !== null) delays.push(['broker', `The operation waits for the broker: ${waitsFor}`]);
   if (own.some(({ retries }) => retries > 0))

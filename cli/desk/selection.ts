@@ -1,4 +1,4 @@
-// Turns the IDs and filters of a command into what the API takes.
+// Turns the IDs and filters of a command into parameters of the API.
 import type { Static } from 'typebox';
 import type { LetterGroup } from '../../apis/web/dead-letters/dead-letters.ts';
 import { isId, type Listed, mistake, readId, readList } from './lists.ts';
@@ -20,7 +20,7 @@ export interface FilterOptions {
 export type Filter = Record<string, string | undefined>;
 export type Cause = Static<typeof LetterGroup>;
 
-/** The number of causes among which `--cause` searches, and that an error lists. */
+/** How many causes `--cause` searches, and how many an error message lists. */
 const MAX_CAUSES = { searched: 5_000, listed: 10 };
 
 export const shortId = (causeKey: string): string => causeKey.slice(0, 8);
@@ -39,13 +39,13 @@ export const readCauses = (terminal: Terminal, query: Filter, limit: number): Pr
 export const hasFilter = ({ kind, cause, source, reason, title, since, until }: FilterOptions): boolean =>
   [kind, cause, source, reason, title, since, until].some((value) => value !== undefined);
 
-/** Throws if there are both IDs and filters, because it would not be clear which letters are meant. */
+/** Throws if there are both IDs and filters, because it would not be clear which dead letters are meant. */
 export function readIds(ids: readonly string[], options: FilterOptions): string[] {
   if (ids.length > 0 && hasFilter(options)) throw mistake('Give either IDs or filters, but not both.');
   return [...new Set(ids.map(readId))];
 }
 
-/** Rejects if `--cause` does not name exactly one cause of the letters that the other options select. */
+/** Rejects if `--cause` does not name exactly one cause of the dead letters that the other options select. */
 export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
   const { kind, cause, source, reason, title, since, until, discarded } = options;
   const state = discarded ? 'discarded' : 'dead';
@@ -54,7 +54,7 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
   const { rows: causes, more } = await readCauses(terminal, filter, MAX_CAUSES.searched);
   const matching = matchingCauses(causes, cause);
   const [found] = matching;
-  // A text might also be part of a cause that was not read.
+  // If some causes were not read, only an ID is known to be unambiguous.
   if (found && matching.length === 1 && (!more || found.cause_key.startsWith(cause)))
     return { ...filter, cause_key: found.cause_key };
 
@@ -70,7 +70,7 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
   );
 }
 
-/** An ID takes precedence over a text. Examples are not searched, because a value in one letter does not describe its whole cause. */
+/** Matches by ID first, and then by text. Examples are not searched, because a value in one dead letter does not describe its whole cause. */
 function matchingCauses(causes: readonly Cause[], asked: string): Cause[] {
   const piece = asked.toLowerCase();
   const byId = piece.length < 8 ? [] : causes.filter(({ cause_key: key }) => key.startsWith(piece));

@@ -1,4 +1,4 @@
-// What a command needs to ask the web process, and to show the answer to a person or a program.
+// Gives commands a client of the web process, and prints their results as text or JSON.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createWebClient, EXIT, type WebClient, WebError, webUrlIn } from './client.ts';
 import { printEnvWarnings, readProjectSettings } from '../../config/project-settings.ts';
@@ -13,7 +13,7 @@ export interface WebOptions {
   json?: boolean;
 }
 
-/** In milliseconds: between two readings of something that a command waits for, and how long the web process may be unavailable then. */
+/** How often a waiting command polls, and how long it tolerates an unavailable web process, in milliseconds. */
 const POLL_INTERVAL = 500;
 const OUTAGE_TIMEOUT = 5 * 60_000;
 
@@ -23,7 +23,7 @@ export interface Streams {
   stderr: Output;
 }
 
-/** Resolves with the exit code. Our own errors are printed, because they say what to do. For others, the stack is useful. */
+/** Resolves with the exit code. Prints only the message of an error that has a code, and the stack of any other error. */
 export async function runInTerminal(
   options: WebOptions,
   action: (terminal: Terminal) => Promise<number>,
@@ -44,7 +44,7 @@ export async function runInTerminal(
   }
 }
 
-/** The settings of the project in the current folder, if there is one. The token of its running system is not sent to any other. */
+/** The settings of the project in the current folder, if there is one. The token of its running system is not sent to any other system. */
 export function settingsFor(url: string | undefined): NodeJS.ProcessEnv {
   printEnvWarnings();
   const env = overriding(readProjectSettings(process.env), process.env);
@@ -59,7 +59,7 @@ export function createTerminal(web: WebClient, { json = false, url }: WebOptions
   const progress = createProgress(stderr);
   const note = (text: string): void => progress.say(linesOf(text.split('\n')).trimEnd());
 
-  /** Repeats a request that changes nothing while the web process is unavailable, for example because it restarts. */
+  /** Retries a read-only request while the web process is unavailable, for example because it restarts. */
   async function persist<Answer>(read: () => Promise<Answer>, stop?: AbortSignal): Promise<Answer> {
     let giveUpAt: number | undefined;
     for (;;) {
@@ -99,7 +99,7 @@ export function createTerminal(web: WebClient, { json = false, url }: WebOptions
     },
     /**
      * Reads until `isOver`, and resolves with the last answer. Ctrl-C and the `timeout` in milliseconds only end the waiting, and
-     * the last answer may be undefined then. `onInterrupt` says how to go on, then and after an error.
+     * the last answer may be undefined then. `onInterrupt` is printed in these cases and after an error.
      */
     watch: async <Answer>(
       read: () => Promise<Answer>,

@@ -25,7 +25,7 @@ const UNITS = [
   ['m', 60],
 ] as const;
 
-/** Such as `90s` or `3h`, rounded down. */
+/** Formats a duration such as `90s` or `3h`, rounded down. */
 export function duration(seconds: number): string {
   const [unit, size] = UNITS.find(([, of]) => seconds >= 2 * of) ?? ['s', 1];
   return `${Math.floor(Math.max(0, seconds) / size)}${unit}`;
@@ -71,7 +71,7 @@ function hanging(start: string, text: string, width: number): string[] {
 
 const GAP = '  ';
 
-/** Shows labels and their values. Those without a value are left out. */
+/** Shows labels and their values. Labels without a value are left out. */
 export function fields(pairs: readonly (readonly [string, string | null | undefined])[], width: number): string[] {
   const given = pairs.flatMap(([label, value]) => (value ? [[label, value] as const] : []));
   const longest = Math.max(...given.map(([label]) => label.length));
@@ -81,15 +81,15 @@ export function fields(pairs: readonly (readonly [string, string | null | undefi
 export interface Column<Row> {
   title: string;
   of: (row: Row) => string | number | null | undefined;
-  /** Aligns the column to the right. Columns of numbers always are. */
+  /** Aligns the column to the right. Numeric columns are always aligned to the right. */
   isRight?: boolean;
   /** The column is left out if it is empty or 0 in every row. */
   isOptional?: boolean;
-  /** For long text, in the last columns. It is wrapped, or printed below its row if there is little room. */
+  /** Marks one of the last columns as long text, which is wrapped, or printed below its row if there is little room. */
   isText?: boolean;
 }
 
-/** The least number of cells in which a column of text is wrapped. */
+/** The minimum width of a wrapped column, in cells. */
 const NARROWEST = 40;
 
 /** If even the short columns do not fit into the width, each row becomes a list of fields. */

@@ -52,7 +52,7 @@ const SourceAnswer = Type.Object({
 });
 export type SourceAnswer = Static<typeof SourceAnswer>;
 
-/** Counts the published messages of `ingestion.send`, which are the part of a source's rows that no table has. */
+/** Counts the published messages of `ingestion.send`, which a source includes in its rows although they belong to no table. */
 export const sentBy = ({ rows, unpublished, tables }: SourceAnswer): number =>
   tables?.reduce((left, table) => left - (table.rows - table.unpublished), rows - unpublished) ?? 0;
 

@@ -102,7 +102,7 @@ const SourceRows = Type.Object({
 });
 
 interface SourcePage {
-  /** `position` is the value of `after` that continues behind the row. */
+  /** `position` is the value of `after` that continues after this row. */
   rows: (Static<typeof UnaccountedRow> & { published: boolean; position: string })[];
   next: string | null;
   /** True if no rows can follow, whatever `next` says. */
