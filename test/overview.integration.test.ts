@@ -36,7 +36,7 @@ function handle({ text }: { text: string }): void {
 const mail = defineKind({ name: 'mail', aliases: ['email'], data, handle, retries: { attempts: 3 } });
 const entry = defineKind({ name: 'entry', data, handle, group: () => 'account', ordered: true });
 
-test('the overview follows kinds and a table through trouble, and the metrics agree with it', async () => {
+test('the overview follows kinds and a table through problems, and the metrics agree with it', async () => {
   const [vhost, app, destination] = await Promise.all([
     createVhost(installedBroker()),
     createDatabase(),
@@ -62,6 +62,7 @@ test('the overview follows kinds and a table through trouble, and the metrics ag
   const env = {
     ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: destination.url },
     ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password },
+    RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl,
     ...{ RETRY_TRANSPORT: 'ttl', HTTP_PORT: '0', WEB_HTTP_PORT: '0' },
   };
   const consumer = await startConsumer(config, { env, logger });

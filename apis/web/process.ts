@@ -205,17 +205,6 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const listening = listenToAttempts({ ...shared, rabbitmq, queues, showsFailures });
     const desk = startWorker({ ...configuration, kinds, lanes, pool: operatorPool, broker, metrics, logger });
     closers.push('the desk', () => desk.stop(stopTimeout / 4));
-    if (channels.length > 0) {
-      if (configuration.deskUrl === undefined) logger.warn(NO_DESK_URL);
-      const notifier = startNotifier({
-        ...services,
-        channels,
-        readFacts: health.readFacts,
-        deskUrl: () => configuration.deskUrl ?? (app.server.listening ? addressOf(app.server).url : undefined),
-        isReady: () => notReady === undefined,
-      });
-      closers.push('notifications', () => notifier.stop(stopTimeout / 8));
-    }
     const { sourceApis, verifyInterval } = configuration;
     const comparing = { ...shared, pool: verifyPool, readQueue: (queue: Name) => queues.readQueue(queue) };
     closers.push('the tasks and the feed', () => Promise.all([tasks.stop(), listening]));
@@ -230,6 +219,18 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       // Patterns give new tables their kinds while this process runs.
       { name: 'matched tables', interval: 1_000, runOnce: async () => void (await learnTables(countingPool, kinds)) },
     );
+    // The notifier starts last and stops first. Otherwise, it would take our own disconnection from the broker for an outage.
+    if (channels.length > 0) {
+      if (configuration.deskUrl === undefined) logger.warn(NO_DESK_URL);
+      const notifier = startNotifier({
+        ...services,
+        channels,
+        readFacts: health.readFacts,
+        deskUrl: () => configuration.deskUrl ?? (app.server.listening ? addressOf(app.server).url : undefined),
+        isReady: () => notReady === undefined,
+      });
+      closers.push('notifications', () => notifier.stop(stopTimeout / 8));
+    }
     await (mount ? app.ready() : app.listen(configuration.http));
     const exposure = mount ? undefined : exposureOfWeb(configuration.http.host, login.reading);
     if (exposure) logger.warn(exposure);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { problemNote } from '../../apis/pages/browser/live/overview-row.js';
 import { createFormats, createText } from '../../apis/pages/browser/text/language.js';
-import { texts } from '../../apis/pages/browser/text/texts.js';
+import { overviewTexts } from '../../apis/pages/browser/text/overview-texts.js';
 import {
   balanceWith,
   type Changes,
@@ -111,7 +111,7 @@ describe.each(Object.entries(CASES))('%s', (code, [verdict, key, state, unsure])
     for (const problem of shown) {
       expect(terminal.text).toContain(problem.text);
       const [english, portuguese] = ['en', 'pt-BR'].map((locale) => {
-        const page = { text: createText(texts, locale), formats: createFormats(locale) };
+        const page = { text: createText(overviewTexts, locale), formats: createFormats(locale) };
         return JSON.stringify(problemNote(page as never, problem, overview.as_of));
       });
       expect(english).toContain(problem.detail ?? '');

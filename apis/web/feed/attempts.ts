@@ -10,7 +10,7 @@ import { webTopology } from '../../../rabbitmq/topology.ts';
 import { unlessAborted } from '../../../runtime/abort.ts';
 import { keepRunning } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
-import { logFailure } from '../../../runtime/programming-errors.ts';
+import { isProgrammingError, logFailure } from '../../../runtime/programming-errors.ts';
 import type { Task } from '../../../runtime/tasks.ts';
 import type { WebMetrics } from '../metrics.ts';
 import type { QueueDepths } from '../queue-depths.ts';
@@ -56,7 +56,7 @@ export async function listenToAttempts(options: ListenerOptions): Promise<void> 
     stop,
     onFailure(error) {
       feed.connection('broker', 'away', Date.now());
-      metrics.brokerAway.set(1);
+      metrics.brokerAway.set(isProgrammingError(error) ? 0 : 1);
       logFailure(logger, { err: error }, 'the broker is unavailable, attempts are not shown; trying again');
     },
   });
