@@ -1,6 +1,8 @@
 import type { Registry } from 'prom-client';
 import type { Kinds } from '../../messages/message-kind.ts';
+import { inTime, shareReading } from '../../runtime/abort.ts';
 import { createMeters } from '../../runtime/meters.ts';
+import { responseTimeout } from '../../runtime/response-timeout.ts';
 
 export function createWebMetrics(registry: Registry, kinds: Kinds) {
   const { counter, gauge } = createMeters(registry);
@@ -141,3 +143,9 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
   return metrics;
 }
 export type WebMetrics = ReturnType<typeof createWebMetrics>;
+
+/** Calls `update` once for each scrape of these gauges. After `timeout` milliseconds, the scrape gets their previous values. */
+export function onScrape(gauges: readonly object[], update: () => Promise<void>, timeout?: number): void {
+  const shared = shareReading(update, () => 0);
+  for (const one of gauges) Object.assign(one, { collect: () => inTime(shared(), timeout ?? responseTimeout(2_000)) });
+}

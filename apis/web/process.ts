@@ -135,19 +135,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const clients = createFeedClients({ metrics, logger });
     const queues = createQueueDepths(rabbitmq, pool);
     const readLines = createSchedulerCounter(pool, deskPool);
-    const services = {
-      ...configuration,
-      env,
-      kinds,
-      sources,
-      lanes,
-      pool,
-      deskPool,
-      queues,
-      readLines,
-      metrics,
-      logger,
-    };
+    const readers = { pool, deskPool, queues, readLines };
+    const services = { ...configuration, ...readers, env, kinds, sources, lanes, metrics, logger };
     const health = await createHealth(services);
     const broker = createDeskBroker(rabbitmq, lanes, logger);
     const tickets = createTickets(broker, lanes, logger);

@@ -1,5 +1,4 @@
 // Shows whether anything is wrong. The verdict is printed last, so that it does not scroll out of view.
-import type { Addition } from '../../tables/read/table-state.ts';
 import { titleOfSource, verdictOf } from './balance.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
 import { EXIT, WebError } from './client.ts';
@@ -37,7 +36,7 @@ const TABLE_COLUMNS: Column<TableOverview>[] = [
   { title: 'kind', of: ({ kind, table: name }) => (kind === name ? '' : kind), isText: true, isOptional: true },
 ];
 
-const additionColumns = (now: number): Column<Addition & { source: string }>[] => [
+const additionColumns = (now: number): Column<ReturnType<typeof additionsIn>[number]>[] => [
   { title: 'table', of: ({ table: name }) => name },
   { title: 'source', of: ({ source }) => source },
   { title: 'column', of: ({ column }) => column ?? '(new table)' },

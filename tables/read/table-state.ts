@@ -1,6 +1,12 @@
 import Type, { type Static } from 'typebox';
 import { nullable } from '../../runtime/nullable.ts';
 
+export const SnapshotProgress = Type.Object({
+  rows: Type.Integer({ description: 'Rows that have been published so far.' }),
+  rate: Type.Integer({ description: 'Rows per second.' }),
+  seconds_left: nullable(Type.Integer(), 'Null if it is not known yet.'),
+});
+
 /** The publishing progress of one table of a source. */
 export const TableState = Type.Object({
   table: Type.String(),
@@ -21,11 +27,7 @@ export const TableState = Type.Object({
     'The version at which the last complete snapshot of the table began. Null if there was none.',
   ),
   walk: nullable(
-    Type.Object({
-      rows: Type.Integer({ description: 'Rows that have been published so far.' }),
-      rate: Type.Integer({ description: 'Rows per second.' }),
-      seconds_left: nullable(Type.Integer(), 'Null if it is not known yet.'),
-    }),
+    SnapshotProgress,
     'Progress of the snapshot, which publishes all rows. Null if only changes are published.',
   ),
 });

@@ -5,27 +5,24 @@ import { readVerifications, type Verification } from '../../../tables/verify/ver
 import type { Pool } from '../../../db/pool.ts';
 import { DEAD_LETTER_QUEUE } from '../../../rabbitmq/topology.ts';
 import { shareReading } from '../../../runtime/abort.ts';
-import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import type { HttpServer } from '../../http/http-server.ts';
 import type { TableResult } from '../../../tables/verify/result.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import { HTTP_SOURCE } from '../../../messages/outgoing.ts';
 import { shownKeyOf } from '../../../messages/table-patterns.ts';
 import type { Services } from '../services.ts';
-import type { SourceApi } from '../configuration.ts';
+import { sumOf } from '../by-kind.ts';
 import type { ReceivingSource } from '../plugin.ts';
 import { onDestination } from '../requests.ts';
 import { nothingOf, shownTotals } from '../totals/totals.ts';
 import { type SchedulerCounts, restingOf } from '../scheduler/counts.ts';
 import { createReceivedReader, exportReceived, receivedBalanceOf, type ReceivedSource } from './received.ts';
 import { Balance } from './schema.ts';
-import { readSource, sentBy, type StoppedTable } from './source-apis.ts';
+import { readSources, sentBy, type SourceAnswer, type StoppedTable } from './source-apis.ts';
 import { judgeBalance, judgeSource } from './verdict.ts';
 
 /** How long requests share the same balance, in milliseconds, because reading it takes a query to every server. */
 const SHARED_FOR = 500;
-/** How long a scrape waits for the balance of webhooks and queues, in milliseconds. */
-const SCRAPE_TIMEOUT = 2_000;
 
 export type BalanceServices = Pick<
   Services,
@@ -41,52 +38,31 @@ export function createBalanceReader(
   const { pool, kinds, queues, readLines, sourceApis, metrics, logger } = services;
   const readReceived = createReceivedReader(services, receiving);
   // Without receiving sources in the config, there can only be imported queues, whose numbers may lag by one scrape.
-  exportReceived(metrics, readReceived, receiving.length > 0 ? responseTimeout(SCRAPE_TIMEOUT) : 0);
+  exportReceived(metrics, readReceived, receiving.length > 0 ? undefined : 0);
   const hasSettled = createStillness();
-  return shareReading(
-    async () => {
-      const received = await readReceived();
-      const [totals, failedDeletions, verifications, lanes, drift, lines] = await Promise.all([
-        readTotals(pool),
-        countFailedDeletions(pool),
-        readVerifications<TableResult>(pool),
-        readLanes(pool),
-        readDrift(),
-        readLines(),
-      ]);
-      const [ready, inHand, deadLetters] = await Promise.all([
-        queues.readReady(),
-        queues.readInFlight(),
-        queues.readyIn(DEAD_LETTER_QUEUE),
-      ]);
-      const sources: [string, SourceState | undefined][] = await Promise.all(
-        sourceApis.map(async (api) => {
-          const state = await readSourceState(api, pool).catch((error: unknown) => {
-            logger.debug({ err: error, system: api.system }, 'a source API does not respond');
-            return undefined;
-          });
-          return [api.system, state];
-        }),
-      );
-      // Messages received over HTTP exist only in the destination, so these are all their rows.
-      const own = totals.filter(({ source }) => source === HTTP_SOURCE);
-      const rows = own.reduce((sum, { messages }) => sum + messages, 0);
-      if (rows > 0) sources.push([HTTP_SOURCE, { rows, unpublished: 0, running: false }]);
-      const reads = {
-        totals,
-        received,
-        failedDeletions,
-        verifications: verifications.map((one) => withShownKeys(kinds, one)),
-        lanes,
-        drift,
-        lines,
-        queues: { ready, inHand, deadLetters },
-        sources: new Map(sources),
-      };
-      return balanceOf(reads, hasSettled, new Date());
-    },
-    (took) => SHARED_FOR - took,
-  );
+  async function read() {
+    const received = await readReceived();
+    const [totals, failedDeletions, verifications, lanes, drift, lines] = await Promise.all([
+      readTotals(pool),
+      countFailedDeletions(pool),
+      readVerifications<TableResult>(pool).then((all) => all.map((one) => withShownKeys(kinds, one))),
+      readLanes(pool),
+      readDrift(),
+      readLines(),
+    ]);
+    const depths = [queues.readReady(), queues.readInFlight(), queues.readyIn(DEAD_LETTER_QUEUE)];
+    const [ready, inHand, deadLetters] = await Promise.all(depths);
+    const sources = new Map<string, SourceState | undefined>();
+    for (const [source, answer] of await readSources(sourceApis, logger))
+      sources.set(source, answer && (await readSourceState(answer, pool)));
+    // Messages received over HTTP exist only in the destination, so these are all their rows.
+    const own = totals.filter(({ source }) => source === HTTP_SOURCE);
+    const rows = sumOf(own, 'messages');
+    if (rows > 0) sources.set(HTTP_SOURCE, { rows, unpublished: 0, running: false });
+    const reads = { totals, received, failedDeletions, verifications, lanes, drift, lines, sources };
+    return balanceOf({ ...reads, queues: { ready, inHand, deadLetters } }, hasSettled, new Date());
+  }
+  return shareReading(read, (took) => SHARED_FOR - took);
 }
 
 /** `GET /v0/balance`. */
@@ -124,16 +100,14 @@ interface SourceState {
   tables?: { table: string; kind: string }[];
 }
 
-async function readSourceState(api: SourceApi, pool: Pool): Promise<SourceState> {
-  const answer = await readSource(api);
+async function readSourceState(answer: SourceAnswer, pool: Pool): Promise<SourceState> {
   const { rows, unpublished, state, tables = [], stopped = [], dropped = [] } = answer;
   const sent = sentBy(answer);
   const snapshots = tables.flatMap(({ table, walk }) =>
     walk && !stopped.some((one) => one.table === table) ? [{ table, ...walk }] : [],
   );
-  const changed = tables.reduce((sum, table) => sum + table.changed, 0);
+  const changed = sumOf(tables, 'changed');
   const running = state === 'running' || snapshots.length > 0;
-  const names = tables.map(({ table, kind }) => ({ table, kind }));
   const droppedKinds = dropped.flatMap(({ kinds }) => kinds);
   return {
     rows: rows + (await countKept(pool, droppedKinds)),
@@ -141,7 +115,7 @@ async function readSourceState(api: SourceApi, pool: Pool): Promise<SourceState>
     changed,
     running,
     walk: snapshots[0] ?? null,
-    tables: names,
+    tables,
     ...(changed > 0 && { run: answer.run }),
     ...(sent > 0 && { sent }),
     ...(stopped.length > 0 && { stopped }),
@@ -152,9 +126,8 @@ async function readSourceState(api: SourceApi, pool: Pool): Promise<SourceState>
 async function countKept(pool: Pool, kinds: readonly string[]): Promise<number> {
   if (kinds.length === 0) return 0;
   const settled = await countSettled(pool);
-  return kinds
-    .flatMap((kind) => settled.get(kind) ?? [])
-    .reduce((sum, one) => sum + one.stored + one.failed + one.filtered, 0);
+  const own = kinds.flatMap((kind) => settled.get(kind) ?? []);
+  return sumOf(own, 'stored') + sumOf(own, 'failed') + sumOf(own, 'filtered');
 }
 
 function stateOfReceived({ received, queues }: ReceivedSource): SourceState | undefined {
@@ -208,10 +181,8 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
     const verified = reads.sources.has(source) ? verifiedOf(source, tables, reads.verifications) : [];
     const drift = reads.drift?.flatMap(({ table, reason, ...one }) => (one.source === source ? { table, reason } : []));
     const failedDeletions = reads.failedDeletions?.get(source) ?? 0;
-    const filtered = reads.totals.reduce(
-      (sum, one) => (one.source === source && one.reason === 'filtered' ? sum + one.messages : sum),
-      0,
-    );
+    const outside = reads.totals.filter((one) => one.source === source && one.reason === 'filtered');
+    const filtered = sumOf(outside, 'messages');
     const accounted = stored + dead + discarded + filtered + scheduled + blocked - failedDeletions;
     return {
       source,
@@ -235,8 +206,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
   });
   // A name that only occurs in dead letters is not a source.
   const unrecognized = totals.sources.filter(({ source }) => !known.has(source));
-  const lettersIn = (state: 'dead' | 'discarded') => unrecognized.reduce((sum, one) => sum + one[state], 0);
-  const unknown = { dead: lettersIn('dead'), discarded: lettersIn('discarded') };
+  const unknown = { dead: sumOf(unrecognized, 'dead'), discarded: sumOf(unrecognized, 'discarded') };
   const isCurrent = [...states.values()].every((state) => !state?.changed);
   const received = sources.flatMap((source) => source.received ?? []);
   const addsUp = isCurrent && sources.every(({ in_flight: inFlight }) => (inFlight ?? 0) === 0);

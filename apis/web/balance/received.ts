@@ -6,7 +6,7 @@ import { MAX_IGNORED_TYPES } from '../../../messages/ignored.ts';
 import { inTime, shareReading } from '../../../runtime/abort.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
-import type { WebMetrics } from '../metrics.ts';
+import { onScrape, type WebMetrics } from '../metrics.ts';
 import type { ReceivingSource } from '../plugin.ts';
 import { named, nullable } from '../schemas.ts';
 import type { Services } from '../services.ts';
@@ -93,28 +93,25 @@ function queueReader(queue: NonNullable<ReceivingSource['queue']>, env: NodeJS.P
   };
 }
 
-/** Reads the counts for each scrape. A scrape waits `timeout` milliseconds for them, and otherwise gets the previous values. */
-export function exportReceived(metrics: WebMetrics, read: () => Promise<ReceivedSource[]>, timeout: number): void {
+/** Reads the counts for each scrape. See `onScrape` for `timeout`. */
+export function exportReceived(metrics: WebMetrics, read: () => Promise<ReceivedSource[]>, timeout?: number): void {
   const { received, unaccounted, queueBacklog, queueReadable } = metrics;
   const gauges = [received, unaccounted, queueBacklog, queueReadable];
-  const update = shareReading(
-    async () => {
-      const sources = await read().catch(() => undefined);
-      if (sources === undefined) return;
-      for (const gauge of gauges) gauge.reset();
-      for (const counts of sources) {
-        const { source } = counts;
-        received.set({ source, outcome: 'new' }, counts.received);
-        received.set({ source, outcome: 'duplicate' }, counts.duplicates);
-        received.set({ source, outcome: 'ignored' }, counts.ignored);
-        unaccounted.set({ source }, receivedBalanceOf(counts).unaccounted);
-        for (const { name: queue, backlog } of counts.queues) {
-          queueReadable.set({ source, queue }, Number(backlog !== null));
-          if (backlog !== null) queueBacklog.set({ source, queue }, backlog);
-        }
+  async function update() {
+    const sources = await read().catch(() => undefined);
+    if (sources === undefined) return;
+    for (const gauge of gauges) gauge.reset();
+    for (const counts of sources) {
+      const { source } = counts;
+      received.set({ source, outcome: 'new' }, counts.received);
+      received.set({ source, outcome: 'duplicate' }, counts.duplicates);
+      received.set({ source, outcome: 'ignored' }, counts.ignored);
+      unaccounted.set({ source }, receivedBalanceOf(counts).unaccounted);
+      for (const { name: queue, backlog } of counts.queues) {
+        queueReadable.set({ source, queue }, Number(backlog !== null));
+        if (backlog !== null) queueBacklog.set({ source, queue }, backlog);
       }
-    },
-    () => 0,
-  );
-  for (const gauge of gauges) Object.assign(gauge, { collect: () => inTime(update(), timeout) });
+    }
+  }
+  onScrape(gauges, update, timeout);
 }

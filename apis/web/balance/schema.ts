@@ -1,5 +1,6 @@
 // The response of `GET /v0/balance`.
 import Type, { type Static } from 'typebox';
+import { SnapshotProgress } from '../../../tables/read/table-state.ts';
 import { TableResult } from '../../../tables/verify/result.ts';
 import { named, nullable, Time } from '../schemas.ts';
 import { ReceivedBalance } from './received.ts';
@@ -65,12 +66,7 @@ export const Balance = named('Balance', {
       ),
       walk: Type.Optional(
         nullable(
-          Type.Object({
-            table: Type.String(),
-            rows: Type.Integer({ description: 'Rows that have been published so far.' }),
-            rate: Type.Integer({ description: 'Rows per second.' }),
-            seconds_left: nullable(Type.Integer(), 'Null if it is not known yet.'),
-          }),
+          Type.Object({ table: Type.String(), ...SnapshotProgress.properties }),
           'Progress in publishing all rows of a table, which happens after it was attached and after a backup was restored.',
         ),
       ),

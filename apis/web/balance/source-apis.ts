@@ -5,7 +5,7 @@ import { follow } from '../../../runtime/abort.ts';
 import { type Logger, reasonOf } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { ApiError } from '../../http/errors.ts';
-import { Addition } from '../../../tables/read/table-state.ts';
+import { Addition, TableState } from '../../../tables/read/table-state.ts';
 import type { SourceApi } from '../configuration.ts';
 
 export const StoppedTable = Type.Object({
@@ -28,27 +28,7 @@ const SourceAnswer = Type.Object({
   dropped: Type.Optional(Type.Array(Type.Object({ table: Type.String(), kinds: Type.Array(Type.String()) }))),
   added: Type.Optional(Type.Array(Addition)),
   /** Missing in releases before 1.2.0. */
-  tables: Type.Optional(
-    Type.Array(
-      Type.Object({
-        table: Type.String(),
-        kind: Type.String(),
-        rows: Type.Integer(),
-        unpublished: Type.Integer(),
-        changed: Type.Integer(),
-        lag_seconds: Type.Optional(Type.Integer()),
-        last_walk: Type.Union([Type.Integer(), Type.Null()]),
-        walk: Type.Union([
-          Type.Object({
-            rows: Type.Integer(),
-            rate: Type.Integer(),
-            seconds_left: Type.Union([Type.Integer(), Type.Null()]),
-          }),
-          Type.Null(),
-        ]),
-      }),
-    ),
-  ),
+  tables: Type.Optional(Type.Array(TableState)),
 });
 export type SourceAnswer = Static<typeof SourceAnswer>;
 

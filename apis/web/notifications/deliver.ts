@@ -8,14 +8,13 @@ import {
 } from '../../../db/destination/notifications/outbox.ts';
 import { findExample } from '../../../db/destination/notifications/problems.ts';
 import type { Pool } from '../../../db/pool.ts';
-import type { Kinds } from '../../../messages/message-kind.ts';
+import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { backoffDelay, inTime } from '../../../runtime/abort.ts';
 import { retry } from '../../../runtime/keep-running.ts';
 import type { Logger } from '../../../runtime/logger.ts';
 import type { WebMetrics } from '../metrics.ts';
 import { RULES } from '../status/problems.ts';
 import type { Notification } from './decide.ts';
-import { storedNamesOf } from './plan.ts';
 import { post, POST_TIMEOUT, type Posted } from './post.ts';
 import { type Details, reportOf } from './report.ts';
 import type { HealthCheck } from './select.ts';
@@ -100,8 +99,8 @@ async function readDetails(
     return new Map((await checkHealth()).found.map(({ problem, detail }) => [problem.key, { detail }]));
   const examples = troubles.map(async (problem) => {
     const causeKey = problem.type === 'dead_letters' ? problem.cause_key : null;
-    const example =
-      causeKey === null ? undefined : await findExample(pool, causeKey, storedNamesOf(problem.kinds, kinds));
+    const names = problem.kinds.flatMap((name) => namesFor(name, kinds));
+    const example = causeKey === null ? undefined : await findExample(pool, causeKey, names);
     return [problem.key, { example }] as const;
   });
   return new Map(await Promise.all(examples));

@@ -9,8 +9,9 @@ import {
   readTracked,
 } from '../../../db/destination/notifications/problems.ts';
 import { inTransaction, type Pool } from '../../../db/pool.ts';
-import { type Kinds, namesOf } from '../../../messages/message-kind.ts';
-import { decide, type Observation, OTHER_CAUSES, type Timing, type Tracked } from './decide.ts';
+import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
+import { byKind, sumOf } from '../by-kind.ts';
+import { decide, OTHER_CAUSES, type Timing, type Tracked } from './decide.ts';
 import { RULES } from '../status/problems.ts';
 import type { Absence } from '../status/rule.ts';
 import type { HealthCheck, StoredProblem } from './select.ts';
@@ -19,13 +20,6 @@ import type { HealthCheck, StoredProblem } from './select.ts';
 const MAX_WAITING = 10;
 /** Limits the kinds in a digest, because publishers can invent any number of them. */
 const MAX_KINDS = 50;
-
-/** Returns the names and aliases under which the messages of some kinds are stored. */
-export const storedNamesOf = (names: readonly string[], kinds: Kinds): string[] =>
-  names.flatMap((name) => {
-    const kind = kinds.get(name);
-    return kind ? namesOf(kind) : name;
-  });
 
 /** Does nothing if another process has done this within the last `interval` milliseconds. */
 export const planNotifications = (
@@ -39,7 +33,7 @@ export const planNotifications = (
     if (!check) return;
     if (check.waiting >= MAX_WAITING) return endCheck(client, channel.name, {});
 
-    const wanted = channel.kinds && storedNamesOf(channel.kinds, kinds);
+    const wanted = channel.kinds?.flatMap((name) => namesFor(name, kinds));
     const isWanted = (problem: StoredProblem) =>
       !wanted || problem.kinds.length === 0 || problem.kinds.some((kind) => wanted.includes(kind));
     const absenceOf = (problem: StoredProblem): Absence => {
@@ -53,7 +47,7 @@ export const planNotifications = (
     const tracked = states.flatMap(({ problem }) => (problem.type === 'dead_letters' ? (problem.cause_key ?? []) : []));
     const { counts, deathsUntil } = await countCauses(client, channel.name, { kinds: wanted, tracked });
     const found = [
-      ...counts.map((count) => lettersOf(count, kinds)),
+      ...counts.map((count) => digestOf(count, kinds)),
       ...health.found.filter(({ problem }) => isWanted(problem)),
     ];
     const { after, notifications } = decide(before, { ...check, found, absenceOf }, timing);
@@ -65,17 +59,9 @@ export const planNotifications = (
     });
   });
 
-function lettersOf(
-  { causeKey, causes, reason, recent, kinds: stored }: CauseCount,
-  kinds: Kinds,
-): Observation['found'][number] {
-  const counts = new Map<string, number>();
-  for (const { kind, count } of stored) {
-    const name = kinds.get(kind)?.name ?? kind;
-    counts.set(name, (counts.get(name) ?? 0) + count);
-  }
-  const largest = [...counts]
-    .map(([kind, count]) => ({ kind, count }))
+function digestOf({ causeKey, causes, reason, recent, kinds: stored }: CauseCount, kinds: Kinds) {
+  const largest = byKind(stored, kinds)
+    .map(([kind, own]) => ({ kind, count: sumOf(own, 'count') }))
     .toSorted((a, b) => b.count - a.count || a.kind.localeCompare(b.kind))
     .slice(0, MAX_KINDS);
   const problem: StoredProblem = {
@@ -85,7 +71,7 @@ function lettersOf(
     cause_key: causeKey,
     causes,
     reason,
-    count: stored.reduce((sum, { count }) => sum + count, 0),
+    count: sumOf(stored, 'count'),
     by_kind: largest,
   };
   return { problem, recent };

@@ -6,9 +6,8 @@ import type { Pool } from '../../../db/pool.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lanes } from '../../../messages/lanes.ts';
 import { usesScheduler } from '../../../messages/placement.ts';
-import { inTime, shareReading } from '../../../runtime/abort.ts';
-import { responseTimeout } from '../../../runtime/response-timeout.ts';
-import type { WebMetrics } from '../metrics.ts';
+import { shareReading } from '../../../runtime/abort.ts';
+import { onScrape, type WebMetrics } from '../metrics.ts';
 
 export interface SchedulerCounts {
   backlogs: readonly Backlog[];
@@ -99,9 +98,6 @@ export function linesOf(counts: SchedulerCounts, { kinds, lanes }: { kinds: Kind
   return new Map([...new Set(names)].map((name) => [name, countOf(name)]));
 }
 
-/** How long a scrape waits for the counts, in milliseconds. After that, it gets the previous values. */
-const SCRAPE_TIMEOUT = 2_000;
-
 /** Reads the counts for each scrape. */
 export function exportSchedulerMetrics(services: {
   kinds: Kinds;
@@ -111,20 +107,15 @@ export function exportSchedulerMetrics(services: {
 }): void {
   const { line } = services.metrics;
   const secondsSince = (time: Date | null) => (time ? Math.max(0, Date.now() - time.getTime()) / 1000 : 0);
-  const update = shareReading(
-    async () => {
-      const counts = await services.readLines().catch(() => undefined);
-      if (counts === undefined) return;
-      for (const gauge of Object.values(line)) gauge.reset();
-      for (const [lane, count] of linesOf(counts, services)) {
-        for (const name of ['backlog', 'scheduled', 'blocked', 'blockedGroups', 'heldGroups'] as const)
-          line[name].set({ lane }, count[name]);
-        line.readyFor.set({ lane }, secondsSince(count.readySince));
-        line.blockedFor.set({ lane }, secondsSince(count.blockedSince));
-      }
-    },
-    () => 0,
-  );
-  for (const gauge of Object.values(line))
-    Object.assign(gauge, { collect: () => inTime(update(), responseTimeout(SCRAPE_TIMEOUT)) });
+  onScrape(Object.values(line), async () => {
+    const counts = await services.readLines().catch(() => undefined);
+    if (counts === undefined) return;
+    for (const gauge of Object.values(line)) gauge.reset();
+    for (const [lane, count] of linesOf(counts, services)) {
+      for (const name of ['backlog', 'scheduled', 'blocked', 'blockedGroups', 'heldGroups'] as const)
+        line[name].set({ lane }, count[name]);
+      line.readyFor.set({ lane }, secondsSince(count.readySince));
+      line.blockedFor.set({ lane }, secondsSince(count.blockedSince));
+    }
+  });
 }

@@ -74,11 +74,9 @@ export function createKindReader({ pool, deskPool, lanes, queues }: KindServices
   };
 }
 
-/** Formats the earliest or the latest of some times. */
-function timeOf(choose: (...times: number[]) => number, times: readonly (Date | string | null)[]): string | null {
-  const known = times.flatMap((time) => (time === null ? [] : new Date(time).getTime()));
-  return known.length === 0 ? null : new Date(choose(...known)).toISOString();
-}
+/** Formats times in ISO 8601, earliest first. */
+const sorted = (times: readonly (Date | string | null)[]): string[] =>
+  times.flatMap((time) => (time === null ? [] : new Date(time).toISOString())).sort();
 
 /** Returns the lanes and kinds of the config, plus any other kinds that have dead or waiting messages. Kinds are sorted by name. */
 export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 'kinds' | 'lanes'>) {
@@ -94,25 +92,17 @@ export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 
     // The counts of waiting messages may be older than the totals.
     const waits = inState('waiting') > 0 ? (waiting.get(kind) ?? []) : [];
     const reports = activity.get(kind) ?? [];
-    const [succeeded, retrying, dead] = [
-      sumOf(reports, 'succeeded'),
-      sumOf(reports, 'retrying'),
-      sumOf(reports, 'dead'),
-    ];
+    const attempts = (outcome: 'succeeded' | 'retrying' | 'dead') => sumOf(reports, outcome);
+    const lastMinute = { succeeded: attempts('succeeded'), retrying: attempts('retrying'), dead: attempts('dead') };
+    const [oldest = null] = sorted([...waits.map((one) => one.dueSince), ...reports.map((one) => one.oldestAt)]);
     return {
       kind,
       configured: configured.has(kind),
       rate: reports.length === 0 ? null : Math.round(sumOf(reports, 'rate') * 10) / 10,
-      last_minute: reports.length === 0 ? null : { succeeded, retrying, dead },
-      last_active_at: timeOf(
-        Math.max,
-        reports.map(({ activeAt }) => activeAt),
-      ),
+      last_minute: reports.length === 0 ? null : lastMinute,
+      last_active_at: sorted(reports.map(({ activeAt }) => activeAt)).at(-1) ?? null,
       backlog: sumOf(waits, 'due') + sumOf(reports, 'inFlight'),
-      oldest_waiting_at: timeOf(Math.min, [
-        ...waits.map(({ dueSince }) => dueSince),
-        ...reports.map(({ oldestAt }) => oldestAt),
-      ]),
+      oldest_waiting_at: oldest,
       retries: sumOf(waits, 'retries'),
       scheduled: sumOf(waits, 'scheduled'),
       blocked: sumOf(waits, 'blocked'),
@@ -133,10 +123,7 @@ export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 
       shared: users.length > 1,
       queued: queue?.ready ?? null,
       consumers: queue?.consumers ?? null,
-      oldest_waiting_at: timeOf(
-        Math.min,
-        users.map((user) => user.oldest_waiting_at),
-      ),
+      oldest_waiting_at: sorted(users.map((user) => user.oldest_waiting_at))[0] ?? null,
       paused_at: state?.pausedAt?.toISOString() ?? null,
       paused_by: state?.pausedBy ?? null,
       waits_for: state?.service ?? null,

@@ -1,12 +1,8 @@
 import type { Registry } from 'prom-client';
-import { inTime, shareReading } from '../../../runtime/abort.ts';
 import { createMeters, UNKNOWN_KIND } from '../../../runtime/meters.ts';
-import { responseTimeout } from '../../../runtime/response-timeout.ts';
+import { onScrape } from '../metrics.ts';
 import type { Services } from '../services.ts';
 import { factsOfKinds, type KindReads } from './kinds.ts';
-
-/** How long a scrape waits for the numbers, in milliseconds. After that, it gets the previous values. */
-const SCRAPE_TIMEOUT = 2_000;
 
 const STATES = ['backlog', 'retries', 'scheduled', 'blocked', 'stored', 'dead', 'discarded'] as const;
 
@@ -36,24 +32,17 @@ export function exportKinds(
       'lane',
     ),
   };
-  const update = shareReading(
-    async () => {
-      const reads = await read().catch(() => undefined);
-      for (const one of Object.values(gauges)) one.reset();
-      for (const facts of reads ? factsOfKinds(reads, services).kinds : []) {
-        const { lane, oldest_waiting_at: since } = facts;
-        const kind = facts.configured ? facts.kind : UNKNOWN_KIND;
-        for (const state of STATES) gauges.messages.inc({ kind, state }, facts[state]);
-        if (!lane) continue;
-        gauges.oldest.set(
-          { kind, lane: lane.name },
-          since === null ? 0 : Math.max(0, Date.now() - Date.parse(since)) / 1000,
-        );
-        if (lane.queued !== null) gauges.queued.set({ kind, lane: lane.name }, lane.queued);
-      }
-    },
-    () => 0,
-  );
-  for (const one of Object.values(gauges))
-    Object.assign(one, { collect: () => inTime(update(), responseTimeout(SCRAPE_TIMEOUT)) });
+  onScrape(Object.values(gauges), async () => {
+    const reads = await read().catch(() => undefined);
+    for (const one of Object.values(gauges)) one.reset();
+    for (const facts of reads ? factsOfKinds(reads, services).kinds : []) {
+      const { lane, oldest_waiting_at: since } = facts;
+      const kind = facts.configured ? facts.kind : UNKNOWN_KIND;
+      for (const state of STATES) gauges.messages.inc({ kind, state }, facts[state]);
+      if (!lane) continue;
+      const seconds = since === null ? 0 : Math.max(0, Date.now() - Date.parse(since)) / 1000;
+      gauges.oldest.set({ kind, lane: lane.name }, seconds);
+      if (lane.queued !== null) gauges.queued.set({ kind, lane: lane.name }, lane.queued);
+    }
+  });
 }

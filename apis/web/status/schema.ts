@@ -1,6 +1,6 @@
 // The response of `GET /v0/overview`.
 import Type, { type Static } from 'typebox';
-import { Addition } from '../../../tables/read/table-state.ts';
+import { Addition, SnapshotProgress } from '../../../tables/read/table-state.ts';
 import { named, nullable, OutcomeCounts, Time } from '../schemas.ts';
 
 const count = (description: string) => Type.Integer({ description });
@@ -105,9 +105,7 @@ export const TableOverview = named('TableOverview', {
   copy: nullable(
     Type.Object({
       first: Type.Boolean({ description: 'False if all rows have been published before.' }),
-      rows: count('Rows that have been published so far.'),
-      rate: count('Rows per second.'),
-      seconds_left: nullable(Type.Integer(), 'Null if it is not known yet.'),
+      ...SnapshotProgress.properties,
     }),
     'Null unless the state is copying.',
   ),

@@ -139,7 +139,7 @@ export function startOverview(page) {
   const matches = (/** @type {Row} */ { name, tables }) =>
     [name, ...tables.map(({ table }) => table)].some((one) => one.toLowerCase().includes(words));
 
-  function toggle() {
+  function fold() {
     showsAll = !showsAll;
     page.draw();
   }
@@ -181,13 +181,7 @@ export function startOverview(page) {
         </table>
       </div>
       <p class="panel-state note" role="status">${shown.length === 0 ? text('overview.none') : ''}</p>
-      <button
-        type="button"
-        class="button wide"
-        aria-expanded=${showsAll}
-        ?hidden=${folded.length === 0}
-        @click=${toggle}
-      >
+      <button type="button" class="button wide" aria-expanded=${showsAll} ?hidden=${folded.length === 0} @click=${fold}>
         ${foldLabel(folded)}
       </button>
     `;
