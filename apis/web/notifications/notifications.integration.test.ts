@@ -156,7 +156,7 @@ test('a notification outlasts a crash, a 429 and a redirect with the same ID, an
   await endWait();
   await deliver();
   await deliver();
-  const waits = `select not_before > now() + interval '1 h' as waits from ingestion.notification_channels`;
+  const waits = `select not_before > now() + interval '1 h' as waits from ingestion.notification_channels where name = 'webhook'`;
   expect([requests.length, await rowsOf(pool, waits)]).toEqual([1, [{ waits: true }]]);
   await endWait();
   await deliver();
