@@ -47,7 +47,9 @@ async function switchable(url: string) {
 /** Starts a web process that notifies a webhook without delay. */
 async function setUp() {
   const [vhost, database] = await Promise.all([createVhost(installedBroker()), createDatabase()]);
-  onTestFinished(async () => void (await Promise.all([vhost.delete(), database.drop()])));
+  onTestFinished(async () => {
+    await Promise.all([vhost.delete(), database.drop()]);
+  });
   const [broker, destination] = [await switchable(vhost.url), await switchable(database.url)];
   const events: string[] = [];
   const receiver = await serveRequests((request, response) => {

@@ -48,7 +48,9 @@ export function startNotifier(options: NotifierOptions): { stop: (timeout: numbe
   const interrupting = new AbortController();
   async function checkHealth() {
     const timeout = AbortSignal.timeout(responseTimeout(CHECK_TIMEOUT));
-    const log = (err: unknown) => void logger.warn({ err }, 'the health check failed');
+    const log = (err: unknown): undefined => {
+      logger.warn({ err }, 'the health check failed');
+    };
     return selectProblems(await unlessAborted(options.readFacts(), timeout).catch(log));
   }
   // The pool of requests has short timeouts, so it also notices a server that hangs.

@@ -55,7 +55,9 @@ export async function createHealth(services: BalanceServices & Pick<Services, 'd
 
   /** A slow or failing part must not hide the other facts. */
   function optional<T>(name: string, read: () => Promise<T>) {
-    const log = (err: unknown) => void logFailure(logger, { err }, `the health check could not read the ${name}`);
+    const log = (err: unknown): undefined => {
+      logFailure(logger, { err }, `the health check could not read the ${name}`);
+    };
     return orPrevious(() => read().catch(log));
   }
   const parts = {
