@@ -46,7 +46,7 @@ export function createLimiter<Item>(options: {
   bytesOf?: (item: Item) => number;
   /** Leased items should not wait here, because the shared limits count them from the moment of their lease. */
   isLeased?: (item: Item) => boolean;
-  /** Called when `room` or `surplus` may have changed. */
+  /** Called when `room` or `excess` may have changed. */
   onChange?: () => void;
   /** Called when a hold begins, and with undefined when it ends. */
   onHold: (hold: Hold | undefined) => void;
@@ -165,7 +165,7 @@ export function createLimiter<Item>(options: {
       return starts ? starts.left(free) : free;
     },
     /** The leased items that will not start soon. During a hold, one can stay for the next probe. */
-    surplus: (): Item[] =>
+    excess: (): Item[] =>
       isPaused || isClosed ? waiting.filter(isLeased) : held ? waiting.filter(isLeased).slice(1) : [],
     /** Call this when a handler has ended without finding a service unavailable. */
     ended(item: Item): void {

@@ -221,7 +221,7 @@ test('a lane has room for as many leases as can start at once', () => {
   expect(limiter.room(10)).toBe(3);
   limiter.pause(true);
   limiter.add([4, -5]);
-  expect([limiter.room(10), limiter.surplus()]).toEqual([0, [-5]]);
+  expect([limiter.room(10), limiter.excess()]).toEqual([0, [-5]]);
 });
 
 test('leases and deliveries take turns in a full lane', () => {

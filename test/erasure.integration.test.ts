@@ -9,7 +9,7 @@ import { type EraseOptions, runErase } from '../cli/desk/erase.ts';
 import { createTerminal } from '../cli/desk/terminal.ts';
 import { planAttach } from '../tables/capture/attach.ts';
 import { runPlan } from '../tables/capture/steps.ts';
-import { createLine, mongo, onMongo } from '../db/attempt-log/stores.fixture.ts';
+import { createSchedulerLists, mongo, onMongo } from '../db/attempt-log/stores.fixture.ts';
 import { readMessages } from '../db/destination/messages/messages.ts';
 import { createPool, rowsOf, withClient } from '../db/pool.ts';
 import {
@@ -69,7 +69,7 @@ async function start() {
   });
   const tables = { 'public.people': { kind: copyOf({ name: 'person' }), deletes: 'follow' as const } };
   const config = defineConfig({ kinds: [mail, event], sources: { app: { url: app.url, port: 0, tables } } });
-  const toLog = await createLine(log.url);
+  const toLog = await createSchedulerLists(log.url);
   const env = {
     RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl,
     ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: destination.url, ATTEMPT_LOG_URL: toLog.url },

@@ -32,6 +32,7 @@ test('the API, the feed, the logs and the attempt log never show a hidden field,
   const shown = { log: '', feed: '', api: '', attempts: '' };
   const env = {
     ...{ RABBITMQ_URL: vhost.url, DESTINATION_DATABASE_URL: database.url, ATTEMPT_LOG_URL: database.url },
+    RABBITMQ_MANAGEMENT_URL: installedBroker().managementUrl,
     ...{ DESK_SIGNING_SECRET: SIGNING_SECRET, DESK_OPERATOR_PASSWORD: OPERATOR.password },
     ...{ STOP_TIMEOUT: '60s', WEB_HTTP_PORT: '0' },
   };

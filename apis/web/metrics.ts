@@ -88,7 +88,7 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
     line: {
       backlog: gauge(
         'storefront_line_backlog_messages',
-        'Messages that wait for their turn in the line of a lane, except blocked ones.',
+        'Messages that wait for their turn in the scheduler of a lane, except blocked ones.',
         'lane',
       ),
       readyFor: gauge(

@@ -134,8 +134,8 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
     const feed = createFeed({ copyId: randomUUID(), maxAttempts, now: Date.now() });
     const clients = createFeedClients({ metrics, logger });
     const queues = createQueueDepths(rabbitmq, pool);
-    const readLines = createSchedulerCounter(pool, deskPool);
-    const readers = { pool, deskPool, queues, readLines };
+    const readSchedulerCounts = createSchedulerCounter(pool, deskPool);
+    const readers = { pool, deskPool, queues, readSchedulerCounts };
     const services = { ...configuration, ...readers, env, kinds, sources, lanes, metrics, logger };
     const health = await createHealth(services);
     const broker = createDeskBroker(rabbitmq, lanes, logger);
@@ -206,7 +206,11 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       erasuresTask({ ...shared, pool: operatorPool, attemptLog, rabbitmq }),
       { name: 'erasures in the feed', interval: 2_000, runOnce: () => cleanFeed(pool, feed) },
       // Patterns give new tables their kinds while this process runs.
-      { name: 'matched tables', interval: 1_000, runOnce: async () => void (await learnTables(countingPool, kinds)) },
+      {
+        name: 'matched tables',
+        interval: 1_000,
+        runOnce: () => learnTables(countingPool, kinds).then(() => undefined),
+      },
     );
     // The notifier starts last and stops first. Otherwise, it would take our own disconnection from the broker for an outage.
     if (channels.length > 0) {

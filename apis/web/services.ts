@@ -32,7 +32,7 @@ export interface Services {
   tracing?: Tracing | undefined;
   queues: Omit<QueueDepths, 'onConnection'>;
   /** Counts the messages in the scheduler. The result is cached, and may be a few seconds old if there are many. */
-  readLines: () => Promise<SchedulerCounts>;
+  readSchedulerCounts: () => Promise<SchedulerCounts>;
   /** Makes attempt records durable. */
   record: RecordContext['record'];
   /** Publishes tickets for new messages of a kind in the background. */

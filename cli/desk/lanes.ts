@@ -26,7 +26,7 @@ export const LANE_COLUMNS: Column<Lane>[] = [
   { title: 'queued', of: ({ ready }) => ready, isRight: true },
   { title: 'unacked', of: ({ unacknowledged }) => unacknowledged, isRight: true },
   { title: 'running', of: ({ line }) => line?.running, isOptional: true },
-  { title: 'in line', of: ({ line }) => line?.backlog, isOptional: true },
+  { title: 'in scheduler', of: ({ line }) => line?.backlog, isOptional: true },
   { title: 'blocked', of: ({ line }) => line?.blocked, isOptional: true },
   { title: 'state', of: stateOf, isText: true },
 ];

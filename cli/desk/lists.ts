@@ -20,7 +20,7 @@ export function readId(text: string): string {
 
 export type Page<Field extends string, Row> = Record<Field, Row[]> & { next: string | null };
 
-export interface Listing {
+interface Listing {
   path: string;
   /** The field of the response that contains the rows. */
   field: string;

@@ -12,7 +12,7 @@ import type { Extension } from '../extension.ts';
 import { type OtherKinds, placeUnread } from '../other-kinds.ts';
 import type { OutageHold } from '../outage/hold.ts';
 
-export interface CanceledContext {
+interface CanceledContext {
   kinds: Kinds;
   lanes: Lanes;
   pool: Pool;

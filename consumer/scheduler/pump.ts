@@ -81,8 +81,8 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
     for (;;) {
       // Leases that end in the same iteration of the event loop share a poll.
       await new Promise(setImmediate);
-      const surplus = limiter.surplus();
-      if (surplus.length > 0) giveBack(limiter.takeBack(new Set(surplus)));
+      const excess = limiter.excess();
+      if (excess.length > 0) giveBack(limiter.takeBack(new Set(excess)));
       const hasWork = !isStopping && (isWakeUpPending || (wantsRoom && room() > 0));
       if (!hasWork && !leases.needsPoll()) break;
       isWakeUpPending = false;

@@ -43,7 +43,7 @@ export async function handOver(suspects: readonly Held[], context: SuspectsConte
   context.onQuarantined(suspects.length);
 }
 
-export interface SuspectLeasesContext extends Pick<SuspectsContext, 'lane' | 'trust'> {
+interface SuspectLeasesContext extends Pick<SuspectsContext, 'lane' | 'trust'> {
   pool: Pool;
   hold: OutageHold;
   wakeUps: WakeUps;

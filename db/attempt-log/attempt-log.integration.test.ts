@@ -8,7 +8,7 @@ import { useRealTimeouts } from '../../test/harness/timeouts.ts';
 import { AttemptLogUnavailableError, type AttemptLog } from './attempt-log.ts';
 import { openAttemptLog } from './open.ts';
 import type { AttemptRecord } from '../../messages/attempt-record.ts';
-import { createLine, mongo, onMongo, postgres } from './stores.fixture.ts';
+import { createSchedulerLists, mongo, onMongo, postgres } from './stores.fixture.ts';
 
 const SECOND = 1_000;
 const HOUR = 3_600_000;
@@ -198,7 +198,7 @@ for (const { title, skipped, createDatabase, refusedPart } of [postgres, mongo])
     });
 
     test('reports an outage of its server, and recovers afterwards', async () => {
-      const line = await createLine(database.url);
+      const line = await createSchedulerLists(database.url);
       useRealTimeouts();
       const far = await open(line.url);
       await line.cut();

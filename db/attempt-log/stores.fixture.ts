@@ -55,7 +55,7 @@ export async function onMongo<T>(url: string, use: (db: Db) => Promise<T>): Prom
 }
 
 /** A proxy in front of the server in `url`. While it is cut, open connections break and new ones are refused. */
-export async function createLine(url: string) {
+export async function createSchedulerLists(url: string) {
   const target = new URL(url);
   const sockets = new Set<Socket>();
   const server = createServer((near) => {

@@ -55,7 +55,7 @@ export async function webApp(kinds: Kinds, services: Partial<Parameters<typeof c
     notReady: () => undefined,
     maxClients: 1,
     queues: unused,
-    readLines: () => Promise.resolve({ backlogs: [], scheduled: [], blocked: [] }),
+    readSchedulerCounts: () => Promise.resolve({ backlogs: [], scheduled: [], blocked: [] }),
     record: unused,
     tickets: unused,
     repeats: unused,

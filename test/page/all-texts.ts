@@ -4,7 +4,7 @@ import { deskTexts } from '../../apis/pages/browser/text/desk-texts.js';
 import { letterTexts } from '../../apis/pages/browser/text/letter-texts.js';
 import { liveTexts } from '../../apis/pages/browser/text/live-texts.js';
 import { searchTexts } from '../../apis/pages/browser/text/search-texts.js';
-import { lineTexts } from '../../apis/pages/browser/text/line-texts.js';
+import { schedulerTexts } from '../../apis/pages/browser/text/line-texts.js';
 
 /** All texts of the library's pages, without those of plugins. */
 export const LIBRARY_TEXTS = {
@@ -12,7 +12,7 @@ export const LIBRARY_TEXTS = {
   ...auditTexts,
   ...commandTexts,
   ...letterTexts,
-  ...lineTexts,
+  ...schedulerTexts,
   ...liveTexts,
   ...searchTexts,
 };

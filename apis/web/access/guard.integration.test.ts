@@ -20,7 +20,7 @@ async function createGuarded() {
       ...services,
       lanes: lanesOf(services.kinds),
       queues,
-      readLines: createSchedulerCounter(services.pool),
+      readSchedulerCounts: createSchedulerCounter(services.pool),
     });
   });
   await desk.app.ready();

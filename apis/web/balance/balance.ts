@@ -26,7 +26,7 @@ const SHARED_FOR = 500;
 
 export type BalanceServices = Pick<
   Services,
-  'pool' | 'kinds' | 'queues' | 'readLines' | 'sourceApis' | 'metrics' | 'env' | 'logger'
+  'pool' | 'kinds' | 'queues' | 'readSchedulerCounts' | 'sourceApis' | 'metrics' | 'env' | 'logger'
 >;
 
 /** The balance does not use the cached counts of the overview, because the order of its reads matters. See `BalanceReads`. */
@@ -35,7 +35,7 @@ export function createBalanceReader(
   receiving: readonly ReceivingSource[],
   readDrift: () => Promise<Drift[]>,
 ): () => Promise<Balance> {
-  const { pool, kinds, queues, readLines, sourceApis, metrics, logger } = services;
+  const { pool, kinds, queues, readSchedulerCounts, sourceApis, metrics, logger } = services;
   const readReceived = createReceivedReader(services, receiving);
   // Without receiving sources in the config, there can only be imported queues, whose numbers may lag by one scrape.
   exportReceived(metrics, readReceived, receiving.length > 0 ? undefined : 0);
@@ -48,7 +48,7 @@ export function createBalanceReader(
       readVerifications<TableResult>(pool).then((all) => all.map((one) => withShownKeys(kinds, one))),
       readLanes(pool),
       readDrift(),
-      readLines(),
+      readSchedulerCounts(),
     ]);
     const depths = [queues.readReady(), queues.readInFlight(), queues.readyIn(DEAD_LETTER_QUEUE)];
     const [ready, inHand, deadLetters] = await Promise.all(depths);

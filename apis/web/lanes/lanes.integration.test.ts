@@ -19,7 +19,7 @@ async function setUp() {
       ...services,
       lanes: lanesOf(services.kinds),
       queues,
-      readLines: createSchedulerCounter(services.pool),
+      readSchedulerCounts: createSchedulerCounter(services.pool),
     }),
   );
   await declareLanes(

@@ -10,7 +10,7 @@ import { sumOfDepths } from '../queue-depths.ts';
 import { onDestination } from '../requests.ts';
 import { named, nullable, shown, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
-import { type SchedulerCount, linesOf } from '../scheduler/counts.ts';
+import { type SchedulerCount, countsByLane } from '../scheduler/counts.ts';
 
 const tags = ['desk'];
 
@@ -83,13 +83,13 @@ const params = Type.Object({ name: Type.String({ description: 'Name of the lane,
 /** How long requests share the same depths, in milliseconds, because reading them takes two requests to the broker for each lane. */
 const SHARED_FOR = 500;
 
-type LaneServices = Pick<Services, 'pool' | 'guard' | 'kinds' | 'lanes' | 'readLines'> & {
+type LaneServices = Pick<Services, 'pool' | 'guard' | 'kinds' | 'lanes' | 'readSchedulerCounts'> & {
   queues: Pick<Services['queues'], 'readyIn' | 'inFlightOf'>;
 };
 
 /** `GET /v0/lanes`; `POST /v0/lanes/{name}/pause` and `resume`. */
 export function registerLanes(app: HttpServer, services: LaneServices): void {
-  const { pool, guard, lanes, queues, readLines } = services;
+  const { pool, guard, lanes, queues, readSchedulerCounts } = services;
   const readDepths = shareReading(
     async () => {
       const depths = (await readLanes(pool)).map(async ({ name, hasIntake }) => {
@@ -104,8 +104,8 @@ export function registerLanes(app: HttpServer, services: LaneServices): void {
   );
   const shownLanes = (states: readonly LaneState[]) =>
     onDestination(async () => {
-      const [depths, counts] = await Promise.all([readDepths(), readLines()]);
-      const lines = linesOf(counts, services);
+      const [depths, counts] = await Promise.all([readDepths(), readSchedulerCounts()]);
+      const lines = countsByLane(counts, services);
       return states.map(({ name, pausedAt, pausedBy, service, since }): Static<typeof Lane> => ({
         name,
         kinds: lanes.kindsIn(name),

@@ -44,7 +44,7 @@ export interface Tracked {
   goneSince: number | null;
 }
 
-export interface Observation {
+interface Observation {
   now: number;
   /** Whether the channel is new. */
   isFirst: boolean;

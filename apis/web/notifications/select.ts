@@ -4,7 +4,7 @@ import { findProblems, RULES } from '../status/problems.ts';
 import { type Absence, type Fields, type Finding, type ProblemType, SUBJECTS } from '../status/rule.ts';
 
 /** The dead letters of one cause. */
-export interface Digest {
+interface Digest {
   type: 'dead_letters';
   /** Null for the sum of all causes that are not tracked individually. */
   cause_key: string | null;

@@ -68,7 +68,7 @@ export interface SchedulerCount {
 }
 
 /** Returns the counts of each lane that uses the scheduler or still has messages in it. */
-export function linesOf(counts: SchedulerCounts, { kinds, lanes }: { kinds: Kinds; lanes: Lanes }) {
+export function countsByLane(counts: SchedulerCounts, { kinds, lanes }: { kinds: Kinds; lanes: Lanes }) {
   const configured = [...kinds.values()].flatMap((kind) => (usesScheduler(kind, lanes) ? lanes.of(kind.name) : []));
   const names = [
     ...configured,
@@ -103,15 +103,15 @@ export function exportSchedulerMetrics(services: {
   kinds: Kinds;
   lanes: Lanes;
   metrics: WebMetrics;
-  readLines: () => Promise<SchedulerCounts>;
+  readSchedulerCounts: () => Promise<SchedulerCounts>;
 }): void {
   const { line } = services.metrics;
   const secondsSince = (time: Date | null) => (time ? Math.max(0, Date.now() - time.getTime()) / 1000 : 0);
   onScrape(Object.values(line), async () => {
-    const counts = await services.readLines().catch(() => undefined);
+    const counts = await services.readSchedulerCounts().catch(() => undefined);
     if (counts === undefined) return;
     for (const gauge of Object.values(line)) gauge.reset();
-    for (const [lane, count] of linesOf(counts, services)) {
+    for (const [lane, count] of countsByLane(counts, services)) {
       for (const name of ['backlog', 'scheduled', 'blocked', 'blockedGroups', 'heldGroups'] as const)
         line[name].set({ lane }, count[name]);
       line.readyFor.set({ lane }, secondsSince(count.readySince));

@@ -67,17 +67,22 @@ const response = {
   }),
 };
 
-type ScheduledServices = Pick<Services, 'pool' | 'kinds' | 'lanes' | 'guard' | 'readLines' | 'record' | 'maxAttempts'>;
+type ScheduledServices = Pick<
+  Services,
+  'pool' | 'kinds' | 'lanes' | 'guard' | 'readSchedulerCounts' | 'record' | 'maxAttempts'
+>;
 
 /** `GET /v0/scheduled-messages`; `POST /v0/messages/{message_id}/cancel` and `run`. */
 export function registerScheduled(app: HttpServer, services: ScheduledServices): void {
-  const { pool, kinds, lanes, guard, readLines, record, maxAttempts } = services;
+  const { pool, kinds, lanes, guard, readSchedulerCounts, record, maxAttempts } = services;
 
   app.get('/v0/scheduled-messages', { onRequest: guard.reading, schema: listSchema }, async (request) => {
     const { kind, limit } = request.query;
     const asked = { kinds: namesAsked(kind, kinds), limit: limit + 1, after: readTimeCursor(request.query.after) };
     const keyOf = await keysFor(request, services);
-    const [rows, { scheduled }] = await onDestination(() => Promise.all([readScheduled(pool, asked), readLines()]));
+    const [rows, { scheduled }] = await onDestination(() =>
+      Promise.all([readScheduled(pool, asked), readSchedulerCounts()]),
+    );
     const { page, next } = pageOf(rows, limit, (last) => writeCursor(last.due, last.messageId));
     const counts = new Map<string, number>();
     for (const one of scheduled) counts.set(one.kind, (counts.get(one.kind) ?? 0) + one.messages);

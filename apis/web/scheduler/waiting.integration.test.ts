@@ -61,7 +61,7 @@ async function setUp() {
     queues: { readyIn: () => Promise.resolve(0), inFlightOf: () => Promise.resolve(0) },
   };
   const desk = await createDesk({}, (app, given) => {
-    const services = { ...given, ...shared, readLines: createSchedulerCounter(given.pool) };
+    const services = { ...given, ...shared, readSchedulerCounts: createSchedulerCounter(given.pool) };
     for (const register of [registerCommands, registerOperations, registerDeadLetters, registerLanes])
       register(app, services);
     registerGroups(app, services);

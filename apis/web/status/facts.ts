@@ -14,7 +14,7 @@ import type { Balance } from '../balance/schema.ts';
 import { readSources } from '../balance/source-apis.ts';
 import { currentName } from '../by-kind.ts';
 import { receivingSourcesOf } from '../plugin.ts';
-import { linesOf, type SchedulerCount } from '../scheduler/counts.ts';
+import { countsByLane, type SchedulerCount } from '../scheduler/counts.ts';
 import type { Services } from '../services.ts';
 import { createKindReader, factsOfKinds, type KindFacts, type LaneFacts, orPrevious } from './kinds.ts';
 import type { KindOverview } from './schema.ts';
@@ -61,7 +61,7 @@ export async function createHealth(services: BalanceServices & Pick<Services, 'd
     return orPrevious(() => read().catch(log));
   }
   const parts = {
-    scheduler: optional('scheduler', async () => linesOf(await services.readLines(), services)),
+    scheduler: optional('scheduler', async () => countsByLane(await services.readSchedulerCounts(), services)),
     drift: optional('drift', readDrifts),
     balance: optional('balance', shareReading(readBalance, sharedFor(10, 5_000, 15_000))),
   };

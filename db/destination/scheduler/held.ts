@@ -3,7 +3,7 @@ import { type Pool, rowsOf } from '../../pool.ts';
 import { microsecondsOf, timeAt } from './listed.ts';
 
 /** A position in the list: when a group was held, in microseconds since 1970, and the place of one of its messages. */
-export interface HeldPlace {
+interface HeldPlace {
   held: string;
   place: string;
 }

@@ -39,7 +39,7 @@ export interface PollRequest {
   countsExpiriesUntil?: Date | undefined;
 }
 
-export interface Poll {
+interface Poll {
   granted: GrantedLease[];
   /** The IDs of the messages whose leases were renewed. The other leases of `renew` are lost. */
   renewed: Set<string>;

@@ -26,10 +26,10 @@ const isWorthShowing = (lanes) =>
   lanes.some((lane) => laneStateOf(lane) !== undefined || (lane.ready ?? 0) >= BACKLOG || lane.line !== undefined);
 
 /**
- * `loadLine` returns the parts for groups and scheduled messages, or starts to load them.
- * @param {Desk} page @param {() => { laneNotes: (line: NonNullable<Lane['line']>) => unknown } | undefined} loadLine
+ * `loadSchedulerLists` returns the parts for groups and scheduled messages, or starts to load them.
+ * @param {Desk} page @param {() => { laneNotes: (line: NonNullable<Lane['line']>) => unknown } | undefined} loadSchedulerLists
  */
-export function createLanes(page, loadLine) {
+export function createLanes(page, loadSchedulerLists) {
   const { formats } = page;
   const { text, count } = page.text;
   /** @type {readonly Lane[]} */
@@ -86,7 +86,7 @@ export function createLanes(page, loadLine) {
           ${text('lane.depth', { ready: number(ready), unacknowledged: number(unacknowledged) })}
           ${kinds.join() === name ? nothing : html`· ${foreignText(kinds.length > FEW ? count('lane.kinds', kinds.length) : kinds.join(', ') || text('lane.no-kind'))}`}
         </p>
-        ${lane.line && loadLine()?.laneNotes(lane.line)}
+        ${lane.line && loadSchedulerLists()?.laneNotes(lane.line)}
         ${reasonsOf(lane).map((reason) => html`<p class="small">${foreignText(reason)}</p>`)}
       </li>
     `;

@@ -32,11 +32,11 @@ const LONGEST_DIFF = 300_000;
 const EVENT_SYMBOLS = { redriven: 'retrying', edited: 'edit', discarded: 'trash', restored: 'undo', updated: 'edit' };
 
 /**
- * The dialog for the dead letter in the URL fragment. `loadLine` returns the parts for groups, or starts to load them.
+ * The dialog for the dead letter in the URL fragment. `loadSchedulerLists` returns the parts for groups, or starts to load them.
  * @param {Desk} page
- * @param {() => { letterNote: (letter: LetterDetails, line: NonNullable<LetterDetails['line']>) => unknown } | undefined} loadLine
+ * @param {() => { letterNote: (letter: LetterDetails, line: NonNullable<LetterDetails['line']>) => unknown } | undefined} loadSchedulerLists
  */
-export function createLetterDialog(page, loadLine) {
+export function createLetterDialog(page, loadSchedulerLists) {
   page.addTexts(letterTexts);
   const { text } = page.text;
   const openEdit = onDemand(page, async () => (await import('./operation-dialogs.js')).openEdit);
@@ -73,7 +73,7 @@ export function createLetterDialog(page, loadLine) {
     refusals: { 401: text('letter.needs-login'), 404: text('letters.unknown') },
     logOf: (/** @type {LetterDetails} */ { log }) => log,
     view: (letter) => html`
-      ${facts(page, letter)} ${letter.line && loadLine()?.letterNote(letter, letter.line)} ${actions(letter)}
+      ${facts(page, letter)} ${letter.line && loadSchedulerLists()?.letterNote(letter, letter.line)} ${actions(letter)}
       <h3>${text('message.timeline')}</h3>
       ${letter.log === 'complete' ? nothing : hint(text(`message.history.${letter.log}`))}
       ${letter.timeline.length === 0 ? html`<p class="quiet">${text('letter.no-attempt')}</p>` : timeline(page, letter)}

@@ -5,7 +5,7 @@ import { letterLink, messageLink } from '../view/hash-link.js';
 import { foreignText, panel, stateOf, wideButton } from '../view/html.js';
 import { createPoll } from '../view/poll.js';
 import { ask } from '../view/request.js';
-import { groupKey, lineText, queuePositionNote } from '../view/standing.js';
+import { groupKey, schedulerText, queuePositionNote } from '../view/standing.js';
 import { commandButtons, EVERY, openTable, whyStale } from './components.js';
 import { linkTo, openScheduled, releaseButton, reloads, startWaitingDialog } from './waiting.js';
 
@@ -16,12 +16,12 @@ import { linkTo, openScheduled, releaseButton, reloads, startWaitingDialog } fro
 /** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/groups.ts').HeldGroupPage>} HeldGroupPage */
 /** @typedef {NonNullable<Lane['line']>} Line */
 
-const { text, count } = lineText;
+const { text, count } = schedulerText;
 /** The number of groups in a panel. The others are in a dialog. */
 const SHOWN = 5;
 
 /** @param {Desk} page @param {() => readonly Lane[]} lanes */
-export function createLine(page, lanes) {
+export function createSchedulerLists(page, lanes) {
   const { formats } = page;
   startWaitingDialog(page);
   const sumOf = (/** @type {'blocked_groups' | 'held_groups' | 'scheduled'} */ field) =>
@@ -186,11 +186,11 @@ export function createLine(page, lanes) {
         said === '' ? nothing : html`<p class="note">${said}</p>`,
       );
     },
-    /** @param {LetterDetails} letter @param {NonNullable<LetterDetails['line']>} standing */
-    letterNote(letter, standing) {
+    /** @param {LetterDetails} letter @param {NonNullable<LetterDetails['line']>} position */
+    letterNote(letter, position) {
       const more =
-        standing.waiting === null ? undefined : html`<p>${behindButton(letter.message_id, standing.waiting)}</p>`;
-      return queuePositionNote(page, letter, standing, more);
+        position.waiting === null ? undefined : html`<p>${behindButton(letter.message_id, position.waiting)}</p>`;
+      return queuePositionNote(page, letter, position, more);
     },
   };
 }

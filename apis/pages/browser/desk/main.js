@@ -31,16 +31,19 @@ const page = {
 };
 const openCommand = onDemand(page, async () => (await import('./operation-dialogs.js')).openCommand);
 
-/** @type {() => ReturnType<typeof import('./line.js').createLine> | undefined} */
-const loadLine = whenLoaded(page, async () => (await import('./line.js')).createLine(page, lanes.all));
-const line = () => (lanes.all().some((lane) => lane.line) || messageLink.named(location.hash) ? loadLine() : undefined);
+/** @type {() => ReturnType<typeof import('./line.js').createSchedulerLists> | undefined} */
+const loadSchedulerLists = whenLoaded(page, async () =>
+  (await import('./line.js')).createSchedulerLists(page, lanes.all),
+);
+const line = () =>
+  lanes.all().some((lane) => lane.line) || messageLink.named(location.hash) ? loadSchedulerLists() : undefined;
 
 /** @type {{ hurry: () => void } | undefined} */
 let letter;
 // Once it is loaded, the dialog follows the URL by itself.
 const startLetterDialog = onDemand(page, async () => {
   const { createLetterDialog } = await import('./letter-dialog.js');
-  return () => (letter ??= createLetterDialog(page, loadLine));
+  return () => (letter ??= createLetterDialog(page, loadSchedulerLists));
 });
 
 function followAddress() {
@@ -58,7 +61,7 @@ const groups = createGroups(page, filter);
 const letters = createLetters(page, filter, groups.sum);
 const balance = startBalance(page);
 const operations = createOperations(page, filter);
-const lanes = createLanes(page, loadLine);
+const lanes = createLanes(page, loadSchedulerLists);
 const queue = startQueue(page, (summary, hasChanged) => {
   filter.onSummary(summary);
   if (hasChanged) {

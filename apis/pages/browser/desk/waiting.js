@@ -8,7 +8,7 @@ import { foreignText, icon, withValue } from '../view/html.js';
 import { createList } from '../view/list.js';
 import { messageView } from '../view/message-view.js';
 import { ask, post, whyItFailed } from '../view/request.js';
-import { groupKey, lineText, queuePositionNote } from '../view/standing.js';
+import { groupKey, schedulerText, queuePositionNote } from '../view/standing.js';
 import { createMessageDialog } from '../view/timeline.js';
 import { operatorButton } from './components.js';
 
@@ -17,7 +17,7 @@ import { operatorButton } from './components.js';
 /** @typedef {import('typebox').Static<typeof import('../../../web/scheduler/scheduled.ts').ScheduledPage>} ScheduledPage */
 /** @typedef {{ message_id: string, title: string | null, kind: string | null }} Named */
 
-const { text, count } = lineText;
+const { text, count } = schedulerText;
 
 /** Open dialogs and group panels reload after each request, even a refused one, which means that the message has changed. @type {Set<() => void>} */
 export const reloads = new Set();

@@ -1,7 +1,7 @@
 import { chooseLocale, createText } from './language.js';
 
 /** The texts about groups and scheduled messages. They are loaded only in projects that use the scheduler. @satisfies {import('./texts.js').Texts} */
-export const lineTexts = {
+export const schedulerTexts = {
   'line.lane': ['Lane', 'Fila'],
   'line.group': ['Group', 'Grupo'],
   'line.group.hidden': ['Log in to see the key', 'Entre para ver a chave'],
@@ -36,7 +36,10 @@ export const lineTexts = {
   'line.service': ['Waiting for {service}.', 'Aguardando {service}.'],
   'line.at-desk': ['Show what operators can do', 'Mostrar o que um operador pode fazer'],
 
-  'line.depth': ['in the line: {backlog}, running: {running}', 'aguardando a vez: {backlog}, em execução: {running}'],
+  'line.depth': [
+    'in the scheduler: {backlog}, running: {running}',
+    'aguardando a vez: {backlog}, em execução: {running}',
+  ],
   'line.depth.scheduled': ['scheduled: {n}', 'agendadas: {n}'],
   'line.depth.blocked': ['blocked: {n}', 'bloqueadas: {n}'],
   'line.ordered': ['ordered groups', 'grupos ordenados'],
@@ -83,4 +86,4 @@ export const lineTexts = {
   'scheduled.done.run': ['The message is due now.', 'A mensagem foi liberada para execução.'],
 };
 
-export const createLineText = () => createText(lineTexts, chooseLocale(navigator.languages));
+export const createSchedulerText = () => createText(schedulerTexts, chooseLocale(navigator.languages));

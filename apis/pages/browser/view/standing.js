@@ -1,13 +1,13 @@
 import { html, nothing } from 'lit-html';
-import { createLineText } from '../text/line-texts.js';
+import { createSchedulerText } from '../text/line-texts.js';
 import { letterLink, messageLink } from './hash-link.js';
 import { foreignText } from './html.js';
 
 /** @import { QueuePosition } from '../../../web/scheduler/queue-position.ts' */
 /** @import { Page } from './page.js' */
 
-export const lineText = createLineText();
-const { text } = lineText;
+export const schedulerText = createSchedulerText();
+const { text } = schedulerText;
 
 /** The key of a group, which only viewers can read. @param {string | null} key @param {string} [className] */
 export const groupKey = (key, className) =>
@@ -15,11 +15,11 @@ export const groupKey = (key, className) =>
 
 /**
  * Says why a message waits in the scheduler, or what it blocks. Without `more`, it links to the desk, where operators can change that.
- * @param {Pick<Page, 'formats'>} page @param {{ message_id: string, next_attempt_at?: string | null }} message @param {QueuePosition} standing
+ * @param {Pick<Page, 'formats'>} page @param {{ message_id: string, next_attempt_at?: string | null }} message @param {QueuePosition} position
  * @param {unknown} [more]
  */
-export function queuePositionNote({ formats }, { message_id: id, next_attempt_at: due }, standing, more) {
-  const { lane, group, status, behind, service } = standing;
+export function queuePositionNote({ formats }, { message_id: id, next_attempt_at: due }, position, more) {
+  const { lane, group, status, behind, service } = position;
   const first = behind && (status === 'blocked' ? `desk${letterLink.hashOf(behind)}` : messageLink.hashOf(behind));
   const atDesk = html`<p><a href="desk${messageLink.hashOf(id)}">${text('line.at-desk')}</a></p>`;
   const isStuck = status === 'blocked' || status === 'blocking';
