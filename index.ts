@@ -71,13 +71,13 @@ export type { HostLogger } from './runtime/logger.ts';
 export type { Running, StartOptions };
 export type RunningConsumer = Running & ConsumerHandle;
 export type RunningServer = Running & Address;
-/** `intake` is the address of `INTAKE_PORT`, if that is set. */
+/** If `INTAKE_PORT` is set, `intake` is the address of the server listening on that port. */
 export type RunningWeb = RunningServer & { intake?: Address };
 
 /**
- * Starts a consumer inside your application, and resolves once it consumes. It waits for servers that are unavailable, unless
- * `options.signal` aborts the start. Rejects with a `ConfigurationError` if settings are invalid. Your application stays in charge of
- * signals and of the process: call `stop` when it shuts down.
+ * Starts a consumer inside your application, and resolves once it is consuming. Waits for unavailable servers unless `options.signal` is
+ * aborted. Rejects with a `ConfigurationError` if the settings are invalid. Your application remains responsible for signal handling and
+ * process exit, so call `stop` during shutdown.
  */
 export async function startConsumer(config: Config, options: StartOptions = {}): Promise<RunningConsumer> {
   const { consumerService } = await import('./consumer/process.ts');
@@ -96,8 +96,8 @@ export type { HostUser };
 export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env'> {
   config: Config;
   /**
-   * Returns the user who sent a request, or undefined to refuse it. It runs after the hooks of your application. Declare `request` as a
-   * `FastifyRequest` to use the fields that the hooks add.
+   * Returns the authenticated user, or undefined to reject the request. Runs after your application's hooks. To access fields added by
+   * those hooks, declare `request` as a `FastifyRequest`.
    */
   authorize(
     this: unknown,
@@ -106,8 +106,8 @@ export interface DeskOptions extends Pick<StartOptions, 'settings' | 'env'> {
 }
 
 /**
- * A Fastify plugin that runs the web process inside your application, under the `prefix` with which you register it. It stops when the
- * application closes. Rejects with a `ConfigurationError` if settings are invalid.
+ * A Fastify plugin that mounts the web process in your application, under the `prefix` passed to `register`. The web process stops when the
+ * application closes. Rejects with a `ConfigurationError` if the settings are invalid.
  */
 export async function deskPlugin(app: object, options: DeskOptions): Promise<void> {
   refuseInBundle('deskPlugin');
@@ -120,7 +120,7 @@ export async function deskPlugin(app: object, options: DeskOptions): Promise<voi
   });
 }
 
-/** Starts one of the sources in the config inside your application. See `startConsumer`. */
+/** Starts the named source inside your application. See `startConsumer`. */
 export async function startSource(config: Config, name: string, options: StartOptions = {}): Promise<RunningServer> {
   refuseInBundle('startSource');
   const { sourceService } = await import('./apis/source/process.ts');
@@ -138,8 +138,8 @@ const forConsumer = ({ sources, warnings }: Config) => ({
 });
 
 /**
- * Runs a process until it is stopped, with settings from `env` and the config. Invalid settings are printed, and the process exits with
- * code 1. The command line does the same: `order-ingestion consumer`.
+ * Runs a consumer until it is stopped, using settings from `env` and the config. If the settings are invalid, prints the errors and exits
+ * with code 1. Equivalent to `order-ingestion consumer`.
  */
 export async function runConsumer(env: NodeJS.ProcessEnv, config: Config | Kinds): Promise<void> {
   const { runConsumer: run } = await import('./consumer/process.ts');
@@ -147,7 +147,7 @@ export async function runConsumer(env: NodeJS.ProcessEnv, config: Config | Kinds
   return run(environmentOf(config, env), adaptKinds(config.kinds), config.listeners, forConsumer(config));
 }
 
-/** Runs the API of the source system that `env.SYSTEM` names. See `runConsumer`. It uses `url` and `port` from the config, if they are set. */
+/** Runs the API for the source named by `env.SYSTEM`, using the source's `url` and `port` from the config if set. See `runConsumer`. */
 export async function runSource(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
   refuseInBundle('runSource');
   const { runSource: run } = await import('./apis/source/process.ts');
@@ -162,7 +162,7 @@ export async function runWeb(env: NodeJS.ProcessEnv, config: Config): Promise<vo
   return run(environmentOf(config, env), adaptKinds(config.kinds), config);
 }
 
-/** The earlier name of `runWeb`. */
+/** A legacy alias for `runWeb`. */
 export const runStorefront = runWeb;
 
 /** Runs the relay that publishes every attempt to Kafka. See `runConsumer`. */
@@ -173,8 +173,8 @@ export async function runKafkaRelay(env: NodeJS.ProcessEnv, config: Config): Pro
 }
 
 /**
- * Checks the settings and every server that they name, and changes nothing. Something has to be fixed if a finding has the status
- * `problem`. The command line prints the findings: `order-ingestion doctor`.
+ * Runs read-only checks on the settings and every configured server. Any finding with status `problem` must be fixed. `order-ingestion
+ * doctor` prints the same findings.
  */
 export async function runDoctor(env: NodeJS.ProcessEnv, config: Config): Promise<Finding[]> {
   const { runDoctor: run } = await import('./doctor/doctor.ts');
@@ -189,28 +189,28 @@ export async function start(env: NodeJS.ProcessEnv, config: Config): Promise<num
   return (await import('./local/start.ts')).start(env, config);
 }
 
-/** Stops the system that runs on this machine, and keeps its data. */
+/** Stops the locally running system and keeps its data. */
 export async function stop(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
   return (await import('./local/start.ts')).stop(env, () => Promise.resolve(config));
 }
 
-/** Stops the system that runs on this machine, and deletes its data and logs. */
+/** Stops the locally running system and deletes its data and logs. */
 export async function clean(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
   return (await import('./local/start.ts')).clean(env, config);
 }
 
-/** Follows the logs of the system that runs on this machine, until the process is stopped. */
+/** Tails the local system's logs until this process is stopped. */
 export async function logs(env: NodeJS.ProcessEnv): Promise<void> {
   return (await import('./local/screen.ts')).followLogs(env);
 }
 
-/** Lists the migrations that the databases in the settings lack. Changes nothing. */
+/** Lists the pending migrations for the configured databases, without running them. */
 export async function planMigrations(env: NodeJS.ProcessEnv, config: Config): Promise<StoreSteps[]> {
   const { planMigrations: plan } = await import('./plugins/preset/migrate.ts');
   return plan(await forMigrations(env, config));
 }
 
-/** Runs the pending migrations, as `order-ingestion migrate` does. Waits while another process migrates. Resolves with what was done. */
+/** Runs pending migrations, like `order-ingestion migrate`, and resolves with the steps applied. Waits if another process is migrating. */
 export async function migrate(env: NodeJS.ProcessEnv, config: Config): Promise<StoreSteps[]> {
   const { runMigrations } = await import('./plugins/preset/migrate.ts');
   return runMigrations(await forMigrations(env, config));
@@ -224,9 +224,8 @@ async function forMigrations(env: NodeJS.ProcessEnv, config: Config) {
 }
 
 /**
- * Checks that every row of every source is accounted for. Asks the web process at `url`, or at the setting INGESTION_URL. `code` is the exit code
- * of `order-ingestion balance`: 0 if all rows are accounted for, 1 if not, 2 while messages are in progress, 3 if the web process does not
- * respond.
+ * Checks that every source row is accounted for, by querying the web process at `url` (default: INGESTION_URL). `code` is the exit code of
+ * `order-ingestion balance`: 0 if all rows are accounted for, 1 if not, 2 while messages are in progress, 3 if the web process does not respond.
  */
 export async function balance(env: NodeJS.ProcessEnv, url?: string): Promise<{ code: number; text: string }> {
   return (await import('./cli/desk/balance.ts')).askBalance(env, url);
@@ -237,7 +236,7 @@ export async function verify(env: NodeJS.ProcessEnv, config: Config, options?: V
   return (await import('./apis/verify/command.ts')).runVerify(environmentOf(config, env), config, options);
 }
 
-/** Publishes a table again, or a range of its keys, as `order-ingestion republish` does. */
+/** Republishes a whole table or a key range, as `order-ingestion republish` does. */
 export async function republish(
   env: NodeJS.ProcessEnv,
   config: Config,
@@ -246,7 +245,7 @@ export async function republish(
   return (await import('./apis/verify/republish.ts')).runRepublish(environmentOf(config, env), config, options);
 }
 
-/** Moves the messages of a queue to the destination, as `order-ingestion import-queue` does. If it rejects, the rest is still in the queue. */
+/** Moves a queue's messages to the destination, like `order-ingestion import-queue`. On failure, unimported messages stay in the queue. */
 export async function importQueue(
   env: NodeJS.ProcessEnv,
   config: Config,
@@ -256,7 +255,7 @@ export async function importQueue(
   return run(environmentOf(config, env), config.kinds, options);
 }
 
-/** Counts the messages that `importQueue` would move, and their causes. They stay in the queue. */
+/** A dry run of `importQueue`. Counts the messages and their failure causes without removing anything from the queue. */
 export async function previewImport(
   env: NodeJS.ProcessEnv,
   config: Config,
@@ -266,12 +265,12 @@ export async function previewImport(
   return run(environmentOf(config, env), config.kinds, options);
 }
 
-/** Runs a command of `order-ingestion desk-user`, such as `['list']`, and prints the result. Resolves with the exit code. */
+/** Runs an `order-ingestion desk-user` subcommand, such as `['list']`, and prints the result. Resolves with the exit code. */
 export async function deskUser(env: NodeJS.ProcessEnv, args: string[]): Promise<number> {
   return (await import('./apis/web/access/desk-user.ts')).runDeskUser(env, args);
 }
 
-/** Creates a project in a folder, or adds what is missing there. Resolves with a summary of what was done. */
+/** Scaffolds a project in `folder`, or adds any missing parts to an existing project. Resolves with a summary of the changes. */
 export async function init(folder: string): Promise<string> {
   refuseInBundle('init');
   return (await import('./cli/init/project.ts')).initProject(folder);

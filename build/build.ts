@@ -15,10 +15,10 @@ const ENTRY_POINTS = {
   cli: 'cli/main.ts',
 };
 
-/** Folders with files that the programs read, such as SQL and pages. */
+/** Folders that contain runtime assets, such as SQL files and pages. */
 const WITH_ASSETS = ['apis', 'db', 'plugins', 'tables'];
 
-/** These files are not shipped, because databases get their functions from the migrations. */
+/** These sources are not shipped, because the migrations install the SQL functions. */
 export const FUNCTION_SOURCES = join('db', 'destination', 'functions');
 
 /** The files that `order-ingestion init` copies into a new project. */
@@ -27,8 +27,8 @@ const EXAMPLE = ['ingestion.config.ts', 'kinds/reading.ts', 'kinds/reading.sql']
 );
 
 /**
- * Builds the programs of the package. Everything is bundled except other packages, because a process starts faster with a few large files than with
- * hundreds of small ones. Resolves with the names of all files. Files from earlier builds stay, because running processes may still load them.
+ * Bundles the package's entry points, leaving dependencies external. A few large files load faster than hundreds of small ones. Resolves
+ * with the output file names. Files from earlier builds are kept, because running processes may still load them.
  */
 export async function buildPrograms(): Promise<string[]> {
   const packages = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
@@ -41,11 +41,11 @@ export async function buildPrograms(): Promise<string[]> {
   );
   const { outputFiles } = await build({
     ...{ absWorkingDir: ROOT, entryPoints: ENTRY_POINTS, outdir: DIST, write: false },
-    // Each command loads only what it needs. TypeBox is bundled too, because it consists of hundreds of small files.
+    // Code splitting lets each command load only what it needs. TypeBox is bundled too, because it consists of hundreds of small files.
     ...{ bundle: true, splitting: true, chunkNames: 'chunks/[name]-[hash]' },
     external: packages.filter((name) => name !== BUNDLED),
     ...{ platform: 'node', format: 'esm', target: 'node20.19', logLevel: 'warning' },
-    // Stack traces name the sources, which are not part of the package.
+    // Source maps let stack traces point to the original files. The source code itself is not shipped.
     ...{ sourcemap: true, sourcesContent: false },
     banner: { js: REQUIRE_CHECK },
     define: {
@@ -61,7 +61,7 @@ export async function buildPrograms(): Promise<string[]> {
   });
   const copies = [...assets.map((path) => copyOf(path)), copyOf(join('node_modules', BUNDLED, 'license'), LICENSE)];
   const files = [...(await Promise.all(copies)), ...outputFiles];
-  // Other processes may build or start at the same time, so an entry point appears after the chunks that it imports.
+  // Write chunks before the entry points that import them, because other processes may be building or starting concurrently.
   const isAtTop = ({ path }: { path: string }) => Number(dirname(path) === DIST);
   for (const { path, contents } of files.toSorted((a, b) => isAtTop(a) - isAtTop(b))) {
     const old = await readFile(path).catch(() => undefined);
@@ -82,7 +82,7 @@ async function assetsIn(folder: string): Promise<string[]> {
   return paths.filter((path) => dirname(path) !== FUNCTION_SOURCES);
 }
 
-/** In an ESM bundle, esbuild replaces `require` with a function that throws. A banner runs before the first dependency calls it. */
+/** In an ESM bundle, esbuild replaces `require` with a stub that throws. This banner fails with a clear error before any dependency hits the stub. */
 const REQUIRE_CHECK = `if (typeof require === 'function') try { require('node:os'); } catch { throw new Error('order-ingestion needs require in an ESM bundle. Bundle as CommonJS, or add the banner from its docs/embedding.md'); }`;
 
 const PACKAGE_FILES = join(ROOT, 'runtime', 'package-files.ts');
@@ -90,7 +90,7 @@ const PACKAGE_FILES = join(ROOT, 'runtime', 'package-files.ts');
 const PLACES: Plugin = {
   name: 'places',
   setup: (compiler) => {
-    // In `dist`, assets are in the folders of their sources. A constant in the first line holds the URL that the source would have there.
+    // Assets in `dist` mirror the source tree. So that relative paths resolve, prepend a constant with the URL that this file would have in `dist`.
     compiler.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
       const code = await readFile(path, 'utf8');
       const place =

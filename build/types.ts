@@ -4,8 +4,8 @@ import ts from 'typescript';
 import { DIST, ROOT } from './build.ts';
 
 /**
- * Writes the type declarations of the entry points and of the files that they refer to. Errors in the sources are not reported here:
- * `npm run check:types` does that. Resolves with the names of the files.
+ * Emits type declarations for the entry points and every file they reference. Resolves with the output file names. Does not report type
+ * errors; use `npm run check:types` for that.
  */
 export async function buildTypes(): Promise<string[]> {
   const read = (path: string) => ts.sys.readFile(path);
@@ -15,13 +15,13 @@ export async function buildTypes(): Promise<string[]> {
     ...{ rootDir: ROOT, outDir: DIST },
   });
   const disk = ts.createCompilerHost(options);
-  // Types are not inferred from the processes, which import everything else.
+  // Stub out the process modules. They import everything else, and no public types are inferred from them.
   const getSourceFile: typeof disk.getSourceFile = (path, version) =>
     PROCESS.test(relative(ROOT, path)) ? ts.createSourceFile(path, '', version) : disk.getSourceFile(path, version);
   const files = new Set(['index', 'testing/index', 'plugins/webhooks/index']);
   const rootNames = [...files].map((file) => join(ROOT, `${file}.ts`));
   const program = ts.createProgram({ rootNames, options, host: { ...disk, getSourceFile } });
-  // Files that are added to a set during the iteration are visited too.
+  // This loop also visits files that are added to the set while it runs.
   for (const file of files) {
     if (PROCESS.test(`${file}.ts`))
       throw new Error(
@@ -33,7 +33,7 @@ export async function buildTypes(): Promise<string[]> {
       files.add(join(dirname(file), path));
       return `${before}${path}.js`;
     });
-    // Projects may not have the types of Node.
+    // User projects may not have Node's type definitions installed.
     const portable = imported
       .replaceAll('NodeJS.ProcessEnv', 'Record<string, string | undefined>')
       .replaceAll(/\bBuffer\b(?!:)/g, 'Uint8Array');
@@ -43,6 +43,6 @@ export async function buildTypes(): Promise<string[]> {
   return [...files].map((file) => `${file}.d.ts`);
 }
 
-/** The files of the processes, except those with the options and the reports of `verify` and `republish`. */
+/** Matches the process modules, except for the two that define the option and report types for `verify` and `republish`. */
 const PROCESS = /^(?!apis\/verify\/(command|republish)\.ts)(apis|consumer|kafka-relay|local|cli)\//;
 const IMPORT = /((?:from|import|declare module) ?\(?['"])(\.\.?\/[^'"]+)\.ts(?=['"])/g;

@@ -1,4 +1,4 @@
-// npm run sql-functions
+// Entry point for `npm run sql-functions`.
 import { join } from 'node:path';
 import { FUNCTION_SOURCES, ROOT } from './build.ts';
 import { writeChangedFunctions } from './sql-functions.ts';

@@ -2,7 +2,7 @@ import type pg from 'pg';
 import { ConfigurationError, faultOfUrls } from '../runtime/configuration.ts';
 import { responseTimeout } from '../runtime/response-timeout.ts';
 
-/** Connects to the database that a user has named, and closes the connection afterwards. `what` is its name in errors. */
+/** Connects to a user-supplied database URL, runs `use`, and closes the connection. `what` names the database in error messages. */
 export async function onDatabase<T>(
   url: string,
   use: (client: pg.Client) => Promise<T>,

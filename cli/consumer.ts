@@ -10,7 +10,7 @@ export const consumer = new Command('consumer')
     const program = (await import('../plugins/preset/clone.ts')).findOwnConsumer();
     if (program === undefined) return (await import('../index.ts')).runConsumer(env, config);
 
-    // The program reads its settings from the environment. The quarantine repeats this command, so it runs the program, too.
+    // The custom consumer reads its settings from the environment. The quarantine process reruns this command, so it uses the custom consumer too.
     Object.assign(process.env, env);
     const { createLogger } = await import('../runtime/logger.ts');
     const logger = createLogger('consumer', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });

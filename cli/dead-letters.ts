@@ -20,14 +20,14 @@ export const deadLetters = refusingMistakes(
   new Command('dead-letters').description('lists, shows, exports, redrives and discards dead letters'),
 ).addHelpText('afterAll', EXIT_CODES);
 
-/** An empty or repeated filter would select other dead letters than the user expects, for example if a variable of a script is not set. */
+/** Rejects empty or repeated filters, which would select the wrong dead letters. An unset shell variable is a typical cause. */
 function readFilter(text: string, earlier: string | undefined): string {
   if (earlier !== undefined) throw new InvalidArgumentError('Give this option only once.');
   if (text.trim() === '') throw new InvalidArgumentError('It must not be empty.');
   return text;
 }
 
-/** Passes a date on for the API to validate. Converts a duration to that long ago, by this machine's clock. */
+/** Dates are passed through for the API to validate. A duration is subtracted from the current time on this machine. */
 const readTime = (text: string, earlier: string | undefined): string =>
   /^\d{4}-/.test(readFilter(text, earlier))
     ? text

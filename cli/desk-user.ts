@@ -11,7 +11,7 @@ export const deskUser = new Command('desk-user')
     process.exitCode = await runDeskUser(process.env, args);
   });
 
-/** A hidden command that `start` runs to show how to log in. */
+/** Hidden command that `start` runs to print login instructions. */
 export const firstLogin = new Command('first-login').option('--token').action(async (options: { token?: boolean }) => {
   const { printFirstLogin } = await import('../apis/web/access/first-operator.ts');
   await printFirstLogin(process.env, options);

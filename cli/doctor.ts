@@ -25,7 +25,7 @@ export const doctor = new Command('doctor')
     process.exitCode = ok ? 0 : 1;
   });
 
-/** Without a valid config, the settings and the connections to the servers are checked all the same. */
+/** Fallback for an invalid config, so that the settings and server connections can still be checked. */
 const NO_CONFIG: Config = {
   kinds: new Map(),
   sources: {},

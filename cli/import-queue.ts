@@ -36,7 +36,7 @@ The exit code is 0 when it is done, 1 after an error, and ${EXIT_INTERRUPTED} if
     if (urlVariable !== undefined && !url) throw new ConfigurationError(`The variable ${urlVariable} is not set`);
     const { importQueue: run, previewImport } = await import('../index.ts');
     const stop = new AbortController();
-    // A second signal of the same type ends the process at once.
+    // Using `once` lets a repeated signal kill the process immediately.
     for (const name of ['SIGINT', 'SIGTERM']) process.once(name, () => stop.abort());
     const options = { ...flags, queue, url, signal: stop.signal };
 
@@ -65,7 +65,7 @@ The exit code is 0 when it is done, 1 after an error, and ${EXIT_INTERRUPTED} if
     }
   });
 
-/** Causes come from other programs, and could contain terminal escape sequences. */
+/** Blanks control characters, because causes come from other programs and could contain terminal escape sequences. */
 const print = (lines: readonly (string | false)[]): boolean =>
   process.stdout.write(lines.flatMap((line) => (line === false ? [] : `${line.replace(/\p{Cc}/gu, ' ')}\n`)).join(''));
 

@@ -32,7 +32,7 @@ export const init = new Command('init')
     process.stdout.write(`\n${await initDocker(process.cwd(), await readProject())}`);
   });
 
-/** A config may need packages or variables that are still missing. */
+/** Falls back to an empty project if the config fails to load, since it may need packages or variables that aren't set up yet. */
 async function readProject(): Promise<Project> {
   try {
     return (await openProject(true)).config;

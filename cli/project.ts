@@ -1,27 +1,24 @@
 import type { Config } from '../config/define.ts';
 import { loadProjectSettings, printEnvWarnings, withEnvWarnings } from '../config/project-settings.ts';
 
-/**
- * Reads the config and the settings of the project in the current folder. With `isLauncher`, ignores the settings of a system that is already running
- * there.
- */
+/** Loads the current project's config and settings. If `isLauncher` is set, ignores settings from an already running system. */
 export async function openProject(
   isLauncher = false,
   { isQuiet = false } = {},
 ): Promise<{ config: Config; env: NodeJS.ProcessEnv }> {
-  // Loaded here, so that --help answers at once.
+  // Imported lazily to keep --help fast.
   const { loadConfig } = await import('../plugins/preset/load.ts');
   const { environmentOf } = await import('../config/define.ts');
   loadProjectSettings(isLauncher, { isQuiet });
   const config = await loadConfig().catch((error: unknown) => {
-    // A malformed line in `.env` may be the cause.
+    // Print the suppressed warnings, because a malformed line in `.env` may have caused this error.
     if (isQuiet) printEnvWarnings();
     throw error;
   });
   return { config, env: environmentOf(config, process.env) };
 }
 
-/** Like `openProject`, but the warnings about `.env` go to the process's log. */
+/** Like `openProject`, but sends `.env` warnings to the process's log. */
 export async function openProjectForProcess(): ReturnType<typeof openProject> {
   const { config, env } = await openProject(false, { isQuiet: true });
   return { config: withEnvWarnings(config), env };

@@ -14,7 +14,7 @@ export const source = new Command('source')
       throw new ConfigurationError(
         `sources.${system}.url is empty. Set the environment variable from which ingestion.config.ts reads it`,
       );
-    // While a system runs on this machine, `running.env` contains the database of each source.
+    // While the system is running locally, `running.env` provides each source's database URL.
     const database = ownDatabase || env[`SOURCE_DATABASE_URL_${system.toUpperCase()}`];
     const { runSource } = await import('../index.ts');
     await runSource({ ...env, SYSTEM: system, ...(database && { SOURCE_DATABASE_URL: database }) }, config);

@@ -15,7 +15,7 @@ export const start = new Command('start')
     const copies = hasTables ? await import('./start/copies.ts') : undefined;
     await copies?.refuseCopyOntoItself(config, env.DESTINATION_DATABASE_URL);
     const onReady = (system: ReadySystem) => void copies?.showFirstCopy(config, system);
-    // Exits immediately, even if a client keeps a connection open.
+    // Exit explicitly, so that an open client connection can't keep the process alive.
     process.exit(await launcher.start(process.env, config, { ...options, onReady }));
   });
 

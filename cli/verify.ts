@@ -4,9 +4,9 @@ import { type Difference, differencesIn, summaryOf } from '../tables/verify/resu
 import { createProgress } from '../runtime/progress.ts';
 import { openProject } from './project.ts';
 
-/** The number of differences of a table that are printed as text. */
+/** Maximum number of differences printed per table in text mode. */
 const MAX_LISTED = 100;
-/** The exit code if it is not known whether the tables are equal. */
+/** The exit code for an inconclusive comparison. */
 const EXIT_UNKNOWN = 2;
 
 export const verify = new Command('verify')
@@ -55,7 +55,7 @@ interface Output {
   end: (report: VerifyReport) => void;
 }
 
-/** Streams the differences, so that any number of them fits in memory. */
+/** Streams the differences to keep memory usage bounded. */
 function jsonOutput(print: (text: string) => void): Output {
   const opening = '{"differences": [';
   let isFirst = true;

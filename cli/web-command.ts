@@ -1,11 +1,11 @@
-// Shared code for the commands that call the web process. The client is loaded only when a command runs, so that --help answers at once.
+// Shared code for commands that call the web process. The client is loaded lazily to keep --help fast.
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { isDuration, parseDuration } from '../runtime/configuration.ts';
 import type { Terminal, WebOptions } from './desk/terminal.ts';
 
 export type { WebOptions };
 
-/** Equals `EXIT.failed`, so that scripts can tell a usage error from a problem in the system. */
+/** Same value as `EXIT.failed`. Lets scripts distinguish a usage error from a problem in the system. */
 const FAILED = 3;
 
 export const URL_OPTION = [
@@ -17,17 +17,16 @@ export const URL_OPTION = [
 export const refusingMistakes = (command: Command): Command =>
   command.exitOverride(({ exitCode }) => process.exit(exitCode && FAILED));
 
-/** Adds the options `--url` and `--json`. */
 export const asksWeb = (command: Command): Command =>
   refusingMistakes(command)
     .option(...URL_OPTION)
     .option('--json', 'prints only JSON');
 
-/** Runs the action of a command, which resolves with its exit code. It needs no config. */
+/** Runs a command's action and exits with the resulting code. Does not need a config. */
 export async function inTerminal(options: WebOptions, action: (terminal: Terminal) => Promise<number>): Promise<void> {
   const { runInTerminal } = await import('./desk/terminal.ts');
   process.exitCode = await runInTerminal(options, action);
-  // After Ctrl-C, a request may still be open.
+  // Flush and exit explicitly, because a request may still be pending after Ctrl-C.
   process.stdout.write('', () => process.exit());
 }
 

@@ -11,5 +11,5 @@ export const web = new Command('web')
   .description('runs the web process: live page, dead-letter desk, and HTTP API of your kinds of messages')
   .action(run);
 
-/** The released name of `web`. Commander would show an alias in the help, so this is a separate command. */
+/** Legacy name for `web`. This is a separate command because Commander would list an alias in the help. */
 export const storefront = new Command('storefront').description('another name for web').action(run);

@@ -8,10 +8,10 @@ import { ROOT } from '../runtime/data-folder.ts';
 import { CodedError } from '../runtime/logger.ts';
 import { replaceFile } from '../runtime/replace-file.ts';
 
-/** Whether Node runs TypeScript natively, as it does from version 22.18 on. */
+/** Whether Node runs TypeScript natively (22.18 and later). */
 export const RUNS_TYPESCRIPT = Boolean((process.features as { typescript?: string | false }).typescript);
 
-/** Compiled programs go inside `node_modules`, so that they find their packages. Projects may share `node_modules`, so each gets a folder. */
+/** Compiled output goes under `node_modules` so that package imports resolve. Each project gets its own folder, in case `node_modules` is shared. */
 const project = createHash('sha256').update(ROOT).digest('hex').slice(0, 12);
 const COMPILED = isReadOnly(join(ROOT, 'node_modules'))
   ? join(ROOT, '.local', 'compiled')
@@ -28,15 +28,15 @@ function isReadOnly(folder: string): boolean {
 }
 
 /**
- * Returns the file that programs import as `order-ingestion`: `../index.js` in the package, or the one in `dist` when we run from source. We avoid
- * `import.meta.resolve`, because loaders and the hooks in `import-file.ts` change its result.
+ * Returns the file that `order-ingestion` resolves to: `../index.js` in the published package, or `dist/index.js` when running from source.
+ * Avoids `import.meta.resolve`, which is affected by loaders and the hooks in `import-file.ts`.
  */
 export function ownIndex(): string {
   const [built, ofSources] = ['../index.js', '../dist/index.js'].map((path) => new URL(path, import.meta.url));
   return fileURLToPath((built && existsSync(built) ? built : ofSources) ?? '');
 }
 
-/** The entry points of this package, as programs import them. */
+/** Matches the import specifiers for this package's entry points. */
 export const OWN_IMPORT = /^order-ingestion(?:\/(testing|webhooks))?$/;
 
 /** Returns the URL of an entry point in the running copy of this package. */
@@ -46,22 +46,22 @@ export const ownEntry = (specifier: string): string =>
 const compiled = new Map<string, Promise<string>>();
 
 /**
- * Compiles a TypeScript file and its project imports for when Node cannot run them, and returns the path of the result. This takes a tenth of a
- * second, whereas a loader costs memory and a second at each start. Rejects on a compile error.
+ * Compiles a TypeScript file and its local imports when Node cannot run them natively. Resolves with the output path, or rejects on a
+ * compile error. Compiling takes about 100 ms, whereas a loader would use more memory and add a second to every startup.
  */
 export function compile(file: string): Promise<string> {
   const path = resolve(ROOT, file);
   const before = compiled.get(path) ?? Promise.resolve('');
-  // Compiles again if the last attempt failed, or if installing packages has deleted the result.
+  // Recompile if the last attempt failed, or if a package install deleted the output.
   const program = before.catch(() => '').then((result) => (existsSync(result) ? result : write(path)));
   compiled.set(path, program);
   return program;
 }
 
-/** Clears the cache of `compile`, which otherwise returns the same program even if its sources have changed. */
+/** Clears the in-memory cache. Until this is called, `compile` returns the same output even if the sources change. */
 export const forgetCompiled = (): void => compiled.clear();
 
-/** Serializes the modification times of a program's sources. The compiled program is reused as long as they stay the same. */
+/** Builds a cache key from the source files' modification times. The compiled output is reused until the key changes. */
 const timesOf = async (files: readonly string[]): Promise<string> =>
   JSON.stringify(
     await Promise.all(files.map(async (file) => [file, (await stat(file).catch(() => undefined))?.mtimeMs])),
@@ -77,7 +77,7 @@ async function isCurrent(program: string, inputs: string): Promise<boolean> {
   }
 }
 
-/** The hash includes the path of this package, because compiled programs contain it and an upgrade can change it, as with pnpm. */
+/** Hash this package's path too, because compiled output embeds that path and an upgrade can change it (for example, with pnpm). */
 const folderOf = (file: string): string =>
   join(COMPILED, createHash('sha256').update(`${file}\n${ownIndex()}`).digest('hex').slice(0, 12));
 
@@ -88,7 +88,7 @@ export const requireCompiler = (purpose: string) =>
     throw new CodedError('ESBUILD_MISSING', what, { cause });
   });
 
-/** Lists the existing `entries` and the project files that they import. If a file does not compile, the list includes it but is incomplete. */
+/** Lists the `entries` that exist, plus their local imports. A file that fails to compile is still listed, but `isComplete` is then false. */
 export async function listImports(entries: readonly string[]): Promise<{ files: string[]; isComplete: boolean }> {
   const { build } = await requireCompiler('--watch');
   const entryPoints = entries.map((file) => resolve(ROOT, file)).filter((file) => existsSync(file));
@@ -112,7 +112,7 @@ async function bundle(file: string) {
   return build({
     ...{ absWorkingDir: ROOT, entryPoints: { main: file }, outdir: folderOf(file), outExtension: { '.js': '.mjs' } },
     ...{ write: false, metafile: true },
-    // Dynamic imports stay separate files.
+    // Split dynamic imports into separate files.
     ...{ bundle: true, splitting: true, packages: 'external' },
     ...{ platform: 'node', format: 'esm', target: `node${process.versions.node}`, logLevel: 'silent' },
     ...{ sourcemap: 'inline', sourcesContent: false },
@@ -138,14 +138,14 @@ async function write(file: string): Promise<string> {
   const inputs = join(folderOf(file), 'inputs.json');
   if (await isCurrent(program, inputs)) return program;
   const { outputFiles, metafile } = await bundle(file);
-  // The compiler also reads tsconfig.json, but does not list it.
+  // esbuild also reads tsconfig.json, but does not list it as an input.
   const read = [...Object.keys(metafile.inputs), 'tsconfig.json'];
   const times = await timesOf(read.map((path) => resolve(ROOT, path)));
-  // Another process may run or compile the same program, so each file is replaced atomically, with the main file and inputs.json last.
+  // Another process may be running or compiling this program, so replace each file atomically, and write the main file and inputs.json last.
   const isMain = ({ path }: { path: string }) => Number(path === program);
   const files = outputFiles.toSorted((a, b) => isMain(a) - isMain(b));
   for (const { path, contents } of [...files, { path: inputs, contents: times }]) {
-    // `.local` also stores data, which only its owner may read.
+    // Keep `.local` private to its owner, because it also holds data.
     await mkdir(dirname(path), { recursive: true, mode: path.includes('node_modules') ? 0o777 : 0o700 });
     await replaceFile(path, contents);
   }
@@ -155,7 +155,7 @@ async function write(file: string): Promise<string> {
 const PROJECT_PLUGIN: Plugin = {
   name: 'ours',
   setup: (compiler) => {
-    // A constant in the first line holds the path of the source, so that compiled code still finds the files next to it.
+    // Prepend constants with the original source path, so that compiled code can still find files relative to the source.
     compiler.onLoad({ filter: /\.m?ts$/ }, async ({ path }) => {
       const [url, folder] = [pathToFileURL(path).href, dirname(path)].map((text) => JSON.stringify(text));
       const constants = `const urlOfSource = ${url}, folderOfSource = ${folder}, pathOfSource = ${JSON.stringify(path)};`;

@@ -18,21 +18,21 @@ import { findSetting, KNOWN_SETTINGS, type Settings, unknownSetting } from './se
 import { faultsOfTables, warningsOfTables } from './tables.ts';
 import { warningsOfDeletions, warningsOfKind } from './warnings.ts';
 
-/** A source API. It publishes the tables of a database that belongs to another application. */
+/** A source API, which publishes tables from another application's database. */
 export interface Source<OfKind extends AnyKind = AnyKind> extends Decisions {
-  /** The port of the API. By default, `HTTP_PORT` or a free one. */
+  /** The API port. Defaults to `HTTP_PORT` or a free port. */
   port?: number;
-  /** The database of the other application, such as `process.env.BILLING_DATABASE_URL`. */
+  /** The other application's database URL, such as `process.env.BILLING_DATABASE_URL`. */
   url?: string | undefined;
-  /** The attached tables, by SQL name, such as `public.invoices`, or by pattern, such as `public.*`. */
+  /** The attached tables, keyed by SQL name (`public.invoices`) or pattern (`public.*`). */
   tables?: SourceTables<OfKind>;
 }
 
-/** A program that `order-ingestion start` runs beside the system, such as a simulation of another service. */
+/** A program that `order-ingestion start` runs alongside the system, such as a mock service. */
 export interface Program {
   /** The program's entry file, relative to the config. It may be TypeScript. */
   main: string;
-  /** The variable that tells the program its port. It is ready as soon as `/health/ready` answers there. */
+  /** The environment variable that passes the port to the program. The program is ready once `/health/ready` responds on that port. */
   portVariable: string;
   /** The default port. If it is taken, a free one is used. */
   port: number;
@@ -48,8 +48,8 @@ export interface Program {
 
 export interface ConfigDefinition<OfKind extends AnyKind = AnyKind> {
   /**
-   * The kinds of messages to process. Unless one has `primary: true`, the first one uses `primary_queue`. The kinds of source tables need not be
-   * listed.
+   * The message kinds to process. `primary_queue` is used by the kind with `primary: true`, or by the first kind by default. You don't need
+   * to list kinds that are used in source tables.
    */
   kinds?: readonly OfKind[];
   /** Source APIs by name. */
@@ -58,12 +58,12 @@ export interface ConfigDefinition<OfKind extends AnyKind = AnyKind> {
   listeners?: readonly Listener[];
   /** Where web processes report dead letters and other problems, such as `[slack(process.env.SLACK_URL)]`. */
   notify?: readonly Channel[];
-  /** How long finished messages stay, such as `{ stored: '30d', discarded: '90d' }`. By default forever. A kind can override it. */
+  /** How long to retain finished messages, such as `{ stored: '30d', discarded: '90d' }`. Defaults to forever. Can be overridden per kind. */
   keep?: ProjectKeepOptions | 'forever';
-  /** Defaults for settings. Environment variables take precedence, and secrets belong there. */
+  /** Default values for settings. Environment variables take precedence. Put secrets in the environment, not here. */
   settings?: Settings;
   programs?: Readonly<Record<string, Program>>;
-  /** A Compose file with which `start` runs everything if Docker is available. Without one, `start` does not use Docker. */
+  /** The Compose file that `start` uses to run everything when Docker is available. If omitted, `start` does not use Docker. */
   compose?: string;
 }
 
@@ -76,7 +76,7 @@ export interface Config {
   readonly settings: Readonly<Record<string, string>>;
   readonly programs: Readonly<Record<string, Program>>;
   readonly compose: string | undefined;
-  /** Mistakes that do not prevent a start. Each process logs them, and `doctor` reports them as problems. */
+  /** Non-fatal config mistakes. Each process logs them, and `doctor` reports them as problems. */
   readonly warnings: readonly string[];
 }
 
@@ -85,7 +85,7 @@ const OPTIONS = ['kinds', 'sources', 'listeners', 'notify', 'keep', 'settings', 
 /** An extra check for mistakes that the core cannot detect. It receives the kinds before they are validated. */
 type Rule = (kinds: readonly AnyKind[], sources: Config['sources']) => string[];
 
-/** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
+/** Validates a config and fills in defaults. Throws a `ConfigurationError` that lists all errors. */
 export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
   const { kinds: listed = [], sources: given = {}, listeners = [], settings = {}, programs = {}, compose } = definition;
   const { notify = [], keep } = definition;
@@ -121,7 +121,7 @@ export function checkConfig(definition: ConfigDefinition, rule: Rule): Config {
   };
 }
 
-/** Whether a kind with this name may exist. With table patterns any name may, because their kinds are only created at run time. */
+/** Whether a kind with this name could exist. Any name is allowed if table patterns create kinds, because those kinds only appear at runtime. */
 const canHaveKind = (kinds: unknown, sources: Config['sources'], name: string): boolean =>
   (Array.isArray(kinds) && kinds.some((kind) => fieldsOf(kind).name === name)) ||
   Object.entries(sources).some(([source, { attached }]) => attached && kindsOfPatterns(source, attached).length > 0);
@@ -153,7 +153,7 @@ function faultsOfKinds(kinds: unknown): string[] {
   }
 }
 
-/** Checks where a kind stores its results. Table options without a table are errors, because no row would be stored. */
+/** Validates a kind's storage options. Setting table options without `table` is an error, because no row would be stored. */
 function faultsOfSink(kind: AnyKind): string[] {
   if (kind.store !== undefined && typeof kind.store !== 'function') return ['store must be a function'];
   if (kind.table !== undefined) {
@@ -195,7 +195,7 @@ const withKindsOfTables = (kinds: readonly AnyKind[], sources: Config['sources']
 const SOURCE = optionsOf<Source>({ port: 1, url: 1, tables: 1, newSecrets: 1, allow: 1 });
 const PROGRAM = optionsOf<Program>({ main: 1, portVariable: 1, port: 1, urlVariable: 1, path: 1, files: 1, note: 1 });
 
-/** Warns about misspelled options of sources and programs. */
+/** Warns about misspelled source and program options. */
 function warningsOfOptions({ sources = {}, programs = {} }: ConfigDefinition): string[] {
   const at = (place: string, given: unknown, options: readonly string[]) =>
     ignoredOptions(fieldsOf(given), options).map((warning) => `${place}: ${warning}`);
@@ -241,7 +241,7 @@ function faultsOfSettings(settings: Settings): string[] {
   return faultsIn(() => readConfiguration(KNOWN_SETTINGS, textsOf(settings))).map((fault) => `settings: ${fault}`);
 }
 
-/** The lines of the `ConfigurationError` that `check` throws. */
+/** Runs `check`. If it throws a `ConfigurationError`, returns the error message split into lines. */
 export function faultsIn(check: () => unknown): string[] {
   try {
     check();
@@ -255,7 +255,7 @@ export function faultsIn(check: () => unknown): string[] {
 const textsOf = (settings: Settings): Record<string, string> =>
   Object.fromEntries(Object.entries(settings).map(([name, value]) => [name, String(value)]));
 
-/** The environment of a process: variables take precedence over the config. An empty variable counts as not set. */
+/** Builds a process's environment. Environment variables override the config, and empty variables count as unset. */
 export function environmentOf(
   { settings, sources }: Pick<Config, 'settings' | 'sources'>,
   env: NodeJS.ProcessEnv,
@@ -265,7 +265,7 @@ export function environmentOf(
   return overriding({ SOURCE_API_URLS: apis.join(','), ...settings }, given);
 }
 
-/** The environment of the source that the setting `SYSTEM` names. Its `port` is the default of `HTTP_PORT`, and its `url` is its database. */
+/** Builds the environment for the source named by `SYSTEM`. The source's `port` is the default `HTTP_PORT`, and its `url` sets `SOURCE_DATABASE_URL`. */
 export function environmentOfSource(config: Config, given: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const env = environmentOf(config, given);
   const { port, attached } = config.sources[env.SYSTEM ?? ''] ?? {};

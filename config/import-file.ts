@@ -18,8 +18,8 @@ interface Hooks {
 const { registerHooks } = module as unknown as { registerHooks?: (hooks: Hooks) => void };
 
 /**
- * Imports a file of the project, with the same result on every version of Node. A TypeScript file is compiled unless Node can run it and
- * everything that it imports. This is decided before any of its code runs.
+ * Imports a project file consistently across Node versions. TypeScript is compiled first, unless Node can natively run the file and all of
+ * its imports. That check happens before any project code runs.
  */
 export async function importFile(file: string): Promise<unknown> {
   const url = pathToFileURL(file).href;
@@ -33,7 +33,7 @@ export async function importFile(file: string): Promise<unknown> {
   try {
     compiled = await compileInMemory(file);
   } catch (error) {
-    // A lazy import may be optional, or only name a type.
+    // If only a dynamic import failed to link, run the file natively anyway. That import may be optional or type-only.
     if (failure === undefined) return import(url);
     if (!(error instanceof CodedError)) throw error;
     const advice = 'If it uses enums, paths from tsconfig.json or imports without .ts, run npm install esbuild';
@@ -54,12 +54,12 @@ const LAZY_IMPORT = /(?<!typeof )\bimport\(\s*(['"])([^'"\\\n]+)\1\s*\)/g;
 const LINKED = 'order-ingestion: linked';
 
 /**
- * Lets Node run the project's TypeScript files as ES modules, even if its package.json says `"type": "commonjs"`, as `npm init` writes it. It also
- * resolves imports of this package to the running copy, so that a process never loads two. Returns undefined if Node is too old for this.
+ * Registers hooks that load the project's TypeScript files as ES modules, even if package.json has `"type": "commonjs"` (the `npm init` default). The
+ * hooks also resolve this package to the running copy, so that it is never loaded twice. Returns undefined if Node is too old.
  */
 function createLoader() {
   if (!registerHooks) return undefined;
-  /** The source code of in-memory modules, by URL. */
+  /** Maps in-memory module URLs to their source code. */
   const provided = new Map<string, string>();
   const lazyImports: { specifier: string; parent: string }[] = [];
   registerHooks({
@@ -79,7 +79,7 @@ function createLoader() {
     },
   });
 
-  /** Imports a module with this source, whose imports are resolved like those of the file `parent`. */
+  /** Evaluates `source` as a module, resolving its imports relative to `parent`. */
   const run = (source: string, parent: string): Promise<unknown> => {
     const url = `${parent}?${randomUUID()}`;
     provided.set(url, source);
@@ -98,7 +98,7 @@ function createLoader() {
   return {
     link,
     provide: (url: string, source: string): void => void provided.set(url, source),
-    /** Whether Node can also run what the linked files import with `import()`. Packages only have to exist, so they are not read. */
+    /** Whether Node can also load the linked files' dynamic imports. Packages are only resolved, not parsed. */
     async linksLazyImports(): Promise<boolean> {
       // `link` appends to `lazyImports` while we iterate.
       for (const { specifier, parent } of lazyImports) {

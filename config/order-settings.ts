@@ -1,4 +1,4 @@
-// The settings that only orders and the shop need.
+// Settings used only by orders and the shop.
 import Type from 'typebox';
 import { SIZE_PATTERN } from '../runtime/configuration.ts';
 import { duration, port, url } from '../runtime/setting-schemas.ts';
@@ -28,7 +28,7 @@ export const orderSourceSettings = {
   }),
 };
 
-/** The ports are on 127.0.0.1, and 0 selects a free port. */
+/** These ports bind to 127.0.0.1. Use 0 to pick a free port. */
 export const orderLauncherSettings = {
   DB1_PORT: port(5432, 'PostgreSQL of source system_1.'),
   DB2_PORT: port(5433, 'PostgreSQL of source system_2.'),
@@ -51,5 +51,5 @@ export const shopSettings = {
   PAYMENT_PORT: port(8090, 'Payment provider for demonstration purchases.'),
 };
 
-/** Every config may have these settings, even without the plugins that read them, because they used to be part of the core. */
+/** These used to be core settings, so any config may still set them, even without the corresponding plugins. */
 export const FORMER_CORE_SETTINGS = { ...orderSourceSettings, ...orderLauncherSettings, ...shopSettings };

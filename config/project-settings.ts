@@ -1,4 +1,4 @@
-// The settings in the files of a project: `.env`, and the addresses of the system that runs on this machine.
+// Loads settings from a project's files: `.env`, and the address file for the locally running system.
 import { join } from 'node:path';
 import { Value } from 'typebox/value';
 import { readRunningSettings, ROOT } from '../runtime/data-folder.ts';
@@ -11,8 +11,8 @@ export const readDotEnv = (file = join(ROOT, '.env')): { values: NodeJS.ProcessE
   readEnvFile(file, keepsHash);
 
 /**
- * Whether a # is part of a value. Up to release 1.3.0, every # began a comment, as in `MAX_ATTEMPTS=5#default`. It still does where it cannot be part
- * of a secret.
+ * Whether a # is part of the value rather than the start of a comment. Up to release 1.3.0, # always started a comment, as in
+ * `MAX_ATTEMPTS=5#default`. We keep that behavior unless the # could be part of a secret.
  */
 function keepsHash(name: string, value: string): boolean {
   const setting = findSetting(name);
@@ -32,8 +32,8 @@ export const withEnvWarnings = (config: Config): Config => ({
 });
 
 /**
- * Loads settings from `.env` and then, unless `isLauncher`, from the services that run on this machine. Variables that are already set
- * stay as they are. With `isQuiet`, the caller has to report the warnings.
+ * Loads settings from `.env` and, unless `isLauncher` is set, from the locally running services. Never overwrites existing environment
+ * variables. If `isQuiet` is set, the caller must report the warnings.
  */
 export function loadProjectSettings(isLauncher = false, { isQuiet = false } = {}): void {
   if (!isQuiet) printEnvWarnings();
@@ -41,7 +41,7 @@ export function loadProjectSettings(isLauncher = false, { isQuiet = false } = {}
   Object.assign(process.env, overriding(settings, process.env));
 }
 
-/** Like `loadProjectSettings`, but returns the settings instead of changing `process.env`. `env` may name another data folder. */
+/** Like `loadProjectSettings`, but returns the settings instead of modifying `process.env`. `env` can override the data folder. */
 export function readProjectSettings(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const own = readDotEnv().values;
   return overriding(readRunningSettings({ ...own, ...env }), own);

@@ -13,7 +13,7 @@ const CORE = {
   ...{ ...groups.webSettings, ...groups.sourceSettings, ...groups.kafkaRelaySettings, ...launcherSettings },
 };
 
-/** Every setting that a config may have, by its current name. */
+/** All settings allowed in a config, keyed by their current names. */
 export const KNOWN_SETTINGS = { ...CORE, ...FORMER_CORE_SETTINGS };
 
 type Current = Partial<Static<TObject<typeof KNOWN_SETTINGS>>>;
@@ -21,7 +21,7 @@ export type Settings = Current & {
   [Name in keyof typeof RELEASED_NAMES as (typeof RELEASED_NAMES)[Name]]?: Current[Name];
 };
 
-/** The settings that a project with these kinds reads. */
+/** Returns the core settings, plus any settings added by these kinds' plugins. */
 export const settingsFor = (kinds: Kinds): typeof CORE => ({ ...settingsOfPlugins(kinds), ...CORE });
 
 /** Returns the schema of a setting, given its current or former name. */

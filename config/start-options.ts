@@ -6,22 +6,22 @@ import { type Config, type ConfigDefinition, environmentOf, environmentOfSource 
 import { readProjectSettings, withEnvWarnings } from './project-settings.ts';
 import { findSetting, unknownSetting } from './settings.ts';
 
-/** The options of `startConsumer`, `startWeb` and `startSource`. */
+/** Options for `startConsumer`, `startWeb` and `startSource`. */
 export interface StartOptions {
-  /** Settings that take precedence over the environment and the config. Unlike those of the config, they may contain secrets. */
+  /** Settings that override the environment and the config. Unlike config settings, these may contain secrets. */
   settings?: ConfigDefinition['settings'];
   /**
-   * The environment variables to read. By default, these are the same as for a command: `process.env`, then the file `.env`, then the
-   * addresses of the servers that `order-ingestion start` runs in the current folder.
+   * The environment variables to read. Defaults to the CLI's lookup order: `process.env`, then `.env`, then the server addresses from any
+   * `order-ingestion start` running in the current folder.
    */
   env?: NodeJS.ProcessEnv;
-  /** A pino logger, such as `app.log` in Fastify. By default, log lines go to the standard output. */
+  /** A pino logger, such as `app.log` in Fastify. By default, logs go to stdout. */
   logger?: HostLogger;
-  /** Aborts a start that is waiting for a server, for example `AbortSignal.timeout(30_000)`. It has no effect afterwards. */
+  /** Aborts startup while it is waiting for a server, for example with `AbortSignal.timeout(30_000)`. Has no effect after startup. */
   signal?: AbortSignal;
 }
 
-/** Returns the environment of a service inside an application. Throws a `ConfigurationError` if a setting does not exist. */
+/** Builds the environment for a service embedded in an application. Throws a `ConfigurationError` on unknown settings. */
 export function environmentFor(config: Config, options: StartOptions): NodeJS.ProcessEnv {
   const { files, own } = layersOf(options);
   return environmentOf(config, overriding(files, own));
@@ -39,7 +39,7 @@ export function environmentForSource(config: Config, name: string, options: Star
       `sources.${name}.url is empty. Set the environment variable from which the config reads it`,
     );
   const { files, own } = layersOf(options);
-  // While a system runs on this machine, its address file names the database of each source.
+  // While the system is running locally, its address file provides each source's database URL.
   const database = { ...files, ...own }[`SOURCE_DATABASE_URL_${name.toUpperCase()}`];
   return environmentOfSource(config, {
     ...overriding({ ...files, ...(database && { SOURCE_DATABASE_URL: database }) }, own),
@@ -47,7 +47,7 @@ export function environmentForSource(config: Config, name: string, options: Star
   });
 }
 
-/** Adds the warnings about `.env` to those of the config, if the service reads that file. */
+/** Adds the `.env` warnings to the config, unless the caller supplied `env`, in which case the file isn't read. */
 export const configFor = (config: Config, { env }: StartOptions): Config => (env ? config : withEnvWarnings(config));
 
 function layersOf({ env, settings = {} }: StartOptions): Record<'files' | 'own', NodeJS.ProcessEnv> {

@@ -1,4 +1,4 @@
-// Finds mistakes in the tables of sources.
+// Validates each source's `tables` config.
 import { fieldsOf } from '../messages/body.ts';
 import { sinkNameOf } from '../messages/message-kind.ts';
 import type { AttachedTable, Decisions, SourceTable, SourceTables } from '../messages/source-table.ts';
@@ -8,7 +8,7 @@ import { ignoredOptions, optionsOf } from '../runtime/options.ts';
 
 type Sources = Readonly<Record<string, Decisions & { url?: string | undefined; tables?: SourceTables }>>;
 
-/** An entry of `tables`. If `name` is a pattern, `target` is built for a made-up table that matches it. */
+/** An entry in `tables`. If `name` is a pattern, `target` uses a placeholder table name that matches the pattern. */
 interface Entry {
   place: string;
   source: string;
@@ -102,7 +102,7 @@ function faultOfCopy({ given, target: { kind } }: Entry): string | undefined {
   if (create && kind.schema) return 'it has both create and schema, and each would create the table. Remove one';
   if (!['all', 'failures'].includes(record)) return 'record must be "all" or "failures"';
   if (!hasAllColumns) return undefined;
-  // A misspelled `except` or `columns` would publish the very columns that have to stay in the source.
+  // Treat unknown options as errors here, because misspelling `except` or `columns` would publish columns that must stay in the source.
   const [ignored] = [...(kind.warnings ?? []), ...ignoredOptions(given, OPTIONS)];
   return ignored?.replace(', so it is ignored', '');
 }
@@ -145,7 +145,7 @@ function faultOfPair(other: Entry, one: Entry, sources: Sources): string | undef
   const isSameTable = identityOf(a.table ?? '') === identityOf(b.table ?? '');
   if (table !== undefined && (a.name === b.name || isSameTable))
     return `${both} would give a table such as ${table} the same ${isSameTable ? 'copy' : 'kind'}. Keep them apart with copyOf({ name: '${one.source}.*', table: '${one.source}.*' })`;
-  // Different tables can get the same default name, because it leaves out the source and some characters.
+  // Default kind names can collide, because they omit the source name and some characters.
   if (a.name === b.name)
     return `${both} both have the kind "${a.name}". Give the table that you are adding its own name: copyOf({ name: '...' })`;
   if (isSameTable && (isSameEntry || a.copying?.create || b.copying?.create))
@@ -153,7 +153,7 @@ function faultOfPair(other: Entry, one: Entry, sources: Sources): string | undef
   return undefined;
 }
 
-/** Reports tables and outboxes that two sources would both publish. If different URLs lead to one database, the source detects it at run time. */
+/** Reports tables and outboxes that would be published by two sources. Different URLs for the same database are only detected at runtime. */
 function faultsOfSharing(sources: Sources): string[] {
   const all = Object.entries(sources).flatMap(([name, { url, tables = {} }]) => {
     const used = Object.entries(tables).filter(([, entries]) => entriesOf(entries).length > 0);

@@ -11,7 +11,7 @@ const KIND: (keyof AnyKind)[] = [
 ];
 const HTTP: (keyof HttpRoute)[] = ['path', 'data', 'role', 'answer', 'complete', 'hasFailed'];
 
-/** The mistakes in the options of a kind, including those that `defineKind` and `copyOf` have found. */
+/** Returns warnings about a kind's options, including any collected by `defineKind` and `copyOf`. */
 export function warningsOfKind(kind: AnyKind): string[] {
   // A kind may have custom properties, so only names that resemble an option are reported.
   const resembling = Object.entries(kind).filter(([name]) =>
@@ -27,7 +27,7 @@ export function warningsOfKind(kind: AnyKind): string[] {
   ].map((warning) => `kind "${kind.name}": ${warning}`);
 }
 
-/** Warns about deletion handlers that are never called. Only sources report deletions, and `ofTables` lists the kinds of their tables. */
+/** Warns about deletion handlers that can never run. Only sources report deletions, and `ofTables` lists the kinds used by source tables. */
 export function warningsOfDeletions(kinds: readonly AnyKind[], ofTables: readonly AnyKind[]): string[] {
   return kinds.flatMap((kind) => {
     const option = (['onDelete', 'storeDeletion'] as const).find((name) => name in kind);

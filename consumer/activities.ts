@@ -1,6 +1,6 @@
 /**
- * Keeps track of work that nobody waits for individually. `onFailure` is called with the first failure; all other work goes on, but `until`
- * rejects with it.
+ * Tracks background promises that aren't awaited individually. The first error is passed to `onFailure` and makes `until` reject. The
+ * remaining work keeps running.
  */
 export function createActivities(onFailure: (error: Error) => void) {
   let running = 0;
@@ -25,12 +25,12 @@ export function createActivities(onFailure: (error: Error) => void) {
         onEnd();
       });
     },
-    /** Resolves as soon as `isTrue` returns true, which is checked whenever some work has ended. */
+    /** Resolves once `isTrue` returns true. The condition is rechecked each time a tracked promise settles. */
     async until(isTrue: () => boolean): Promise<void> {
       while (failure === undefined && !isTrue()) await next();
       if (failure) throw failure;
     },
-    /** Resolves when nothing is running, whether it succeeded or not. */
+    /** Resolves once all work has finished, successfully or not. */
     async ended(): Promise<void> {
       while (running > 0) await next();
     },

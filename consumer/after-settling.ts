@@ -14,9 +14,9 @@ export interface PublishContext extends RecordContext {
   transport: RetryTransport;
   trust: Trust;
   publish: Publish;
-  /** Whether a message has returned to its queue. Its redelivery then publishes the ticket or dead letter, so that there is only one. */
+  /** Whether a message was requeued. If so, publishing its ticket or dead letter is left to the redelivery, to avoid a duplicate. */
   isReturned?: (messageId: string) => boolean;
-  /** Receives the successful attempts that are not recorded. */
+  /** Called with successful attempts that are not recorded. */
   tally?: (attempts: readonly Attempt[]) => void;
 }
 
@@ -39,17 +39,17 @@ export function recordAttempts(settled: readonly Attempt[], context: PublishCont
     : publications;
 }
 
-/** This is a separate function, because a closure in `recordAttempts` would keep its attempts in memory. */
+/** Kept separate because a closure inside `recordAttempts` would keep the attempts in memory. */
 const withWakeUps = (publications: Promise<Publication[]>, wakeUps: readonly Publication[]) =>
   publications.then((others) => [...others, ...wakeUps]);
 
-/** Repeats the record and the ticket or dead letter of each message's last attempt, in case its consumer crashed right after the commit. */
+/** Republishes the record and the ticket or dead letter for each message's last attempt, in case the previous consumer crashed right after committing. */
 export const finishMessages = (messages: readonly KeptMessage[], context: PublishContext): Promise<void> =>
   publicationsAfter(() => recordLastAttempts(messages, context), messages, context, Date.now()).then(context.publish);
 
 /**
- * Records go first: as soon as a ticket is published, another consumer may run the next attempt, and its result overwrites this one in the
- * message's row. `knownAt` is when the due times were computed: if the clock is set back afterwards, tickets must not wait longer.
+ * Records must be written first: once a ticket is published, another consumer may run the next attempt and overwrite this attempt in the
+ * message's row. `knownAt` is when the due times were computed. It keeps ticket delays from growing if the clock jumps backward.
  */
 function publicationsAfter(
   record: () => Promise<void>,
@@ -75,7 +75,7 @@ function publicationsAfter(
 
 type TicketContext = Pick<PublishContext, 'lanes' | 'transport' | 'trust'>;
 
-/** Tickets that bring waiting messages back when they are due. Messages in the scheduler need none. */
+/** Builds the tickets that trigger waiting messages when they are due. Skips messages in the scheduler, which don't need tickets. */
 export const ticketsOf = (messages: readonly KeptMessage[], context: TicketContext): Publication[] =>
   ticketsAt(Date.now(), waitingOf(messages, context.lanes), context);
 

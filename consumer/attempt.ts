@@ -27,19 +27,19 @@ export interface AttemptsContext extends PublishContext, HandlerOptions, AcceptC
   ttl: number;
 }
 
-/** Runs a commit and tracks it. `commit` gets a promise for the earlier commits that are still in progress, if there are any. */
+/** Runs and tracks a commit. If earlier commits are still in progress, `commit` receives a promise that resolves when they finish. */
 export type InTurn = (commit: (earlier?: Promise<unknown>) => Promise<Attempt[]>) => Promise<Attempt[]>;
 
 interface Concluded {
-  /** The IDs of the messages that this process has settled. Their deliveries can be acknowledged. */
+  /** IDs of the messages that this process settled. Their deliveries can be acknowledged. */
   settled: string[];
-  /** The IDs of the messages that have to be judged again, for example because another process has advanced them. */
+  /** IDs of the messages that must be judged again, for example because another process updated them first. */
   others: string[];
 }
 
 /**
- * The sequence that every attempt follows: `examine`, `run`, `conclude`. The pipeline and the quarantine differ only in when they take
- * each step, and for how many messages at a time. `leases` are those under which the scheduler's messages run.
+ * Implements the steps of every attempt: `examine`, `run`, `conclude`. The pipeline and the quarantine share these steps, and differ only
+ * in timing and batch size. `leases` manages the leases for messages that come from the scheduler.
  */
 export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 'start' | 'holdGroup'>) {
   const { pool, hold, kinds, lanes, tables, events, claims } = context;
@@ -70,7 +70,7 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
     return preparing.length === 0 ? commit() : Promise.all(preparing).then(commit);
   }
 
-  /** This is separate from `conclude`, so that the messages can be freed while the attempt log and the broker confirm. */
+  /** Split from `conclude` so that the messages can be garbage collected while we wait for the attempt log and the broker to confirm. */
   async function settleAndRecord(attempts: readonly Attempt[], inTurn: InTurn, onSettled?: (ids: string[]) => void) {
     const moved = await inTurn((earlier) => settle(attempts, earlier));
     events.settled(moved);
@@ -85,7 +85,7 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
   return {
     otherKinds,
 
-    /** Reads the rows of messages, and decides what to do with each. */
+    /** Loads the messages' rows and decides what to do with each message. */
     async examine(messages: readonly Named[]): Promise<Verdicts> {
       const messageIds = messages.map(({ messageId }) => messageId);
       const expected = messages.filter(probablyHasRow).length;
@@ -93,18 +93,18 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
       const rows = await hold(() => readMessages(pool, messageIds, expected, LARGEST_READ_AHEAD));
       for (const extension of extensions) await extension.beforeJudging?.(messages, rows);
       const verdicts = judge(messages, rows, (message) => isForScheduler(message, kinds, lanes), isClaimed);
-      // After a crash, only the row may know of the last attempt, and the next attempt overwrites it.
+      // After a crash, the row may hold the only trace of the last attempt. Record that attempt before the next attempt overwrites it.
       if (verdicts.unrecorded.length > 0) await recordLastAttempts(verdicts.unrecorded, context);
       for (const extension of extensions) await extension.beforeRunning?.(verdicts, messages);
       return verdicts;
     },
 
-    /** Hands messages with the verdict `accept` to the scheduler. Resolves with the IDs of those that have to be judged again. */
+    /** Hands messages with an `accept` verdict to the scheduler. Resolves with the IDs of any messages that must be judged again. */
     accept: createAccept(context),
 
     /**
-     * Runs the handler of a message, notifies the listeners, and calls `onEnd`. If the handler returns at once, so does this function,
-     * without a promise. `handle` replaces the handler.
+     * Runs a message's handler, notifies the listeners, and calls `onEnd`. Returns synchronously if the handler is synchronous. Pass
+     * `handle` to override the handler.
      */
     run<T>(message: Message, onEnd: (message: Message, end: End) => T, handle = runHandler): T | Promise<T> {
       events.started(message);
@@ -126,13 +126,13 @@ export function createAttempts(context: AttemptsContext, leases: Pick<Leases, 's
         return concluded;
       }),
 
-    /** Call this when no more attempts will be concluded. */
+    /** Call this after the last call to `conclude`. */
     close: (): void => extensions.forEach((extension) => extension.close?.()),
   };
 }
 export type Attempts = ReturnType<typeof createAttempts>;
 
-/** A closure in `settleAndRecord` would keep its attempts in memory. */
+/** Kept separate because a closure inside `settleAndRecord` would keep the attempts in memory. */
 const withPublications = (recording: ReturnType<typeof recordAttempts>, concluded: Concluded) =>
   recording.then((publications) => ({ publications, concluded }));
 

@@ -1,7 +1,7 @@
 /** Size of the first batch after an outage. The size doubles with every batch, so the load ramps up gradually. */
 const FIRST_BATCH = 10;
 
-/** Limits how many messages a batch may have, from `first` up to `largest`. Calls `onLimit` with every new limit. */
+/** Ramps the batch size limit from `first` up to `largest`. Calls `onLimit` on each update. */
 export function createBatchSize(largest: number, onLimit: (limit: number) => void, first = FIRST_BATCH) {
   let limit = 0;
   let outages = 0;
@@ -12,14 +12,14 @@ export function createBatchSize(largest: number, onLimit: (limit: number) => voi
   set(first);
   return {
     limit: () => limit,
-    /** True while batches are still small. They are processed one at a time then. */
+    /** True during ramp-up, when batches are processed one at a time. */
     isRising: () => limit < largest,
-    /** Starts over with a small limit. */
+    /** Restarts the ramp-up. */
     outage: () => {
       outages += 1;
       set(FIRST_BATCH);
     },
-    /** Returns a function to call when the batch is settled. It doubles the limit, unless the batch was held during an outage. */
+    /** Returns a callback to invoke once the batch is settled. The callback doubles the limit, unless an outage occurred in the meantime. */
     begin: () => {
       const before = outages;
       return () => {

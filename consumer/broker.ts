@@ -7,11 +7,11 @@ import type { Closers } from '../runtime/lifecycle.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { ConsumerSetup } from './configuration.ts';
 
-/** Milliseconds that the broker may take to confirm the probe messages. */
+/** Timeout for the broker to confirm each probe message, in milliseconds. */
 const PROBE_TIMEOUT = 5_000;
 
 export interface Broker {
-  /** All connections of a session use the same node. If it fails, the next session picks another one. */
+  /** All connections in a session use this node. If the node fails, the next session picks a different one. */
   url: string;
   publishing: BrokerConnection;
   transport: RetryTransport;
@@ -26,8 +26,8 @@ interface BrokerContext extends Pick<ConsumerSetup, 'configuration' | 'delays' |
 }
 
 /**
- * Opens the connection on which a consumer publishes, and declares all exchanges and queues. Consuming needs other connections, because
- * during a memory alarm the broker stops reading from connections that publish, including their acknowledgments.
+ * Opens the consumer's publishing connection, and declares all exchanges and queues. Consuming uses separate connections, because a memory
+ * alarm blocks any connection that publishes, which would also block acknowledgments.
  */
 export async function openBroker(context: BrokerContext, closers: Closers): Promise<Broker> {
   const { configuration, delays, lanes, onBlocked, stop, logger } = context;
@@ -37,16 +37,15 @@ export async function openBroker(context: BrokerContext, closers: Closers): Prom
   const delayedExchange = await offersDelayedExchange({ ...rabbitmq, url: publishing.url });
   const { version } = publishing;
   const transport = chooseRetryTransport(retryTransport, delays, { offersDelayedExchange: delayedExchange, version });
-  // The delayed exchange is declared even if another transport is configured, so that retries which an earlier setting left in it are still
-  // delivered.
+  // Declare the delayed exchange even if another transport is configured, so that retries queued there under a previous setting are still delivered.
   const retries = { ttlDelays: transport.ttlDelays, delayedExchange };
   const ofLanes = consumerTopology(publishing, retries, [...lanes.all.keys()]);
   const topology = withIntake(ofLanes, intakeTopology(publishing, lanes));
   await declareTopology(publishing, topology, logger, rabbitmq.replication);
 
   const publisher = await createPublisher(publishing);
-  // During an alarm the broker keeps delivering, but nothing could be published for these deliveries. It stops reading from a
-  // connection only after the first published message, so the second one shows whether there is an alarm.
+  // Probe for an alarm, during which we would still receive deliveries but couldn't publish. The broker only blocks a connection after its
+  // first publish, so it takes two probes.
   for (const probe of [PROBE, PROBE]) {
     await publisher.publishAll([probe], Math.min(PROBE_TIMEOUT, outageHold), stop);
   }

@@ -8,8 +8,8 @@ import { isSameVersion } from './judge.ts';
 import { supersede } from './supersede.ts';
 
 /**
- * Stores the chunk of a delivery, if it has one. After the last chunk, the row is stored as a waiting message, and this delivery serves as its ticket.
- * That way, a large row is in memory only during this call and during its attempts.
+ * Stores a delivery's chunk, if any. Once all chunks have arrived, the reassembled row is stored as a waiting message, and this delivery
+ * acts as its ticket. That way, a large row is only in memory during this call and while an attempt runs.
  */
 export async function receiveChunk(delivery: Delivery, context: AttemptsContext): Promise<void> {
   const { pool, hold, kinds, trust } = context;
@@ -17,7 +17,7 @@ export async function receiveChunk(delivery: Delivery, context: AttemptsContext)
   if (!chunk) return;
   const member = { messageId: chunk.messageId, cycle: 0, attempt: 0, mayHaveRun: redelivered };
   if (!(await hold(() => keepChunk(pool, chunk)))) {
-    // This delivery may have served as the ticket for a consumer that then crashed.
+    // A previous consumer may have used this delivery as the ticket and then crashed, so treat it as a ticket again.
     if (redelivered) delivery.members.push(member);
     return;
   }
@@ -28,7 +28,7 @@ export async function receiveChunk(delivery: Delivery, context: AttemptsContext)
   await hold(() => forgetChunks(pool));
 }
 
-/** Stores this version unless the destination has a newer one. Resolves with the number of the new cycle, or 0 if none was started. */
+/** Stores this version unless the destination has the same or a newer version. Resolves with the new cycle number, or 0 if no cycle was started. */
 async function keepVersion(arrived: Message, context: AttemptsContext): Promise<number> {
   const { pool, hold } = context;
   const { messageId, version } = arrived;

@@ -1,5 +1,5 @@
-// Neither a redelivery nor an overdue message proves that a consumer has died. So consumers tell each other through the destination which
-// attempts they are running, and that they have survived the loss of a connection. Fast attempts end before they would be claimed.
+// A redelivery or an overdue message doesn't prove that a consumer has died. Consumers therefore write claims to the destination, to
+// announce their running attempts and any disconnects they survived. Fast attempts finish without ever being claimed.
 import { randomUUID } from 'node:crypto';
 import pLimit from 'p-limit';
 import { claimOf, deleteClaims, readClaims, writeClaims } from '../db/destination/messages/claims.ts';
@@ -9,11 +9,11 @@ import { inTime, shareReading } from '../runtime/abort.ts';
 import type { Logger } from '../runtime/logger.ts';
 import type { Task } from '../runtime/tasks.ts';
 
-/** How often claims are renewed, and how long they are cached after a read, in milliseconds. */
+/** The renewal interval for claims, and the cache TTL when reading them, in milliseconds. */
 export const CLAIM_INTERVAL = 500;
-/** How long redeliveries wait, in milliseconds, so that a consumer that has only lost its connection can claim their attempts. */
+/** Redeliveries are delayed by this many milliseconds, so that a consumer that merely lost its connection has time to claim its running attempts. */
 export const TIME_TO_CLAIM = 2 * CLAIM_INTERVAL;
-/** Milliseconds after a reconnect, in addition to three heartbeats, until even a cluster has returned the old deliveries. */
+/** After a reconnect, even a cluster will have requeued the old deliveries within this many milliseconds plus three heartbeats. */
 const TIME_TO_RETURN = 120_000;
 
 interface ClaimsContext {
@@ -22,13 +22,13 @@ interface ClaimsContext {
   logger: Logger;
 }
 
-/** Create it once for each process. */
+/** Call this once per process. */
 export function createClaims({ pool, configuration, logger }: ClaimsContext) {
   const consumer = randomUUID();
   const lists = new Set<() => readonly Message[]>();
-  /** The lanes that may still receive the deliveries that a lost connection has returned. */
+  /** Lanes that may still receive redeliveries caused by a lost connection. */
   const disconnected = new Set<string>();
-  /** The time by which the broker will have requeued the deliveries of the lost connection. Infinity until the consumer has reconnected. */
+  /** Upper bound on when the broker will have requeued the lost connection's deliveries. Infinity until the consumer reconnects. */
   let returnedAt = -Infinity;
   let runningBefore = new WeakSet<Message>();
   let hasRow = false;
@@ -59,12 +59,15 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
   );
 
   return {
-    /** `list` returns the messages whose attempts have started and are not settled. Returns a function that removes it. */
+    /** Registers a callback that lists the messages with started but unsettled attempts. Returns an unregister function. */
     add(list: () => readonly Message[]): () => void {
       lists.add(list);
       return () => void lists.delete(list);
     },
-    /** Resolves with a check for running attempts, if there are any. Read the rows afterwards, because a claim ends after its commit. */
+    /**
+     * Resolves with an "is claimed" predicate, or undefined if there are no claims. Call this before reading the message rows, because a
+     * claim is released after its attempt commits.
+     */
     async read(): Promise<((message: Message) => boolean) | undefined> {
       const { attempts } = await read();
       return attempts.size > 0 ? (message) => attempts.has(claimOf(message)) : undefined;
@@ -78,20 +81,20 @@ export function createClaims({ pool, configuration, logger }: ClaimsContext) {
       if (returnedAt === Infinity)
         returnedAt = performance.now() + TIME_TO_RETURN + 3_000 * configuration.rabbitmq.heartbeat;
     },
-    /** The broker sends returned deliveries before new ones. */
+    /** The broker sends redeliveries first, so a fresh delivery after `returnedAt` means that the lane has received them all. */
     onFirstDelivery(lane: string): void {
       if (performance.now() > returnedAt) disconnected.delete(lane);
     },
     /**
-     * Whether a live consumer's lost connection explains the redeliveries of a lane. This cannot hide a message that does crash consumers, because it
-     * will crash that one, too.
+     * Whether a lane's redeliveries can be attributed to a live consumer that lost its connection. This cannot mask a poison message,
+     * because such a message would crash that consumer too.
      */
     explainsRedeliveries: async (lane: string): Promise<boolean> =>
       disconnected.has(lane) || (await read()).lanes.includes(lane),
     task: {
       name: 'claims',
       interval: CLAIM_INTERVAL,
-      // The write is not awaited, because a slow one must delay neither the next renewal nor the shutdown.
+      // Don't await the write, so that a slow write can't delay the next renewal or shutdown.
       runOnce() {
         if (oneAtATime.activeCount === 0) void renew();
       },

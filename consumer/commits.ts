@@ -3,20 +3,20 @@ import type { Attempt } from '../messages/message.ts';
 import type { Activities } from './activities.ts';
 import type { InTurn } from './attempt.ts';
 
-/** The limit on concurrent batches. A batch waits for the disk three times: in the destination database, the attempt log and the broker. */
+/** Maximum number of concurrent batches. Each batch waits on disk I/O three times: in the destination, the attempt log and the broker. */
 const BATCHES_AT_ONCE = 5;
-/** The limit on concurrent transactions. Lanes share a pool, and a single lane whose table is locked has to leave two connections to the others. */
+/** Maximum concurrent transactions per lane. The pool is shared, so a lane that is stuck on a locked table must leave two connections free. */
 const COMMITS_AT_ONCE = CONNECTIONS - 2;
 
-/** Collects the finished attempts of a lane into batches, and decides when each batch is committed. */
+/** Batches a lane's finished attempts, and decides when to commit each batch. */
 export function createCommits(options: {
-  /** Concludes a batch. It has to make its commit through `inTurn`. */
+  /** Concludes a batch. Must commit through `inTurn`. */
   conclude: (batch: readonly Attempt[], inTurn: InTurn) => Promise<void>;
-  /** Returns the largest size of a batch. */
+  /** Returns the maximum batch size. */
   limit: () => number;
   /** While this returns true, only one batch is in progress at a time. */
   isCareful: () => boolean;
-  /** While this returns true, earlier batches may be waiting for the broker, and the next one is committed regardless. */
+  /** While this returns true, new batches are committed even if earlier batches are still waiting for the broker. */
   isDisconnected: () => boolean;
   /** If true, commits never overlap. */
   isSerial: boolean;
@@ -25,7 +25,7 @@ export function createCommits(options: {
   const { conclude, limit, isCareful, isSerial, activities } = options;
   let finished: Attempt[] = [];
   let batches = 0;
-  /** Not a `Set`: its outgrown tables refer to each other, which keeps deleted entries alive until the next full garbage collection. */
+  /** Avoid a `Set` here: after a resize, its old hash tables stay linked, which keeps deleted entries alive until the next full GC. */
   let commits: readonly Promise<void>[] = [];
   let isDue = false;
 
@@ -67,13 +67,13 @@ export function createCommits(options: {
 
   return {
     add: (attempt: Attempt): void => void finished.push(attempt),
-    /** Begins the next batches after this turn of the event loop, so that handlers that end in the same turn are settled together. */
+    /** Defers batching to the end of this event loop iteration, so that handlers that finish together are settled together. */
     schedule(): void {
       if (isDue) return;
       isDue = true;
       setImmediate(onDue);
     },
-    /** True if no attempt waits and no batch is in progress. */
+    /** True if no attempts are queued and no batch is in progress. */
     isIdle: (): boolean => batches === 0 && finished.length === 0,
   };
 }

@@ -23,18 +23,18 @@ import { createDecide } from './outcome.ts';
 /** @internal */
 declare module '../messages/plugin.ts' {
   interface Plugin {
-    /** Returns one of the plugin's kinds with a handler that uses the consumer's settings. */
+    /** Takes one of the plugin's kinds, and returns it with its handler bound to the consumer's settings. */
     forConsumer?: (kind: AnyKind, configuration: ConsumerConfiguration) => AnyKind;
   }
 }
 
 /**
- * How long a message may wait for its handler to start, in milliseconds. It then returns to the queue, because the broker takes back deliveries that
- * are unacknowledged for too long, and counts that as a crash of the consumer.
+ * A message is requeued if its handler hasn't started within this many milliseconds. Otherwise, the broker would time out the
+ * unacknowledged delivery and count that as a consumer crash.
  */
 export const LONGEST_WAIT = 10 * 60_000;
 
-/** Reads the consumer's settings and converts durations to milliseconds. Throws a `ConfigurationError` that lists every fault. */
+/** Reads the consumer's settings and converts durations to milliseconds. Throws a `ConfigurationError` that lists any invalid settings. */
 export function readConsumerConfiguration(env: NodeJS.ProcessEnv) {
   const settings = readConfiguration(
     {
@@ -92,24 +92,24 @@ const BATCHES_AHEAD = 5;
 /** A rate-limited lane prefetches enough messages for this many seconds. */
 const SECONDS_AHEAD = 10;
 
-/** Returns how many messages to prefetch. A slow lane prefetches fewer, which leaves the rest to other consumers. */
+/** Returns how many messages to prefetch. Slow lanes prefetch fewer, to leave messages for other consumers. */
 export function prefetchOf({ concurrency, rate }: Lane, batchSize: number): number {
   const atRate = rate ? Math.ceil((rate.starts * SECONDS_AHEAD * 1_000) / rate.milliseconds) : Infinity;
   return Math.max(1, Math.min(batchSize * BATCHES_AHEAD, 2 * concurrency, atRate));
 }
 
-/** The prefetch limit cannot cap the handlers by itself, because a delivery may name more messages than those before it. */
+/** Always caps handler concurrency. The prefetch limit alone isn't enough, because the number of messages per delivery varies. */
 export const concurrencyOf = ({ concurrency }: Lane, batchSize: number): number =>
   concurrency === Infinity ? batchSize * BATCHES_AHEAD : concurrency;
 
-/** Returns how long a delivery can be unacknowledged, in milliseconds. */
+/** Returns an upper bound on how long a delivery stays unacknowledged, in milliseconds. */
 export const longestInFlight = ({
   handlerTimeout,
   outageHold,
 }: Pick<ConsumerConfiguration, 'handlerTimeout' | 'outageHold'>): number =>
   2 * LONGEST_WAIT + handlerTimeout + outageHold;
 
-/** Reads the settings for a consumer of these kinds, and combines them with the kinds' options. Throws a `ConfigurationError`. */
+/** Reads the consumer settings and merges them with the kinds' options. Throws a `ConfigurationError` if either is invalid. */
 export function setUpConsumer(env: NodeJS.ProcessEnv, given: Kinds, listeners: readonly Listener[] = []) {
   const configuration = readConsumerConfiguration(env);
   checkRetention(given, env, 'consumer');
@@ -130,7 +130,7 @@ export function setUpConsumer(env: NodeJS.ProcessEnv, given: Kinds, listeners: r
     trust: { user, sources: new Set<unknown>([user, ...configuration.sourceUsers]) } satisfies Trust,
     decide: createDecide(kinds, policyOf),
     maxAttemptsOf: (kind: string) => policyOf(kind).maxAttempts,
-    /** All delays after which messages are retried, in milliseconds. */
+    /** Every retry delay in use, in milliseconds. */
     delays: delaysOf(kinds, policyOf),
   };
 }

@@ -21,7 +21,7 @@ import type { PipelineContext } from './pipeline.ts';
 import { sweeperTask } from './tasks/sweeper.ts';
 import { type CopyProgress, waitingCopiesTask } from './tasks/waiting-copies.ts';
 
-/** Milliseconds from the timeout of a handler until its attempt is normally settled. */
+/** Time allowed for settling an attempt after its handler times out, in milliseconds. */
 const TIME_TO_SETTLE = 5_000;
 
 interface ConnectionsContext extends Omit<SharedContext, 'broker'>, Pick<PipelineContext, 'metrics' | 'onSettled'> {
@@ -34,12 +34,12 @@ interface ConnectionsContext extends Omit<SharedContext, 'broker'>, Pick<Pipelin
 }
 
 interface OpenConnections extends Connections {
-  /** Consumes the intake queues until the connections are lost or the session ends. Rejects with a `DestinationOutageError`. */
+  /** Consumes the intake queues until a disconnect or the end of the session. Rejects with a `DestinationOutageError` if the destination is down. */
   run(): Promise<void>;
   close(): Promise<void>;
 }
 
-/** Connects to the broker, and starts the work that runs no handlers and can therefore end with its connections. */
+/** Connects to the broker and starts the connection-scoped work. This work runs no handlers, so it can safely be dropped on disconnect. */
 export async function openConnections(context: ConnectionsContext): Promise<OpenConnections> {
   const { configuration, lanes, all, served, logger } = context;
   const closers = createClosers(logger);
@@ -87,7 +87,7 @@ export async function openConnections(context: ConnectionsContext): Promise<Open
   }
 }
 
-/** Starts the tasks that publish. Their work can be dropped with the connections, because the next run finds the same messages. */
+/** Starts the background tasks that publish. They are safe to abort on disconnect, because the next run picks up the same messages. */
 function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, closers: Closers): void {
   const { configuration, pool, logger, metrics } = context;
   const tasks = createTasks(logger);
@@ -99,7 +99,7 @@ function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, 
       publishing: context.broker.publishing,
       metrics,
       interval: configuration.sweepInterval,
-      // Consumers of releases up to 1.3.0 do not claim the attempts that they are running.
+      // Wait out the handler timeout, because consumers on release 1.3.0 or earlier don't claim their running attempts.
       overdue: Math.max(configuration.sweepOverdue, configuration.handlerTimeout + TIME_TO_SETTLE),
       overdueInBacklog: Math.max(configuration.sweepOverdue, longestInFlight(configuration)),
     }),
@@ -109,8 +109,8 @@ function startPublishingTasks(context: ConnectionsContext & { broker: Broker }, 
 }
 
 /**
- * Every lane has a separate connection, because reading from a connection pauses while too many bytes are unacknowledged, and one lane must
- * not pause the others.
+ * Each lane gets its own connection. Reads from a connection pause while too many bytes are unacknowledged, so sharing a connection would
+ * let one lane stall the rest.
  */
 async function subscribe(
   lane: Lane,
@@ -123,7 +123,7 @@ async function subscribe(
   closers.push(`connection of lane ${lane.name}`, () => connection.close());
   watch(connection);
   const onlyAccepts = hasTotal(lane) || lanes.kindsIn(lane.name).every((kind) => kinds.get(kind)?.group !== undefined);
-  // The limits of a lane do not apply to deliveries that run no handlers.
+  // Lane limits don't apply to deliveries that run no handlers.
   const prefetch = prefetchOf(onlyAccepts ? laneOf(lane.name) : lane, configuration.batchSize);
   const subscription = await createSubscription(connection, laneQueue(lane.name), prefetch, {
     weigh: messagesOf,
@@ -134,13 +134,13 @@ async function subscribe(
   return subscription;
 }
 
-/** Returns how many messages a delivery names. Any publisher can set the header, so its value is capped. */
+/** Returns the number of messages in a delivery. The count is capped, because any publisher can set the header. */
 export function messagesOf({ content, properties }: ConsumeMessage): number {
   const isList = content[0] === '['.charCodeAt(0);
   return Math.min(MAX_NAMED, readCount(properties.headers, HEADERS.members) || (isList ? MAX_IN_LIST : 1));
 }
 
-/** A source sends full lists while it has more changes, so a shorter list is the last one for now. */
+/** A source sends full lists as long as it has more changes, so a partial list means that it has caught up. */
 function endsChanges({ properties: { headers } }: ConsumeMessage): boolean {
   const members = readCount(headers, HEADERS.members);
   return members > 1 && members < MAX_IN_LIST && readCount(headers, HEADERS.version) > 0;

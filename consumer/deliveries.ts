@@ -24,11 +24,11 @@ import { readTicket, TICKET_TYPE } from '../rabbitmq/tickets.ts';
 export interface Trust {
   /** The consumer's own user. */
   user: string;
-  /** Users whose messages may bring new versions of source rows. The consumer's own user is one of them. */
+  /** Users that may publish new versions of source rows. Includes the consumer's own user. */
   sources: ReadonlySet<unknown>;
 }
 
-/** The properties of a delivery that the consumer reads. They come from outside and can have any type. */
+/** The delivery properties that the consumer reads. These are untrusted input and can have any type. */
 export interface Properties {
   type?: unknown;
   headers?: Record<string, unknown>;
@@ -36,18 +36,18 @@ export interface Properties {
   userId?: unknown;
 }
 
-/** One message of a delivery. Its position is the cycle and the last finished attempt that the delivery expects. */
+/** A single message within a delivery. `cycle` and `attempt` (the last finished attempt) give the message's expected position. */
 export interface Member extends Position {
   messageId: string;
   /** Only set if the delivery contains the message itself. */
   message?: Message;
-  /** The header `issued` of a single message, or 0. */
+  /** The `issued` header of a single-message delivery, or 0 if the header is absent. */
   issued?: number;
-  /** True in a ticket from a user who is not trusted. The last attempt may not be recorded yet. */
+  /** True if the ticket came from an untrusted user, in which case the last attempt may not have been recorded yet. */
   isForeign?: boolean;
-  /** True if an earlier consumer may have run an attempt for this message. `late-attempts.ts` clears it. */
+  /** True if a previous consumer may have run an attempt for this message. Cleared by `late-attempts.ts`. */
   mayHaveRun?: boolean;
-  /** The number of the lease under which the message may run. With a lease, the position is ignored. */
+  /** The message's lease number. If set, the position is ignored. */
   lease?: number | undefined;
 }
 
@@ -56,16 +56,16 @@ export interface Delivery<Raw = ConsumeMessage> {
   raw: Raw;
   redelivered: boolean;
   members: Member[];
-  /** Set if a trusted source describes a table. Such a delivery has no members. */
+  /** Set if the delivery is a table description from a trusted source. In that case, `members` is empty. */
   description?: SentDescription;
-  /** Set if a trusted source sends a part of a large row. Such a delivery has no members before `receiveChunk`. */
+  /** Set if the delivery is a chunk of a large row from a trusted source. `members` is empty until `receiveChunk` runs. */
   chunk?: Chunk;
 }
 
 /**
- * Reads a delivery: a ticket, a message, or a list of messages. Never throws. An unreadable delivery is stored as a single message
- * whose ID is the hash of its bytes. The ID that it claims is ignored, so it cannot affect another message. `sources` are the RabbitMQ users
- * whose messages may bring new versions. The broker guarantees the user ID of a message. A message whose kind `isForOthers` keeps its ID.
+ * Parses a delivery as a ticket, a message, or a list of messages. Never throws. An unreadable delivery becomes a single message,
+ * identified by its content hash rather than its claimed ID, so that it cannot affect another message. If `isForOthers` is true for its
+ * kind, a message keeps its ID. `sources` lists the RabbitMQ users that may publish new versions. The broker validates user IDs.
  */
 export function readDelivery(
   raw: ConsumeMessage,
@@ -78,7 +78,7 @@ export function readDelivery(
   if (chunk) return { raw, redelivered, members: [], chunk };
   const members = readMembers(raw, kinds, sources, isForOthers);
   if (!Array.isArray(members)) return { raw, redelivered, members: [], description: members };
-  // Anyone can mark a ticket as redelivered, so that header only counts for trusted users.
+  // Anyone can set the `redelivered` header on a ticket, so only honor it for trusted users.
   if (redelivered) for (const member of members) member.mayHaveRun = raw.fields.redelivered || !member.isForeign;
   return { raw, redelivered, members };
 }
@@ -90,7 +90,7 @@ function chunkIn({ content, properties }: ConsumeMessage, sources: ReadonlySet<u
   return version > 0 ? readChunk(content, version) : undefined;
 }
 
-/** Reads the joined chunks of a row as if the delivery of one of them had brought the whole `body`. */
+/** Parses a reassembled row as if the entire `body` had arrived in the delivery `raw`. */
 export function readJoined(
   raw: ConsumeMessage,
   { messageId, kind }: Chunk,
@@ -107,7 +107,7 @@ const replacesRedelivery = ({ properties }: ConsumeMessage, sources: ReadonlySet
   (properties.type === TICKET_TYPE || sources.has(properties.userId)) &&
   readCount(properties.headers, HEADERS.redelivered) > 0;
 
-/** The intake executes valid commands itself, so any command that gets here was refused. */
+/** The intake executes valid commands itself, so any command that reaches this point was rejected. */
 const REFUSED_COMMAND =
   'the command is invalid, was not published to an intake queue, or names an ID although its RabbitMQ user is not in SOURCE_USERS. ' +
   'Send it again, and discard this dead letter';
@@ -127,7 +127,7 @@ function readMembers(
     rerun: readCount(headers, HEADERS.rerun),
   };
   const named = typeof type === 'string' ? storableText(type) : '';
-  // A message that arrives under an alias gets the current name.
+  // Resolve aliases to the kind's current name.
   const kind = named === TICKET_TYPE ? named : ((named ? kinds.get(named) : primaryKindOf(kinds))?.name ?? named);
   const isPassedOn = isForOthers?.(kind) === true;
   let parsed: unknown;
@@ -145,7 +145,7 @@ function readMembers(
   if (kind === COMMAND_TYPE) return [unreadable(kind, parsed, body, REFUSED_COMMAND)];
   if (Array.isArray(parsed)) {
     const list = parsed as unknown[];
-    // If one entry has no ID, the whole list is stored as a single unreadable message.
+    // If any entry lacks an ID, the whole list is stored as a single unreadable message.
     const ids = list.map(claimedMessageId);
     if (list.length > 0 && list.length <= MAX_IN_LIST && !ids.includes(undefined)) {
       return list.map((one, n) =>
@@ -179,7 +179,7 @@ function readMember(
     return unreadable(kind, parsed, body(), 'message_id is missing or not a UUID in lower case');
   const isVersion = version.number > 0;
   const content = readContent(kind, parsed, kinds, isVersion);
-  // An unreadable version keeps its ID, so that the corrected row replaces it.
+  // Versioned messages keep their ID even when unreadable, so that a corrected row can replace them.
   if ('unreadable' in content && !isVersion && !(isPassedOn && mayNeedOtherKind(content)))
     return unreadable(kind, parsed, body(), content.unreadable);
   const isDeletion = 'deletion' in content || (isPassedOn && typeof fieldsOf(parsed).deleted === 'string');
@@ -198,7 +198,7 @@ function versionOf({ number, isWalk, rerun }: ReadVersion, parsed: unknown, isDe
   };
 }
 
-/** The source is taken from `parsed` if possible, so that the message still counts in the balance of its source. */
+/** Takes the source from `parsed` if possible, so that the message still counts toward that source's balance. */
 const unreadable = (kind: string, parsed: unknown, body: Buffer, reason: string): Member =>
   memberOf(
     { messageId: idOfBytes(body), kind, source: sourceOf(parsed), traceparent: undefined, body: () => body },

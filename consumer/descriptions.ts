@@ -26,18 +26,18 @@ import { PROBES } from './limiter.ts';
 
 /** In milliseconds. */
 const TIMES = {
-  /** How long a lane waits for a description. Postponing its rows would cost several times as much as storing them. */
+  /** How long a lane waits for a description. Waiting pays off, because postponing rows costs several times as much as storing them. */
   wait: 3_000,
-  /** A change of a table that takes this long is reported, although nothing has failed. */
+  /** Report a schema change that takes this long, even if nothing has failed. */
   longChange: 30_000,
   /** How often to poll for a description that another consumer may have received. */
   search: 50,
-  /** How often to reload the descriptions while no row waits for one. */
+  /** How often to reload the descriptions when no rows are waiting. */
   refresh: 3_000,
-  /** A description that no row has asked for in this time is no longer needed. */
+  /** A pending description is dropped if no row has needed it for this long. */
   needed: 3 * PROBES.longest,
 };
-/** Changing a table can take minutes, and attempts need the other connections of the pool. */
+/** Limits concurrent DDL, which can take minutes, so that pool connections remain free for attempts. */
 const APPLIED_AT_ONCE = 2;
 
 export interface DescriptionsOptions {
@@ -45,30 +45,30 @@ export interface DescriptionsOptions {
   kinds: Kinds;
   lanes: Lanes;
   logger: Logger;
-  /** False with `MIGRATE=off`. */
+  /** False when `MIGRATE=off`. */
   migrates?: boolean;
-  /** The lanes that this consumer serves. By default, or if the list is empty, it serves all. */
+  /** The lanes that this consumer serves. If omitted or empty, all lanes are served. */
   served?: readonly string[];
 }
 
-/** A description that the table of its kind does not fit yet. */
+/** A description that hasn't been applied to its destination table yet. */
 interface Pending {
   kind: TableKind;
   since: number;
   /** When a row last needed this description. */
   neededAt: number;
-  /** The highest version among the rows that need it. */
+  /** The highest version of any row that needs this description. */
   version: number;
-  /** Why it could not be applied. */
+  /** Why the description could not be applied. */
   failure?: { state: 'busy' | 'refused'; reason: string };
   hasBegun?: boolean;
-  /** Set while it waits for its turn or is being applied. Never rejects. */
+  /** Set while the description is queued or being applied. Never rejects. */
   applying?: Promise<void> | undefined;
 }
 
 /**
- * Keeps the descriptions that sources send, learns the kinds of matched tables from them, and applies those of copies with `create`. It calls
- * `onUnfit` with the kinds whose rows have to wait, and the reasons.
+ * Stores the table descriptions sent by sources, and derives kinds for pattern-matched tables. For copies with `create`, also applies the
+ * descriptions to the destination. `onUnfit` receives a map from each stalled kind to the reason its rows must wait.
  */
 export function createDescriptions(options: DescriptionsOptions, onUnfit: (reasons: Map<TableKind, string>) => void) {
   const { pool, kinds, lanes, logger, migrates = true, served = [] } = options;
@@ -76,20 +76,20 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   const limit = pLimit(APPLIED_AT_ONCE);
   let kept = new Map<string, KeptDescription>();
   let applied = new Set<string>();
-  /** The descriptions of tables whose key has been replaced. */
+  /** Descriptions of tables whose key has changed. */
   let rekeyed: KeptDescription[] = [];
   const pending = new Map<string, Pending>();
-  /** Caches which description a large row needs, because its body is not read before its attempt. */
+  /** Caches which description each large row needs, because large bodies aren't loaded until the attempt runs. */
   const largeContents = new WeakMap<Message, ReturnType<typeof contentOfOrigin>>();
   let refreshedAt = 0;
-  /** The number of kinds when their lanes were last registered. */
+  /** The number of kinds at the last lane registration. */
   let registered = kinds.size;
 
-  /** The latest check of whether a table would be copied onto itself, by the kind name in its messages. */
+  /** Caches the latest check for a table being copied onto itself. Keyed by the kind name used in messages. */
   const checks = new Map<string, { at: number; done: Promise<void> }>();
   const ownSources = new Map<string, [TableKind, string]>();
 
-  /** Batches that arrive at the same time wait for the same check. */
+  /** Checks that a table isn't being copied onto itself. Concurrent batches share one check. */
   function checkSource(name: string, kind: TableKind): Promise<void> {
     const last = checks.get(name);
     if (last && Date.now() - last.at < TIMES.refresh) return last.done;
@@ -111,7 +111,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   };
   const isOverdue = ({ since, failure }: Pending) => failure?.state === 'refused' || Date.now() - since >= TIMES.wait;
 
-  /** A source migration that the copy could not follow may have been reverted since. The rows that wait for it then go into the table as it is. */
+  /** Detects a source migration that failed on the copy and has since been reverted. Rows waiting for that migration go into the unchanged table. */
   const isObsolete = (id: string, { kind, failure }: Pending): boolean =>
     migrates &&
     failure?.state === 'refused' &&
@@ -124,7 +124,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
         other.keySince === kept.get(id)?.keySince,
     );
 
-  /** Rows from before a change of the key are never written, so their description need not be applied. */
+  /** Rows that predate a key change are never written, so their description doesn't need to be applied. */
   const isOfEarlierKey = (id: string, { kind, version }: Pending): boolean =>
     !kept.get(id)?.isNewest && version < keySinceOf(rekeyed, kind);
   const isFenced = ({ kind, source, version }: Message): boolean =>
@@ -158,13 +158,13 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
       if (statements.length > 0) logger.info({ kind: kind.name, statements }, `${tableOf(kind)} now fits its source`);
       applied.add(id);
       pending.delete(id);
-      // Queued descriptions do not become overdue as long as the queue advances.
+      // Reset the timers, so that queued descriptions don't become overdue while the queue is making progress.
       for (const next of pending.values()) if (next.applying && !next.hasBegun) next.since = Date.now();
     } else one.failure = result;
     report();
   }
 
-  /** Reads the descriptions, and starts to apply those that are due. With `retries`, it also tries the failed ones again. */
+  /** Reloads the descriptions and starts applying any that are pending. Failed descriptions are only retried if `retries` is set. */
   async function refresh(retries = false): Promise<void> {
     const before = new Set(applied);
     const all = await listDescriptions(pool);
@@ -172,7 +172,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     learnFrom(all, kinds);
     kept = new Map(all.map((one) => [one.id, one]));
     rekeyed = all.filter(({ keySince }) => keySince > 0);
-    // The destination may have been restored, so trust the query. Keep only the descriptions that were applied while it ran.
+    // The destination may have been restored from a backup, so rebuild `applied` from the query. Only keep entries added while the query ran.
     applied = new Set([...applied].filter((id) => !before.has(id)));
     for (const one of all) {
       const kind = creatorOf(one, kinds);
@@ -186,7 +186,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     report();
   }
 
-  /** The description that a message has to wait for. */
+  /** Returns the ID of the description that a message must wait for, if any. */
   function awaitedBy(message: Message): string | undefined {
     const content = message.largeBytes === undefined ? message.content : largeContents.get(message);
     const id = content && 'kind' in content ? content.description : undefined;
@@ -196,7 +196,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
   }
 
   return {
-    /** Learns the matched tables at the start of a session. */
+    /** Loads the pattern-matched tables at the start of a session. */
     open: (): Promise<void> => (isUsed ? refresh(true) : Promise.resolve()),
     /** Resolves once the descriptions are stored, and applies them in the background. */
     receive: async (descriptions: readonly SentDescription[]): Promise<void> => {
@@ -212,7 +212,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
       );
       registered = size;
     },
-    /** Waits briefly for the descriptions that these messages need. Reading their bodies also learns the kinds of matched tables. */
+    /** Waits briefly for the descriptions that these messages need. As a side effect, parsing the bodies registers kinds for pattern-matched tables. */
     prepare: async (messages: readonly Message[]): Promise<void> => {
       const needed = new Set<string>();
       for (const message of messages) {
@@ -243,7 +243,7 @@ export function createDescriptions(options: DescriptionsOptions, onUnfit: (reaso
     },
     admits: (message: Message): boolean =>
       !ownSources.has(message.kind) && (!isUsed || awaitedBy(message) === undefined),
-    /** Retries failed descriptions, and picks up those that other consumers have received. Never rejects. */
+    /** Retries failed descriptions, and picks up descriptions received by other consumers. Never rejects. */
     async watch(): Promise<void> {
       for (const [name, [kind]] of ownSources) await checkSource(name, kind).catch(() => undefined);
       if (isUsed && (pending.size > 0 || Date.now() - refreshedAt >= TIMES.refresh))

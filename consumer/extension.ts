@@ -5,19 +5,19 @@ import type { Verdicts } from './judge.ts';
 
 export type RunHandler = (message: Message) => End | Promise<End>;
 
-/** Lets a feature that only some messages need take part in the sequence of `attempt.ts`. The members are called in this order. */
+/** Hooks into the steps in `attempt.ts`, for features that only some messages need. Hooks are called in the order listed. */
 export interface Extension {
-  /** May change messages in the destination. `rows` is then outdated, as if another process had changed them. */
+  /** May update messages in the destination. That leaves `rows` stale, just as a concurrent update from another process would. */
   beforeJudging?(messages: readonly Named[], rows: ReadonlyMap<string, KeptMessage>): Promise<void> | undefined;
   /** May move messages out of `verdicts.run`. */
   beforeRunning?(verdicts: Verdicts, messages: readonly Named[]): Promise<void>;
-  /** Wraps the handler. The wrapper must add no promise for messages that it does not concern. */
+  /** Wraps the handler. The wrapper must not introduce a promise for messages that the extension doesn't apply to. */
   aroundHandler?(next: RunHandler): RunHandler;
-  /** Called if the handler has ended without an attempt to settle. */
+  /** Called if the handler ends without producing an attempt to settle. */
   afterInterruption?(message: Message, end: Exclude<End, Attempt>): void;
-  /** Returns undefined if there is nothing to do, so that the commit starts without a delay. */
+  /** Return undefined if there is nothing to do, so that the commit can start immediately. */
   beforeSettling?(attempts: readonly Attempt[]): Promise<void> | undefined;
-  /** `unsettled` has the IDs of the messages whose attempts did not take effect. */
+  /** `unsettled` lists the IDs of messages whose attempts did not take effect. */
   afterSettling?(settled: readonly Attempt[], unsettled: readonly string[]): Promise<void> | undefined;
   close?(): void;
 }

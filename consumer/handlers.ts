@@ -29,27 +29,27 @@ export type End = Attempt | { unavailable: string; holdsGroup?: boolean } | unde
 
 export interface HandlerOptions {
   kinds: Kinds;
-  /** Milliseconds after which an attempt fails with a transient error. */
+  /** Handler timeout in milliseconds. A timeout counts as a transient error. */
   timeout: number;
-  /** Interrupts handlers. Their attempts do not count. */
+  /** Aborts running handlers. Aborted attempts are not counted. */
   cutOff: AbortSignal;
-  /** Called when the handler of a leased message starts. The signal that it returns interrupts the handler like `cutOff`. */
+  /** Called when a leased message's handler starts. The returned signal aborts the handler, like `cutOff`. */
   startLease?: (messageId: string) => AbortSignal;
   decide: Decide;
-  /** Opens the session for the queries of one attempt. A statement that is still waiting for a connection when `signal` aborts never runs. */
+  /** Opens a database session for one attempt. When `signal` aborts, queries that are still waiting for a connection are canceled. */
   openSession: (signal: AbortSignal) => UserSession;
-  /** Whether the destination database responds. */
+  /** Checks whether the destination database is responding. */
   isAnswering: () => Promise<boolean>;
-  /** Tracks the handlers that may still call another service after their attempts have ended. */
+  /** Tracks handlers that outlive their attempt and may still call an external service. */
   strays?: { watch(message: Message, working: Promise<unknown>, timeout: number): void };
-  /** By default, handlers can send messages of `kinds`. */
+  /** By default, handlers can send any kind in `kinds`. */
   sending?: Sending;
   logger: Logger;
 }
 
 /**
- * Returns a function that runs the handler of a message. A synchronous handler costs no promise, which matters for throughput. Its promise rejects with
- * a `DestinationOutageError` if the destination database does not respond to the handler.
+ * Returns a function that runs a message's handler. For throughput, synchronous handlers don't allocate a promise. For async handlers, the
+ * promise rejects with a `DestinationOutageError` if the destination stops responding to the handler's queries.
  */
 export function createHandlers(options: HandlerOptions) {
   const { kinds, timeout, cutOff, decide, logger, sending = sendingOf(kinds) } = options;
@@ -112,7 +112,7 @@ export function createHandlers(options: HandlerOptions) {
     const { kind } = content;
     if ('message' in content && content.withLongNumbers) {
       warnOfNumbers(kind, content.withLongNumbers);
-      // The handler may change the data, so later steps must not check it again.
+      // Only check once, because the handler may mutate the data before later steps run.
       content.withLongNumbers = undefined;
     }
     const deletion = 'deletion' in content ? content.deletion : undefined;
@@ -156,7 +156,7 @@ export function createHandlers(options: HandlerOptions) {
         'deletion' in content
           ? kind.onDelete?.(content.deletion.keyData ?? content.deletion.key, about)
           : kind.handle(content.message, content.metadata ? Object.assign(about, content.metadata) : about);
-      // Query builders and promise libraries return thenables. A handler may also return without waiting for its queries.
+      // Use the async path for thenables (from query builders or promise libraries), and for handlers that may have unawaited queries.
       if (run.session || typeof (working as Partial<Promise<unknown>> | undefined)?.then === 'function')
         working = Promise.resolve(working);
       if (!(working instanceof Promise)) return succeeded(run, working);
@@ -169,20 +169,20 @@ export function createHandlers(options: HandlerOptions) {
   };
 }
 
-/** A handler that is running. */
+/** The state of a running handler. */
 interface Run {
   message: Message;
   kind: AnyKind;
   deletion: Deletion | undefined;
   deadline: ReturnType<ReturnType<typeof createDeadlines>>;
-  /** Aborted if its lease is lost. */
+  /** Aborted if the message's lease is lost. */
   lost: AbortSignal | undefined;
   turn: number;
   startedAt: number;
   pendingQueries: number;
   /** Opened by the first query. */
   session: UserSession | undefined;
-  /** Created by the first call of `send`. */
+  /** Created by the first call to `send`. */
   sent: Collector | undefined;
   hasEnded: boolean;
 }
@@ -193,7 +193,7 @@ function leave(run: Run): void {
   run.deadline.leave();
 }
 
-/** Returns the hold that an error requests for the group of a message. Without a group, the error applies to the lane or the message. */
+/** Returns the group hold requested by an error, if any. If the message has no group, the error applies to the lane or the message instead. */
 export function holdOf({ placement, content }: Message, error: unknown): GroupHold | undefined {
   const hold = placement?.group ? groupHoldOf(error) : undefined;
   const mask = content && 'kind' in content ? content.mask : undefined;
@@ -212,13 +212,13 @@ const dateOf = rememberingLast((time: number) => new Date(time));
 const progressed = ({ cycle, attempt, progress }: Message, { step, result, delay }: StepDone): Outcome => ({
   state: 'waiting',
   delay,
-  // JSON drops undefined values, so a step that has to run again has no result.
+  // If the step has to run again, `result` is undefined and JSON serialization drops it.
   progress: { results: { ...progress?.results, [step]: result }, step, cycle, attempt: attempt + 1 },
 });
 
 /**
- * Returns a function that joins the deadline of all handlers that start in the same turn of the event loop, since a timer for each message
- * would be expensive.
+ * Returns a function that acquires a shared deadline. Handlers that start in the same event loop iteration share one timer, because a timer
+ * per message would be expensive.
  */
 function createDeadlines(timeout: number, interruptions: readonly AbortSignal[]) {
   setMaxListeners(0, ...interruptions);
@@ -226,14 +226,14 @@ function createDeadlines(timeout: number, interruptions: readonly AbortSignal[])
     const late = new AbortController();
     const timer = setTimeout(() => late.abort(), timeout);
     const { signal, release } = follow(late.signal, ...interruptions);
-    // Each handler may listen to it, for example through `fetch`.
+    // Every handler may add a listener to this signal, for example through `fetch`.
     setMaxListeners(0, signal);
     const aborted = new Promise<never>((_, reject) => {
       const abort = () => reject(new TransientError(`no result after ${timeout} ms`));
       signal.addEventListener('abort', abort, { once: true });
     });
     aborted.catch(() => undefined);
-    // A reference count: one for this turn of the event loop, and one for each handler.
+    // Reference count: one for the current event loop iteration, plus one per handler.
     let users = 1;
     const leave = () => {
       users -= 1;

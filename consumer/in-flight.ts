@@ -2,36 +2,36 @@ import type { ConsumeMessage } from 'amqplib';
 import type { Message } from '../messages/message.ts';
 import type { Delivery, Member } from './deliveries.ts';
 
-/** One message, with its members from all deliveries that name it. */
+/** A message, with one `Member` for each time it appears in a delivery. */
 export interface Named {
   messageId: string;
   members: Member[];
   redelivered: boolean;
 }
 
-/** An unacknowledged delivery. It does not refer to its messages, so a slow one does not keep the others in memory. */
+/** An unacknowledged delivery. Holds no references to its messages, so that one slow message doesn't keep the rest in memory. */
 interface Open<Raw> {
   raw: Raw;
-  /** How many of its messages are not done. */
+  /** The number of unfinished messages in this delivery. */
   left: number;
 }
 
 interface Entry<Raw> extends Named {
-  /** One for each member that the entry has received. */
+  /** The delivery that each member came from. */
   deliveries: Open<Raw>[];
-  /** Numbers the call of `take` that created the entry. */
+  /** The sequence number of the `take` call that created this entry. */
   turn: number;
   /** Later deliveries, which are judged once the message is done. */
   next: Entry<Raw> | undefined;
-  /** True if the message also waits in the destination. */
+  /** True if the message also has a waiting row in the destination. */
   hasRow: boolean;
-  /** Set from the start of its handler until its attempt is settled. */
+  /** Set when the handler starts, and cleared when the attempt is settled. */
   running: Message | undefined;
 }
 
 /**
- * Tracks which messages are in progress, and which deliveries name them. A delivery is acknowledged when all of its messages are done. If a message is
- * delivered again while it is in progress, the second delivery waits and is judged afterwards.
+ * Tracks in-progress messages and the deliveries that reference them. A delivery is acknowledged once all of its messages are done. If a
+ * duplicate arrives while a message is in progress, the duplicate is judged after that message finishes.
  */
 export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: readonly Raw[]) => void) {
   const inProgress = new Map<string, Entry<Raw>>();
@@ -80,8 +80,8 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
       return taken;
     },
     /**
-     * Returns messages to judge again. They count as redelivered, because the consumer that advanced them may have crashed. Their leases are dropped,
-     * because a lease allows only one start.
+     * Prepares messages to be judged again. Marks them as redelivered, because the consumer that updated them may have crashed. Also drops
+     * their leases, because a lease allows only one start.
      */
     again: (messageIds: readonly string[]): Named[] =>
       messageIds.flatMap((messageId) => {
@@ -89,7 +89,7 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
         const members = inProgress.get(messageId)?.members.map(withoutLease);
         return members ? { messageId, members, redelivered: true } : [];
       }),
-    /** Frees the memory of messages that are not done yet, but will not be judged again. */
+    /** Frees memory held by unfinished messages that will not be judged again. */
     forget: (messageIds: readonly string[]): void => {
       for (const messageId of messageIds) {
         const entry = inProgress.get(messageId);
@@ -104,12 +104,12 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
     isOnlyFor: (messageId: string, condition: (raw: Raw) => boolean): boolean =>
       inProgress.get(messageId)?.deliveries.every(({ raw }) => condition(raw)) === true,
     isRedelivered: (messageId: string): boolean => inProgress.get(messageId)?.redelivered === true,
-    /** Notes that a message in progress also waits in the destination. */
+    /** Marks an in-progress message as having a waiting row in the destination. */
     noteRow: (messageId: string): void => {
       const entry = inProgress.get(messageId);
       if (entry) entry.hasRow = true;
     },
-    /** Counts the messages of each delivery that are not done and do not wait in the destination. A message counts only for its first delivery. */
+    /** For each delivery, counts the unfinished messages that have no waiting row in the destination. Duplicates count toward the first delivery only. */
     countWithoutRows: (): Map<Raw, number> => {
       const counts = new Map<Raw, number>();
       for (const { deliveries, next, hasRow } of inProgress.values())
@@ -117,9 +117,9 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
           counts.set(raw, (counts.get(raw) ?? 0) + Number(index === 0 && !hasRow));
       return counts;
     },
-    /** The number of messages that are not done, including duplicates. */
+    /** The number of unfinished messages, including duplicates. */
     size: (): number => size,
-    /** Notes that messages are done, and returns those that have to be judged again. */
+    /** Marks messages as done. Returns any deferred duplicates, which must now be judged. */
     done(messageIds: Iterable<string>): Named[] {
       const finished: Raw[] = [];
       const again: Named[] = [];
@@ -131,7 +131,7 @@ export function createInFlight<Raw = ConsumeMessage>(acknowledge: (deliveries: r
           open.left -= 1;
           if (open.left === 0) finished.push(open.raw);
         }
-        // A `Map` that has grown leaves its old table behind, which keeps deleted entries alive until the next full garbage collection.
+        // Empty the arrays explicitly, because a resized `Map` keeps deleted entries alive in its old hash table until the next full GC.
         entry.members.length = 0;
         entry.deliveries.length = 0;
         if (entry.next) {

@@ -2,7 +2,7 @@ import { type KeptMessage, type Message, newVersion } from '../messages/message.
 import type { Member } from './deliveries.ts';
 import type { Named } from './in-flight.ts';
 
-/** A message whose delivery brings a newer version than the destination has. */
+/** A delivered message that is newer than the version in the destination. */
 export interface NewerVersion {
   named: Named;
   row: KeptMessage;
@@ -10,25 +10,25 @@ export interface NewerVersion {
 }
 
 export interface Verdicts {
-  /** Messages whose next attempt has to run. */
+  /** Messages that are ready for their next attempt. */
   run: Message[];
-  /** Messages whose next attempt is already running, or that another process has just inserted. They have to be judged again later. */
+  /** Messages to judge again later, because their next attempt is already running or another process has just inserted them. */
   claimed: Named[];
-  /** Messages that are past the redelivered attempt. Their consumer may have crashed before it published the record, ticket or dead letter. */
+  /** Redelivered messages whose attempt is already settled. The previous consumer may have crashed before publishing the record, ticket or dead letter. */
   finish: KeptMessage[];
-  /** Messages that have been passed on to consumers that have their kinds. */
+  /** Messages that were forwarded to consumers that support their kind. */
   passedOn?: Message[];
   /** Messages whose ticket came too early. */
   early: KeptMessage[];
-  /** Messages with a newer version, which has to supersede the known one first. */
+  /** Messages whose new version must supersede the stored version before they can run. */
   newer: NewerVersion[];
   /** Messages that would run now, but belong in the scheduler. */
   accept: Message[];
   /** Messages that are already in the scheduler. Their deliveries only trigger a poll. */
   wakeUps: KeptMessage[];
-  /** IDs of messages whose deliveries are duplicates and need no action. */
+  /** IDs of duplicate messages, which need no action. */
   stale: string[];
-  /** IDs from tickets whose rows have been deleted from the destination database. */
+  /** Message IDs that appear in a ticket but no longer have a row in the destination. */
   unknown: string[];
   /** Messages in `run` and `early` that arrived through an untrusted ticket or an expired lease. Their last attempt has to be recorded first. */
   unrecorded: KeptMessage[];
@@ -38,11 +38,10 @@ export interface Verdicts {
 const CLOCK_SKEW = 50;
 
 /**
- * Decides what to do with each message, once for all deliveries that name it. A newer version of a source row supersedes the known one first, and an
- * older one is ignored. A message runs if it is due and waits at exactly the position that a delivery expects. If it is not due yet, it gets another
- * ticket. Otherwise, a redelivery finishes it: its last record, ticket or dead letter is published again. A first delivery changes nothing. The result
- * does not depend on a counter of the broker. A message in the scheduler runs only under a lease, and `isForScheduler` says which of the others belong
- * there.
+ * Decides what to do with each message, considering all of its deliveries together. A newer version of a source row must first supersede the stored
+ * version, and older versions are ignored. A waiting message at exactly the expected position runs if it is due, or gets a new ticket if not. At any
+ * other position, a first delivery is a no-op, and a redelivery republishes the last record, ticket or dead letter. Broker delivery counts are never
+ * used. Messages in the scheduler only run under a lease. `isForScheduler` selects the messages to move there.
  */
 export function judge(
   messages: readonly Named[],
@@ -95,7 +94,7 @@ export function judge(
         verdicts.run.push(row);
         if (redelivered && row.attempt > 0) verdicts.unrecorded.push(row);
       } else if (redelivered && members.length > 0) verdicts.finish.push(row);
-      // A lease often finishes a message before its wake-up arrives, so only a copy of the message counts as a duplicate.
+      // Leased messages often finish before their wake-up arrives, so only count a delivery as a duplicate if it contains the message itself.
       else if (named.members.some(({ message }) => message)) verdicts.stale.push(messageId);
       else verdicts.wakeUps.push(row);
       continue;
@@ -113,9 +112,9 @@ export function judge(
 }
 
 /**
- * A changed row of a copy runs at once if its older version is done, and one transaction settles both. If that transaction finds that the row has
- * changed, the message is judged again as a redelivery, which supersedes the older version first. This saves the transaction, the stored body and the
- * second read that superseding takes. Redeliveries are always superseded, so that the quarantine counts consecutive crashes against the right version.
+ * Fast path for copies: if a row's previous version is done, the new version runs immediately and replaces it in the settling transaction.
+ * Compared with superseding, this saves a transaction, a stored body and a second read. On a concurrent update, the message is judged again
+ * as a redelivery. Redeliveries always take the slow path, so that the quarantine counts consecutive crashes against the right version.
  */
 const replacesAtOnce = (row: KeptMessage, arrived: Message): boolean =>
   (row.state === 'stored' || row.state === 'deleted') && isOfCopy(arrived) && !isSameVersion(row, arrived);
@@ -132,8 +131,8 @@ function newestOf(members: readonly Member[]): Message | undefined {
 }
 
 /**
- * Whether two versions have the same content. Messages that were published by releases before 1.2.0 have no version. They stay as they are until
- * their row changes. A version from before a requested rerun never counts as the same.
+ * Whether two versions have the same content. Messages published before release 1.2.0 are unversioned, and count as the same until their
+ * source row changes. A version that predates a requested rerun always counts as different.
  */
 export const isSameVersion = ({ version, kind }: KeptMessage, arrived: Message): boolean =>
   (version?.number ?? 0) >= (arrived.version?.rerun ?? 0) &&
@@ -142,17 +141,17 @@ export const isSameVersion = ({ version, kind }: KeptMessage, arrived: Message):
     ? arrived.version !== undefined && version.digest === arrived.version.digest
     : arrived.version?.isWalk !== false);
 
-/** A copy with `create` that takes over the messages of another kind, for example after its table was renamed, starts with an empty table. */
+/** When a copy with `create` takes over another kind's messages (for example, after a table rename), its table starts out empty. */
 const mayHaveNewTable = ({ content, version }: Message, known: number): boolean =>
   content !== undefined && 'kind' in content && content.description !== undefined && (version?.number ?? 0) > known;
 
-/** The destination keeps no body of a message that was stored at once, but its record needs one. */
+/** Falls back to the delivered body. The attempt record needs a body, but the destination doesn't keep it if the first attempt succeeded. */
 const withBody = (row: KeptMessage, arrived: Message | undefined): KeptMessage =>
   arrived && row.body() === undefined && isSameVersion(row, arrived)
     ? { ...row, body: arrived.body, content: arrived.content }
     : row;
 
-/** Guesses whether the destination has the message. That is true for tickets, and for most changes of copied rows outside a snapshot. */
+/** Guesses whether the message already has a row in the destination. That holds for tickets, and for most non-snapshot changes to copied rows. */
 export function probablyHasRow({ members }: Named): boolean {
   const message = members[0]?.message;
   return message === undefined || (message.version?.isWalk === false && isOfCopy(message));

@@ -12,12 +12,12 @@ import { type LeaseKeeper, POLL_INTERVAL } from './scheduler/keeper.ts';
 import type { ConsumerMetrics } from './observers/metrics.ts';
 import type { Tables } from './tables.ts';
 
-/** How often holds are reported again so that they do not expire, in milliseconds. */
+/** How often to renew reported holds so that they don't expire, in milliseconds. */
 const HOLD_REPORT_INTERVAL = 20_000;
 /** How long a lane has to be full before the sweeper is notified, in milliseconds. Shorter waits never make a message overdue. */
 const BACKLOG_AFTER = 3_000;
 
-/** The latest checkpoint of a lane that this consumer has seen. `isReached` is undefined unless it still has to be reported. */
+/** The latest checkpoint that this consumer has seen for a lane. `isReached` is only set while the checkpoint is waiting to be reported. */
 interface Checkpoint {
   subscription: Pick<Subscription, 'checkpoint'>;
   number?: number;
@@ -35,8 +35,8 @@ interface LaneStatesContext {
 }
 
 /**
- * Connects the lanes of this consumer with the desk and with `verify`: pauses them, and reports which of them are held, have a backlog, or have reached
- * a checkpoint. The same statement shows which lanes have work in the scheduler, in case a wake-up was missed.
+ * Syncs this consumer's lane state with the desk and `verify`. Applies pauses, and reports holds, backlogs and reached checkpoints. The
+ * same poll also finds lanes with work in the scheduler, in case a wake-up was missed.
  */
 export async function openLaneStates(
   served: readonly string[],
@@ -45,7 +45,7 @@ export async function openLaneStates(
   const limiters = new Map<string, Limiter<Message>>();
   const holds = new Map<string, Hold>();
   const paused = new Set<string>();
-  // The previous session of this consumer may have reported holds.
+  // Force an initial report, to clear any holds left by this consumer's previous session.
   let hasChanged = true;
   metrics.laneHeldSince.reset();
   let reportedAt = -Infinity;
@@ -56,7 +56,7 @@ export async function openLaneStates(
   const followCheckpoint = async ({ name, checkpoint: number }: LaneState): Promise<void> => {
     const seen = checkpoints.get(name);
     if (!seen) return;
-    // Skip the first checkpoint: it may have been requested before this consumer received the deliveries of a dead one.
+    // Skip the first checkpoint: it may have been requested before this consumer took over a dead consumer's deliveries.
     if (seen.number !== undefined && seen.number !== number) seen.isReached = seen.subscription.checkpoint();
     seen.number = number;
     if (!seen.isReached?.()) return;
@@ -81,7 +81,7 @@ export async function openLaneStates(
       hasChanged = false;
       reportedAt = performance.now();
       const all = new Map(holds);
-      // Only an operator can end the hold for a table, so the desk shows that one, with its remedy.
+      // Table holds take precedence on the desk and include the fix, because only an operator can clear them.
       for (const [lane, { service, since, explanation }] of tableHolds)
         all.set(lane, { service: `${service} ${explanation}`, since });
       const list = [...all].map(([lane, hold]) => ({ lane, ...hold }));
@@ -139,7 +139,7 @@ export async function openLaneStates(
       name: 'lane states',
       interval: POLL_INTERVAL,
       runOnce: exchange,
-      // If this fails, the holds expire.
+      // Best effort: if this fails, the holds expire on their own.
       async close() {
         if (holds.size + tableHolds.size > 0 || hasChanged)
           await inTime(reportHolds(pool, consumerId, []), POLL_INTERVAL);

@@ -19,7 +19,7 @@ import { openQueries } from './queries.ts';
 import { openStores } from './stores.ts';
 import type { Tables } from './tables.ts';
 
-/** The dependencies that all lanes of a process share. */
+/** Dependencies shared by all lanes in a process. */
 export interface SharedContext extends Omit<ConsumerSetup, 'listeners'> {
   pool: Pool;
   broker: Broker;
@@ -31,11 +31,11 @@ export interface SharedContext extends Omit<ConsumerSetup, 'listeners'> {
   events: Events;
   tracing?: Tracing | undefined;
   logger: Logger;
-  /** Interrupts handlers and everything that waits for a server. */
+  /** Aborts handlers and any pending server calls. */
   cutOff: AbortSignal;
 }
 
-/** Returns what is needed to publish records, tickets and dead letters. Publishing gives up when `cutOff` is aborted. */
+/** Builds the context for publishing records, tickets and dead letters. `cutOff` aborts pending publishes. */
 export function publishContextOf(shared: SharedContext, cutOff: AbortSignal): PublishContext {
   const { kinds, lanes, trust, maxAttemptsOf, broker, events } = shared;
   const publish = broker.publisherFor(cutOff);
@@ -44,10 +44,7 @@ export function publishContextOf(shared: SharedContext, cutOff: AbortSignal): Pu
   return { kinds, lanes, trust, maxAttemptsOf, transport: broker.transport, publish, record, tally };
 }
 
-/**
- * Opens the connections for the handlers and stores of a lane or of its quarantine, and returns all that its attempts need. `name` is shown
- * in `pg_stat_activity`.
- */
+/** Opens the handler and store connection pools for a lane or its quarantine, and returns the context for running attempts. `name` appears in `pg_stat_activity`. */
 export function openLane(
   shared: SharedContext,
   { name, concurrency, hold }: { name: string; concurrency: number; hold: OutageHold },

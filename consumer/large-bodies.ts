@@ -1,4 +1,4 @@
-// A lane has about a thousand messages in flight, so it reads large bodies only when their handlers start.
+// A lane can have about a thousand messages in flight, so to save memory, a large body is only loaded when its handler starts.
 import pLimit from 'p-limit';
 import { withLargeBody } from '../db/destination/messages/messages.ts';
 import type { Pool } from '../db/pool.ts';
@@ -11,7 +11,7 @@ export const LARGEST_READ_AHEAD = 32 * 1024;
 
 export function readLargeBodies(context: { pool: Pool; hold: OutageHold; cutOff: AbortSignal }): Extension {
   const { pool, hold, cutOff } = context;
-  // Reading one body at a time keeps the order, and leaves the pool to the commits.
+  // Read one body at a time, to preserve order and keep pool connections free for commits.
   const inOrder = pLimit(1);
   async function readAndRun(message: Message, next: RunHandler) {
     const whole = await inOrder(() => (cutOff.aborted ? message : hold(() => withLargeBody(pool, message))));

@@ -1,6 +1,6 @@
-// A kind with `onDelete` mirrors a table in another service, which may not compare versions. If an attempt for older content calls that
-// service after the attempt for the current content has, the service is wrong. So a consumer that cannot rule this out repeats the current
-// content in a new cycle. This ends, because an attempt for the current content causes no repeat, and a redelivery causes at most one.
+// A kind with `onDelete` mirrors a table to an external service, which may not check versions. If a stale attempt reaches that service after the
+// current attempt, the service ends up with stale data. Whenever a consumer can't rule out this race, it reruns the current content in a new cycle.
+// This can't loop forever: an attempt with current content never triggers a rerun, and a redelivery triggers at most one.
 import { insertAllWaiting } from '../db/destination/messages/accept.ts';
 import { readMessages } from '../db/destination/messages/messages.ts';
 import { beginRepeats, reportLateAttempts } from '../db/destination/messages/repeats.ts';
@@ -25,13 +25,13 @@ interface RepeatContext extends PublishContext {
   logger: Logger;
 }
 
-/** Whether a late attempt of this message causes a repeat. */
+/** Whether a late attempt for this message should trigger a rerun. */
 const isMirrored = ({ kind, version }: Message, kinds: Kinds): boolean =>
   version !== undefined && kinds.get(kind)?.onDelete !== undefined;
 
 const startedAt = new WeakMap<Message, number>();
 
-/** Watches the attempts of mirrored rows in one lane, from the start of their handlers until they are settled or checked. */
+/** Tracks a lane's attempts for mirrored rows, from handler start until each attempt is settled or checked for staleness. */
 export function repeatAfterLateAttempts(
   context: RepeatContext & { strays?: Strays | undefined; cutOff: AbortSignal },
 ): Extension {
@@ -48,7 +48,7 @@ export function repeatAfterLateAttempts(
     const running = next(message);
     if (running instanceof Promise) strays?.track(message, running);
     const end = await running;
-    // The handler may have had an effect before it found a service unavailable or lost its lease. Such an attempt is never settled.
+    // Attempts that hit an unavailable service or lose their lease are never settled, but may already have had side effects, so check them here.
     if (end ? 'unavailable' in end : !cutOff.aborted) await check([message.messageId]);
     return end;
   }
@@ -67,16 +67,16 @@ export function repeatAfterLateAttempts(
   };
 }
 
-/** Call this after attempts have ended without being settled. It repeats the messages whose content has changed since they were read. */
+/** Call this for attempts that ended without being settled. Reruns any message whose content has changed since it was read. */
 async function checkUnsettled(attempted: readonly Message[], context: RepeatContext): Promise<void> {
   const { pool, hold, kinds } = context;
-  // If an attempt has outlasted the retention period, the record of the row's deletion may be gone, and an insert would bring the row back.
+  // Skip attempts that outlasted the retention period. The row's deletion record may have been purged, so an insert could resurrect the row.
   const isRecent = (one: Message) =>
     Date.now() - (startedAt.get(one) ?? Infinity) < retentionOf(kinds, kinds.get(one.kind)).stored;
   const fresh = new Map(
     attempted.filter((one) => one.state === 'new' && isRecent(one)).map((one) => [one.messageId, one]),
   );
-  // Another version may be in its first attempt, too. It finds this row when it is settled, and then runs again.
+  // Another version may also be on its first attempt. Inserting this row makes that attempt conflict when it settles, so it runs again.
   if (fresh.size > 0) await hold(() => insertAllWaiting(pool, [...fresh.values()]));
   const rows = await read(attempted, context);
   const outdated = attempted.flatMap(({ messageId, version }) => {
@@ -87,8 +87,8 @@ async function checkUnsettled(attempted: readonly Message[], context: RepeatCont
 }
 
 /**
- * Repeats the messages that a redelivery names at an older version or cycle, because its previous consumer may have called the service just
- * before it crashed. Returns undefined if there are none.
+ * Reruns messages that were redelivered with a stale version or cycle, because the previous consumer may have called the service just
+ * before crashing. Returns undefined if there is nothing to rerun.
  */
 function checkRedeliveries(
   messages: readonly Named[],
@@ -106,11 +106,11 @@ function checkRedeliveries(
   return outdated.length > 0 ? repeat(outdated, context) : undefined;
 }
 
-/** Comparing the content would not be enough, because a delivery may have run a newer version than the one that it brings. */
+/** Comparing content isn't enough, because a delivery may have triggered an attempt for a newer version than it carries. */
 const isBehind = ({ message, cycle }: Member, row: KeptMessage): boolean =>
   message ? (message.version?.number ?? Infinity) < (row.version?.number ?? 0) : cycle < row.cycle;
 
-/** Dead and discarded messages are left alone, because they only go on with a new cycle anyway. */
+/** Skips dead and discarded messages, because reviving them starts a new cycle anyway. */
 async function repeat(rows: readonly KeptMessage[], context: RepeatContext): Promise<void> {
   const { pool, hold, lanes, trust, logger } = context;
   const open = rows.filter(({ state }) => state !== 'dead' && state !== 'discarded');
@@ -129,7 +129,7 @@ async function repeat(rows: readonly KeptMessage[], context: RepeatContext): Pro
   const bodiless: string[] = [];
   for (const { messageId, state, cycle, attempt } of others) {
     const row = now.get(messageId);
-    // A cycle that has begun in the meantime is as good as a repeat.
+    // No rerun is needed if a new cycle has started in the meantime.
     if (row?.cycle !== cycle) continue;
     if (row.state === state && row.attempt === attempt) bodiless.push(messageId);
     else moved.push(row);
@@ -154,8 +154,8 @@ const someOf = (messageIds: readonly string[]) => ({
 });
 
 /**
- * Collects the attempts that their lane no longer tracks: their handlers kept running after the timeout, or the lane has failed. It
- * belongs to the process, because a handler can outlive the connections of its session.
+ * Collects attempts that are no longer tracked by a lane, because the handler ran past its timeout or the lane failed. There is one
+ * instance per process, because a handler can outlive its session's connections.
  */
 export function createStrays() {
   const ended: Message[] = [];
@@ -177,12 +177,12 @@ export function createStrays() {
   }
 
   return {
-    /** Reports a long-running attempt to the destination until it ends. */
+    /** Sends heartbeats to the destination until a long-running attempt ends. */
     track,
     add: (message: Message): void => void ended.push(message),
     /**
-     * Adds a message when its handler ends. If the handler fails, it has probably aborted a request that the service may still be working on,
-     * so the message is added once more after `timeout` ms.
+     * Queues a message for checking once its handler ends. A failed handler has probably aborted a request that the service may still be
+     * processing, so in that case the message is checked again after `timeout` ms.
      */
     watch(message: Message, working: Promise<unknown>, timeout: number): void {
       track(message, working);

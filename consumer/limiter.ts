@@ -1,21 +1,21 @@
 import type { Lane, Rate } from '../messages/lanes.ts';
 import { backoffDelay, MAX_TIMER } from '../runtime/abort.ts';
 
-/** Milliseconds between attempts to reach a service that is unavailable. */
+/** Backoff range for probing an unavailable service, in milliseconds. */
 export const PROBES = { shortest: 1_000, longest: 30_000 };
-/** A hold ends after this many milliseconds without a message to probe the service with, which happens when other consumers take them all. */
+/** End a hold if no message is available as a probe for this many milliseconds. That happens when other consumers take all the messages. */
 const UNPROBED_TIMEOUT = 5_000;
-/** After a hold, concurrency ramps up one by one. At this number, it jumps to the lane's limit. */
+/** After a hold, concurrency ramps up one slot at a time until it reaches this value, then jumps to the lane's limit. */
 const RAMP_UP_LIMIT = 1_000;
 /**
- * How long a lane starts handlers in one turn of the event loop, in milliseconds. Handlers that use the CPU would otherwise stall all lanes. This covers
- * only their work before the first `await`.
+ * A lane's time budget for starting handlers in each event loop iteration, in milliseconds. Keeps CPU-bound handlers from stalling all
+ * lanes. Only work before a handler's first `await` counts.
  */
 const TIME_SLICE = 20;
-/** The memory limit for all started items. A larger item runs alone. */
+/** Combined memory limit for started items. An item that exceeds the limit runs alone. */
 const MAX_BYTES = 32 * 1024 * 1024;
 
-/** Why a lane starts no handlers. */
+/** Describes why a lane is on hold. */
 export interface Hold {
   /** The unavailable service. */
   service: string;
@@ -28,27 +28,27 @@ interface Held<Item> {
   isDue: boolean;
   probe: Item | undefined;
   timer: NodeJS.Timeout | undefined;
-  /** True if items that need the service wait in the scheduler, and not in the limiter. */
+  /** True if some items that need the service are waiting in the scheduler rather than in the limiter. */
   isForScheduler: boolean;
 }
 
 /**
- * Decides when the handlers of a lane start: within its concurrency and rate, and not while an operator has paused it. If a service is
- * unavailable, all messages are held, and one at a time probes the service at growing intervals. Once one gets through, the others follow
- * gradually. `start` is called with each item. The caller then has to call `ended`, `unavailable` or `dropped` with it.
+ * Starts a lane's handlers, subject to concurrency limits, rate limits and operator pauses. If a service is unavailable, all messages are
+ * held, and one message at a time probes the service with backoff. Once a probe succeeds, concurrency ramps back up. For each item passed
+ * to `start`, the caller must call `ended`, `unavailable` or `dropped`.
  */
 export function createLimiter<Item>(options: {
   lane: Pick<Lane, 'concurrency' | 'rate'>;
   start: (item: Item) => void;
-  /** Names the code that an item runs, such as a step of a kind. Only code that has failed to reach the service can prove that it is back. */
+  /** Identifies the handler or step that an item runs. Only a handler that failed to reach the service can prove that the service has recovered. */
   handlerOf?: (item: Item) => string;
-  /** The memory that an item takes once it has started. After `ended`, it counts until the caller passes it to `free`. */
+  /** An item's memory usage once started. These bytes still count after `ended`, until the caller passes them to `free`. */
   bytesOf?: (item: Item) => number;
-  /** Leased items should not wait here, because the shared limits count them from the moment of their lease. */
+  /** Leased items should not wait here, because they count against shared limits as soon as they are leased. */
   isLeased?: (item: Item) => boolean;
   /** Called when `room` or `excess` may have changed. */
   onChange?: () => void;
-  /** Called when a hold begins, and with undefined when it ends. */
+  /** Called with the hold when it begins, and with undefined when it ends. */
   onHold: (hold: Hold | undefined) => void;
 }) {
   const { concurrency, rate } = options.lane;
@@ -57,7 +57,7 @@ export function createLimiter<Item>(options: {
   let waiting: Item[] = [];
   let running = 0;
   let bytes = 0;
-  /** How many handlers may run at the same time. After a hold, it rises with each one that ends. */
+  /** The current concurrency limit. After a hold, it increases each time a handler finishes. */
   let allowed = concurrency;
   let isPaused = false;
   let isSuspended = false;
@@ -67,10 +67,10 @@ export function createLimiter<Item>(options: {
   let slice: { endsAt: number; isOver: boolean; next: NodeJS.Immediate } | undefined;
   let fullSince: number | undefined;
   let held: Held<Item> | undefined;
-  /** The handlers that have found a service unavailable during this hold. */
+  /** Handlers that hit an unavailable service during this hold. */
   const refusedHandlers = new Set<string>();
   const needsService = (item: Item) => refusedHandlers.has(handlerOf(item));
-  /** The items that have found a service unavailable, and are still waiting or running. */
+  /** Items that hit an unavailable service and are still waiting or running. */
   const refusedItems = new Set<Item>();
 
   const fits = (item: Item) => bytesOf(item) === 0 || bytes + bytesOf(item) <= MAX_BYTES;
@@ -85,7 +85,7 @@ export function createLimiter<Item>(options: {
     starts?.count();
     return true;
   };
-  /** If the rate is used up, this also sets a timer for the next start. */
+  /** If the rate limit is reached, also sets a timer for the next allowed start. */
   const isWithinRate = (): boolean => {
     const milliseconds = starts?.nextIn() ?? 0;
     if (milliseconds > 0) {
@@ -95,7 +95,7 @@ export function createLimiter<Item>(options: {
     return milliseconds === 0;
   };
   const startNext = (): void => {
-    // A handler that returns at once ends while this loop runs.
+    // Guard against reentry, because synchronous handlers finish inside the loop below.
     if (isStarting) return;
     isStarting = true;
     while (mayStart()) {
@@ -142,7 +142,7 @@ export function createLimiter<Item>(options: {
   };
 
   return {
-    /** Leased items take turns with the others that are waiting, so that neither the scheduler nor the broker starves the other. */
+    /** Interleaves leased items with other waiting items, so that the scheduler and the broker can't starve each other. */
     add(items: readonly Item[]): void {
       const leased = items.filter(isLeased);
       if (leased.length === 0) waiting.push(...items);
@@ -153,7 +153,7 @@ export function createLimiter<Item>(options: {
       }
       startNext();
     },
-    /** How many items to lease, up to `most`: those that could start at once, or the scheduler's share while other items are waiting. */
+    /** Returns how many items to lease, up to `most`: as many as could start now or, if broker items are waiting, the scheduler's fair share. */
     room(most: number): number {
       if (isPaused || isSuspended || isClosed) return 0;
       const leased = waiting.filter(isLeased).length;
@@ -164,10 +164,10 @@ export function createLimiter<Item>(options: {
       const free = Math.max(0, Math.min(most, held ? Number(held.isDue) : allowed - running));
       return starts ? starts.left(free) : free;
     },
-    /** The leased items that will not start soon. During a hold, one can stay for the next probe. */
+    /** Returns the leased items that won't start soon. During a hold, one item is kept back as the next probe. */
     excess: (): Item[] =>
       isPaused || isClosed ? waiting.filter(isLeased) : held ? waiting.filter(isLeased).slice(1) : [],
-    /** Call this when a handler has ended without finding a service unavailable. */
+    /** Call this when a handler finishes without hitting an unavailable service. */
     ended(item: Item): void {
       running -= 1;
       refusedItems.delete(item);
@@ -179,9 +179,9 @@ export function createLimiter<Item>(options: {
       startNext();
     },
     /**
-     * Requeues the item behind the others, in case the service only refuses this one. If it refuses all items in the limiter, they would block the
-     * queue. So an item that is refused again is released, and the caller sends it to the end of the queue. One stays, to end the hold. A leased item
-     * is always released, so that each of its starts counts toward the shared limits.
+     * Moves the item to the back of the limiter, in case the service only rejects this item. If the item is rejected again, it is released
+     * for the caller to requeue, so that rejected items can't fill the limiter and block the queue. One rejected item is kept as a probe to
+     * end the hold. Leased items are always released, so that every start counts toward the shared limits.
      */
     unavailable(item: Item, service: string): 'kept' | 'released' {
       running -= 1;
@@ -201,7 +201,7 @@ export function createLimiter<Item>(options: {
       if (held.probe === item) probeLater(held);
       return isReleased ? 'released' : 'kept';
     },
-    /** The item has ended without an attempt, and without showing whether the service of a hold is back. */
+    /** Call this when an item ends without producing an attempt or showing whether the service has recovered. */
     dropped(item: Item): void {
       running -= 1;
       bytes -= bytesOf(item);
@@ -216,21 +216,20 @@ export function createLimiter<Item>(options: {
       isPaused = shouldPause;
       startNext();
     },
-    /** Like `pause`, but on behalf of the quarantine. The two states are independent. */
+    /** Like `pause`, but used by the quarantine. The two states are independent. */
     suspend: (shouldSuspend: boolean): void => {
       isSuspended = shouldSuspend;
       startNext();
     },
-    /** Items that have not started. */
     waiting: (): readonly Item[] => waiting,
-    /** Removes these items, if they have not started. Returns those that it removed. */
+    /** Removes and returns any of these items that haven't started yet. */
     takeBack(items: ReadonlySet<Item>): Item[] {
       const taken = waiting.filter((item) => items.has(item));
       if (taken.length > 0) waiting = waiting.filter((item) => !items.has(item));
       for (const item of taken) refusedItems.delete(item);
       return taken;
     },
-    /** Starts nothing more. */
+    /** Stops starting new items. */
     close(): void {
       isClosed = true;
       clearImmediate(slice?.next);
@@ -239,13 +238,13 @@ export function createLimiter<Item>(options: {
       options.onChange?.();
     },
     running: () => running,
-    /** Milliseconds since a message could last start at once. */
+    /** How long the lane has been saturated, in milliseconds. */
     fullFor: (): number => (fullSince === undefined ? 0 : performance.now() - fullSince),
   };
 }
 export type Limiter<Item> = ReturnType<typeof createLimiter<Item>>;
 
-/** Remembers the latest starts, to keep them within a rate. */
+/** A sliding-window rate limiter for handler starts. */
 function createRate({ starts, milliseconds }: Rate) {
   /** A ring buffer of start times. `next` is the index of the oldest. */
   const latest: number[] = [];

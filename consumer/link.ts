@@ -1,5 +1,5 @@
-// Lets the lanes outlive their connections to the broker. If one connection is lost, all are replaced. Meanwhile, handlers finish and are
-// settled, and only fetching and publishing wait.
+// Lets lanes survive a broker reconnect. If any connection is lost, all connections are replaced. In the meantime, handlers still finish
+// and their attempts are settled. Only fetching and publishing are paused.
 import { EventEmitter, once } from 'node:events';
 import type { ConsumeMessage } from 'amqplib';
 import { BrokerUnavailableError } from '../rabbitmq/connection.ts';
@@ -8,16 +8,16 @@ import { follow, pause } from '../runtime/abort.ts';
 import type { Broker } from './broker.ts';
 import { type Claims, TIME_TO_CLAIM } from './claims.ts';
 
-/** The connections that are opened and closed together. */
+/** A set of connections that are opened and closed together. */
 export interface Connections {
   broker: Broker;
-  /** The subscription of each lane, by its name. */
+  /** Maps lane names to subscriptions. */
   subscriptions: ReadonlyMap<string, Subscription>;
-  /** Aborted with the first error. From then on, none of their deliveries is acknowledged. */
+  /** Aborted on the first error. After that, deliveries from these connections are no longer acknowledged. */
   lost: AbortController;
 }
 
-/** After `stop` is aborted, nothing waits for new connections. */
+/** Aborting `stop` cancels any wait for a reconnect. */
 export function createLink(first: Connections, claims: Claims, stop: AbortSignal) {
   let current = first;
   const events = new EventEmitter().setMaxListeners(0);
@@ -79,7 +79,7 @@ export function createLink(first: Connections, claims: Claims, stop: AbortSignal
     const held = () => open()?.held() ?? [];
     let delayed = new WeakSet<ConsumeMessage>();
 
-    /** One pause covers all redeliveries that have arrived, and keeps them ahead of newer deliveries. */
+    /** Pauses once for all redeliveries received so far. Newer deliveries wait too, so that they don't overtake the redeliveries. */
     async function waitForClaims(deliveries: readonly ConsumeMessage[]): Promise<void> {
       const redeliveries = deliveries.filter(({ fields }) => fields.redelivered);
       if (redeliveries.length === 0) claims.onFirstDelivery(lane);
@@ -106,7 +106,7 @@ export function createLink(first: Connections, claims: Claims, stop: AbortSignal
       },
       acknowledge(deliveries) {
         try {
-          // A subscription ignores the deliveries of its predecessors.
+          // The subscription ignores deliveries that came from an earlier connection.
           open()?.acknowledge(deliveries);
         } catch (error) {
           current.lost.abort(error);
@@ -124,10 +124,10 @@ export function createLink(first: Connections, claims: Claims, stop: AbortSignal
   return {
     broker,
     subscriptionOf,
-    /** Continues on new connections. Throws if they are lost already. */
+    /** Switches to new connections. Throws if they have already been lost. */
     use,
     isLost: () => isLost(),
-    /** Whether a delivery has returned to its queue, because its connection was lost. */
+    /** Whether a delivery was requeued because its connection was lost. */
     isReturned: (delivery: object): boolean => returned.has(delivery),
     onLost: (listener: () => void): void => void events.on('lost', listener),
   };

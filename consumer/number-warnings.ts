@@ -1,4 +1,4 @@
-// Warns when a handler gets a string where the sender wrote a number, and its schema does not say which of them it expects.
+// Warns when a number reaches a handler as a string (to avoid rounding) and the schema doesn't declare that field's type.
 import { fieldsOf } from '../messages/body.ts';
 import { HIDDEN, hideFields } from '../messages/hide.ts';
 import { type LongNumber, longNumbersIn, type Path } from '../messages/json.ts';
@@ -6,14 +6,14 @@ import type { AnyKind } from '../messages/message-kind.ts';
 import { replaceNumbers } from '../messages/numbers.ts';
 import type { Logger } from '../runtime/logger.ts';
 
-/** Senders choose the names of fields, so only this many are checked for each kind. */
+/** Caps the fields checked per kind, because senders can use arbitrary field names. */
 const MAX_FIELDS = 100;
-/** Each check validates the message again. */
+/** Caps the checks per message, because each check revalidates the whole message. */
 const MAX_PER_MESSAGE = 20;
 /** Matches keys that look like field names. Other keys are probably data, such as IDs or addresses, and must not be logged. */
 const NAME = /^(?!.*\d{4})[\p{L}_$][\p{L}\d_$ -]{0,62}$/u;
 
-/** Returns a function that checks a parsed body which its kind has accepted. It warns once for each field. */
+/** Returns a function that checks an already validated body. Warns only once per field. */
 export function createNumberWarnings(logger: Logger) {
   const checkedByKind = new Map<string, Set<string>>();
   return (kind: AnyKind, body: unknown): void => {
@@ -36,7 +36,7 @@ export function createNumberWarnings(logger: Logger) {
   };
 }
 
-/** The name ends at a hidden field, because the keys inside it are hidden too. */
+/** Formats a field path. Stops at a hidden field, because its nested keys are hidden too. */
 function nameOf(path: Path, shown: unknown): string {
   let name = 'data';
   let value = shown;

@@ -1,5 +1,5 @@
-// During a rolling deploy, a consumer receives messages of kinds that only other consumers have. It can neither validate nor group them, so
-// they wait in the destination without using up attempts, and a ticket takes them to their lane.
+// During a rolling deploy, a consumer may receive message kinds that only other consumers support. It can't validate or group those
+// messages, so it parks them in the destination without using up an attempt, and sends a ticket to their lane.
 import type { ConsumeMessage } from 'amqplib';
 import { CONFIRM_INTERVAL, readKinds, type RegisteredKind, registerKinds } from '../db/destination/kinds.ts';
 import { insertAllWaiting } from '../db/destination/messages/accept.ts';
@@ -20,7 +20,7 @@ import type { Extension } from './extension.ts';
 import { createWarningLimit } from './scheduler/warnings.ts';
 import type { OutageHold } from './outage/hold.ts';
 
-/** The delay before a passed-on message returns to this lane, in milliseconds. It is short if a running consumer has its kind. */
+/** Delay before a forwarded message comes back to this lane, in milliseconds. `served` applies if a running consumer supports the kind. */
 const DELAYS = { served: 500, unserved: 15_000 };
 
 interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'transport' | 'publish'> {
@@ -29,7 +29,7 @@ interface Context extends Pick<PublishContext, 'kinds' | 'lanes' | 'trust' | 'tr
   logger: Logger;
 }
 
-/** `ownLane` is the lane from whose queue the messages come, if any. */
+/** `ownLane` is the lane that the messages are consumed from, if any. */
 export function createOtherKinds(context: Context, ownLane?: string) {
   const { kinds, pool, hold, transport, trust, logger } = context;
   let registered = new Map<unknown, RegisteredKind>();
@@ -43,7 +43,7 @@ export function createOtherKinds(context: Context, ownLane?: string) {
     registered = new Map((await hold(() => readKinds(pool))).map((kind) => [kind.name, kind]));
   }
 
-  /** Sends tickets for messages that have rows. With `redelivered`, they replace a redelivery. */
+  /** Sends tickets for messages that already have rows. If `redelivered` is set, the tickets are marked as redeliveries. */
   async function sendTickets(messages: readonly Message[], redelivered = false): Promise<void> {
     const due = messages.map((message) => {
       const { messageId: id, cycle, attempt, kind } = message;
@@ -55,7 +55,7 @@ export function createOtherKinds(context: Context, ownLane?: string) {
         );
       return { id, cycle, attempt, lane, dueIn: lane === ownLane ? delayOf(message) : 0 };
     });
-    // This consumer does not declare their lane. If it is missing, the sweeper of one that does finds the messages.
+    // The target lane may not exist, because this consumer doesn't declare it. If so, the sweeper in that lane's consumer recovers the messages.
     await context.publish(
       ticketsFor(due, transport, trust.user).map((ticket) => ({
         ...ticket,
@@ -66,21 +66,21 @@ export function createOtherKinds(context: Context, ownLane?: string) {
   }
 
   return {
-    /** Returns a kind that only other consumers have, as of the last refresh. */
+    /** Looks up a kind that only other consumers support, as of the last refresh. */
     get,
     has: (name: string): boolean => get(name) !== undefined,
     refresh,
-    /** Reloads the registered kinds if one of these messages has a kind that this config lacks. */
+    /** Reloads the registered kinds if any of these messages has a kind that isn't in this config. */
     async refreshFor(arrived: readonly (ConsumeMessage | Message)[]): Promise<void> {
       if (arrived.some((one) => isUnknown('kind' in one ? one.kind : one.properties.type))) await refresh();
     },
     sendTickets,
-    /** Stores due messages and sends their tickets. Resolves with those that another process has inserted meanwhile, which have to be judged again. */
+    /** Stores due messages and sends their tickets. Resolves with any messages that another process inserted first, which must be judged again. */
     async passOn(messages: readonly Message[], isRedelivered: (message: Message) => boolean): Promise<Message[]> {
       const fresh = messages.flatMap((one) => (one.state === 'new' ? { ...one, placement: placeUnread(one) } : []));
       const inserted = new Set(fresh.length > 0 ? await hold(() => insertAllWaiting(pool, fresh)) : []);
       const isMissed = ({ state, messageId }: Message) => state === 'new' && !inserted.has(messageId);
-      // The due time keeps the sweeper away from a message with a ticket. A leased one is due after its ticket has woken up another consumer.
+      // Reset the due time so that the sweeper skips messages that have a ticket. Delay leased messages until the ticket has woken another consumer.
       const dueIn = (message: Message) => (message.placement ? 2 * delayOf(message) : 0);
       const kept = messages.filter(({ state }) => state !== 'new');
       for (const delay of new Set(kept.map(dueIn))) {
@@ -97,14 +97,14 @@ export function createOtherKinds(context: Context, ownLane?: string) {
 }
 export type OtherKinds = ReturnType<typeof createOtherKinds>;
 
-/** Passes on the messages whose kinds only other consumers have, instead of running them. */
+/** Forwards messages instead of running them if only other consumers support their kind. */
 export const passOnOtherKinds = ({ pool, hold, kinds }: Context, otherKinds: OtherKinds): Extension => ({
   async beforeRunning(verdicts, messages) {
     await otherKinds.refreshFor(verdicts.run);
     const passed: Message[] = [];
     for (const message of verdicts.run) {
       if (!otherKinds.has(message.kind)) continue;
-      // Reading a row adds its kind if a pattern matches its table.
+      // Parsing a row registers its kind if the table matches a pattern, so check the kind again afterward.
       const content = contentOf(await hold(() => withLargeBody(pool, message)), kinds);
       if (otherKinds.has(message.kind) && mayNeedOtherKind(content)) passed.push(message);
     }
@@ -117,7 +117,7 @@ export const passOnOtherKinds = ({ pool, hold, kinds }: Context, otherKinds: Oth
   },
 });
 
-/** Keeps only the send time of a message. A consumer that has its kind later adds it to the scheduler, or rejects it. */
+/** Returns a placement with only the send time. A consumer that supports the kind will later schedule or reject the message. */
 export function placeUnread({ body }: Message): Placement {
   const outside = { lane: NO_LANE, group: NO_GROUP };
   try {
@@ -127,7 +127,7 @@ export function placeUnread({ body }: Message): Placement {
   }
 }
 
-/** Registers the kinds of this consumer. Resolves with the task that keeps confirming them. */
+/** Registers this consumer's kinds. Resolves with a task that periodically renews the registration. */
 export async function announceKinds(
   served: readonly string[],
   { lanes, pool }: Pick<Context, 'lanes' | 'pool'>,

@@ -8,12 +8,12 @@ import { delayBefore, type RetryPolicy } from '../messages/retries.ts';
 import { nextAttempt } from '../messages/steps.ts';
 
 /**
- * Decides what happens to a message whose attempt has failed. `delay` is the delay that the handler requested, in ms. `idleFor` is
- * given for a row of a copy that waits for other rows: the milliseconds since the copies last made progress.
+ * Decides what to do with a message after a failed attempt. `delay` is the handler's requested retry delay, in ms. `idleFor` is the time
+ * since any copy last made progress, in ms. It is only set for a copied row that is waiting for other rows.
  */
 export type Decide = (message: Message, error: Failure, delay?: number, idleFor?: number) => Outcome;
 
-/** Only transient failures are retried, as often as the policy of their kind allows. A row that waits for others gets more attempts while those arrive. */
+/** Only transient failures are retried, up to the kind's limit. A row that depends on other rows gets extra attempts while rows keep arriving. */
 export const createDecide =
   (kinds: Kinds, policyOf: (kind: string) => RetryPolicy): Decide =>
   (message, failure, delay, idleFor = Infinity) => {
@@ -28,7 +28,7 @@ export const createDecide =
     return { state: 'dead', reason: error.kind === 'transient' ? 'attempts_exhausted' : error.kind, error, title };
   };
 
-/** The sum of a policy's delays. It leaves out the first, because the first attempt of a row counts as progress itself. */
+/** Sums a policy's retry delays. Excludes the first delay, because a row's own first attempt counts as progress. */
 function idleLimitOf(policy: RetryPolicy): number {
   let limit = 0;
   for (let next = 3; next <= policy.maxAttempts; next += 1) limit += delayBefore(next, { ...policy, jitter: 0 });

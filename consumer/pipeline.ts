@@ -28,27 +28,27 @@ export interface PipelineContext extends AttemptsContext, PumpContext {
   lane: Lane;
   subscription: Pick<Subscription, 'next' | 'acknowledge' | 'fail'>;
   link?: Pick<Link, 'isLost' | 'isReturned' | 'onLost'>;
-  /** How long an incomplete batch of deliveries waits for more, in milliseconds. */
+  /** How long a partial batch waits for more deliveries, in milliseconds. */
   batchWait: number;
-  /** Receives the limiter of the lane, through which it can be paused. */
+  /** Receives the lane's limiter, so that the caller can pause the lane. */
   onLimiter: (limiter: Limiter<Message>) => void;
   onHold: (hold: Hold | undefined) => void;
   /** Receives a function that counts the backlog of each delivery in progress. */
   onBacklog?: (count: () => ReadonlyMap<unknown, number>) => void;
-  /** Called after each batch that was settled, published and acknowledged. */
+  /** Called once a batch has been settled, published and acknowledged. */
   onSettled: () => void;
   metrics: ConsumerMetrics;
 }
 
 /**
- * Processes the deliveries and the leased messages of one lane until its subscription is closed. Deliveries are read and judged together, and handlers
- * start as soon as the lane allows. Finished attempts are settled together, and a delivery is acknowledged when all of its messages are done. So a slow
- * handler delays only its own message. Rejects with a `DestinationOutageError`, a `BrokerUnavailableError`, or the error that ended the subscription,
- * after finishing as much as the destination database and the broker allow.
+ * Processes a lane's deliveries and leased messages until the subscription closes. Deliveries are parsed and judged in batches, and
+ * handlers start as soon as the limiter allows. Attempts are batched for settling as they finish, so a slow handler only delays its own
+ * message. A delivery is acknowledged once all of its messages are done. On failure, finishes as much work as possible, then rejects with a
+ * `DestinationOutageError`, a `BrokerUnavailableError`, or the subscription's error.
  */
 export async function runPipeline(given: PipelineContext): Promise<void> {
   const { lane, lanes, subscription, kinds, pool, hold, tables, batchSize, isBlocked, events, metrics } = given;
-  /** Interrupts handlers when the lane cannot go on. All unacknowledged deliveries return to the queue then. */
+  /** Aborts handlers when the lane can't continue. All unacknowledged deliveries are then requeued. */
   const interruption = new AbortController();
   const cutOff = follow(given.cutOff, interruption.signal);
   const { link } = given;
@@ -58,7 +58,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   const context: PipelineContext = { ...given, cutOff: cutOff.signal, isReturned };
   const activities = createActivities((error) => {
     interruption.abort();
-    // Ends `subscription.next`, which could otherwise wait for the next delivery indefinitely.
+    // Unblock `subscription.next`, which could otherwise wait forever for the next delivery.
     subscription.fail(error);
   });
   const inFlight = createInFlight<ConsumeMessage | Held>((finished) => {
@@ -76,14 +76,14 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
   const attempts = createAttempts(context, pump.leases);
   given.onLimiter(limiter);
   given.onBacklog?.(inFlight.countWithoutRows);
-  /** Batches are processed one at a time while the load ramps up, and while the broker cannot take their records and tickets. */
+  /** Process one batch at a time during ramp-up, and while the broker is blocking publishes. */
   const isCareful = () => isBlocked() || batchSize.isRising();
   const commits = createCommits({
     conclude,
     limit: batchSize.limit,
     isCareful,
     isDisconnected: () => link?.isLost() === true,
-    // A batch that overtook an earlier one would have its rows replaced by older ones with the same key.
+    // Keyed rows must commit in order, or an older batch could overwrite newer rows that have the same key.
     isSerial: [...kinds.values()].some(({ name, key }) => key && lanes.of(name) === lane.name),
     activities,
   });
@@ -93,10 +93,10 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     commits.schedule();
   });
   const stopClaiming = given.claims?.add(inFlight.running);
-  /** Messages whose attempts are running elsewhere. Their deliveries stay unacknowledged, in case that consumer dies. */
+  /** Messages that another consumer is running. Their deliveries stay unacknowledged in case that consumer dies. */
   const deferred: Named[] = [];
 
-  /** This is separate from the loop, whose variables would keep the messages in memory until the next deliveries arrive. */
+  /** Extracted from the main loop, where local variables would keep the messages in memory until the next deliveries arrive. */
   async function receive(raw: readonly ConsumeMessage[]): Promise<void> {
     const { otherKinds } = attempts;
     await otherKinds.refreshFor(raw);
@@ -163,11 +163,11 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     if (again.length > 0) activities.run(judgeAndStart(again));
   }
 
-  /** Sends messages to their lane once more, where they wait for their next attempt. A leased message returns when its lease is released. */
+  /** Requeues messages in their lane for the next attempt. Leased messages need no ticket, because releasing the lease requeues them. */
   async function sendAgain(messages: readonly Message[]): Promise<void> {
     const fresh = messages.filter(({ state }) => state === 'new');
     const inserted = new Set(fresh.length > 0 ? await hold(() => insertAllWaiting(pool, fresh)) : []);
-    // Another consumer inserted the rest, possibly at an older version.
+    // If an insert was skipped, another consumer inserted that message first, possibly at an older version.
     const isKnown = ({ state, messageId }: Message) => state === 'new' && !inserted.has(messageId);
     const known = messages.filter(isKnown);
     if (known.length > 0) await judgeAndStart(inFlight.again(known.map(idOf)));
@@ -200,7 +200,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
   function onEnd(message: Message, end: End): void {
     if (end === undefined || ('unavailable' in end && end.holdsGroup)) {
-      // Handlers without a lease are only interrupted when the lane ends.
+      // Without a lease, a handler is only interrupted when the lane shuts down, so there is nothing to do.
       if (!isLeased(message)) return;
       if (end) done([message.messageId]);
       else pump.giveBack([message]);
@@ -212,7 +212,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
       if (limiter.unavailable(message, end.unavailable) === 'released') activities.run(sendAgain([message]));
       return;
     }
-    // The limiter may run the next handler at once, and its attempt has to come after this one.
+    // Queue this attempt first to preserve order, because `limiter.ended` may run the next handler synchronously.
     commits.add(end);
     limiter.ended(message);
     commits.schedule();
@@ -232,7 +232,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     });
   }
 
-  /** Leases and deferred messages do not count toward the prefetch limit, and neither do running handlers while the lane allows more of them. */
+  /** The count checked against the prefetch limit. Excludes leased and deferred messages, and also running handlers if the lane has free slots. */
   const inProgress = () =>
     inFlight.size() - pump.size() - deferred.length - (limiter.running() < lane.concurrency ? limiter.running() : 0);
 
@@ -266,7 +266,7 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
     clearInterval(returning);
     clearInterval(rejudging);
     interruption.abort();
-    // Attempts that have ended are settled and followed up, if the failure allows it.
+    // Give finished attempts a chance to settle and publish, even after a failure.
     await new Promise(setImmediate);
     await activities.ended();
     await pump.close();
@@ -279,5 +279,5 @@ export async function runPipeline(given: PipelineContext): Promise<void> {
 
 const idOf = ({ messageId }: { messageId: string }) => messageId;
 const bytesOf = ({ largeBytes = 0 }: Message) => largeBytes;
-/** `judge` lets a message in the scheduler run only under a lease, so a placement implies one. */
+/** A placement implies a lease, because `judge` only runs messages from the scheduler when they are leased. */
 const isLeased = ({ placement }: Message) => placement !== undefined;

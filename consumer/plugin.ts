@@ -6,23 +6,23 @@ import type { ConsumerSetup } from './configuration.ts';
 /** @internal */
 declare module '../messages/plugin.ts' {
   interface Plugin {
-    /** Loads the part that runs in each consumer, beside the lanes. */
+    /** Loads the plugin code that runs alongside the lanes in each consumer. */
     consumer?: () => Promise<ConsumerPart>;
   }
 }
 
-/** Runs beside the lanes until `stop` is aborted, also during outages. It never runs in the quarantine's process. If it rejects, the consumer stops. */
+/** Runs alongside the lanes until `stop` is aborted, even during outages. Never runs in the quarantine process. A rejection stops the consumer. */
 export type ConsumerPart = (context: PartContext) => Promise<void>;
 
 export interface PartContext extends Pick<ConsumerSetup, 'configuration' | 'kinds' | 'lanes'> {
   pool: Pool;
   logger: Logger;
   registry: Registry;
-  /** True while the destination is migrated and the lanes are being consumed. */
+  /** True if the destination has been migrated and the lanes are currently being consumed. */
   isConsuming: () => boolean;
-  /** Reports why the consumer is not ready, or undefined. The consumer counts as starting until the first call. */
+  /** Call with the reason the plugin isn't ready, or undefined once it is. The consumer reports "starting" until the first call. */
   onState: (problem: string | undefined) => void;
-  /** Aborted when the process has to stop. Work in flight may be finished until `cutOff` is aborted. */
+  /** Aborted at shutdown. In-flight work may continue until `cutOff` is aborted. */
   stop: AbortSignal;
   cutOff: AbortSignal;
 }

@@ -38,7 +38,7 @@ import { createTraces } from './observers/traces.ts';
 /** Milliseconds reserved at the end of `STOP_TIMEOUT` for returning unfinished work to the broker. */
 const TIME_TO_GIVE_BACK = 2_000;
 
-/** The options that only a config provides. */
+/** Options that can only come from a config. */
 interface ConfigOptions {
   warnings: readonly string[];
   attached: readonly AttachedTable[];
@@ -46,8 +46,8 @@ interface ConfigOptions {
 }
 
 /**
- * Runs a consumer for these kinds of messages until it is stopped. Prints invalid settings and sets exit code 1. If messages crash the
- * consumer, it starts the program that called this function a second time, to run them there.
+ * Runs a consumer for the given kinds until it is stopped. If the settings are invalid, prints the errors and sets exit code 1. Messages
+ * that crash the consumer are isolated in a child process, which reruns the calling program.
  */
 export async function runConsumer(
   env: NodeJS.ProcessEnv,
@@ -55,7 +55,7 @@ export async function runConsumer(
   listeners: readonly Listener[] = [],
   options: ConfigOptions = { warnings: [], attached: [], sources: [] },
 ): Promise<void> {
-  // Higher than in other processes, because full collections limit the consumer's throughput.
+  // Use a higher value than other processes do, because full GCs limit the consumer's throughput.
   keepHeapSmall(180);
   allocateYoung();
   try {
@@ -69,7 +69,7 @@ export async function runConsumer(
   }
 }
 
-/** Describes a consumer. Throws a `ConfigurationError` if settings are invalid. */
+/** Builds the consumer's `Service`. Throws a `ConfigurationError` if the settings are invalid. */
 export function consumerService(
   env: NodeJS.ProcessEnv,
   kinds: Kinds,
@@ -109,7 +109,7 @@ export function consumerService(
     const report = () => {
       const waiting = laneState.outage ?? (partStates.size < parts.length ? 'starting' : undefined);
       state = waiting ?? laneState.blocked ?? [...partStates.values()].find(Boolean);
-      // A problem with a table or a plugin stops only its own kind, so it must not keep an application from starting.
+      // Don't block application startup on table or plugin problems, because they only stop the affected kind.
       host.onState(waiting);
     };
 

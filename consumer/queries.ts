@@ -15,8 +15,8 @@ import { DestinationOutageError, type OutageHold } from './outage/hold.ts';
 const PING_TIMEOUT = 2_000;
 
 /**
- * Handlers query the destination on connections of their lane, so that slow statements do not hold up others. During an outage, their queries
- * wait. A statement that is wrong or too slow fails. `name` is shown in `pg_stat_activity`.
+ * Each lane has its own connections for handler queries, so slow statements do not block other lanes. Queries wait out an outage, but
+ * invalid or timed-out statements fail. `name` appears in `pg_stat_activity`.
  */
 export function openQueries(
   url: string,
@@ -29,14 +29,14 @@ export function openQueries(
     if (again && !isTimeout(error)) return hold(again);
     if (await isAnswering(pool)) throw error;
     if (again) return hold(again);
-    // A statement cannot be repeated without its transaction, so the whole attempt runs again.
+    // The statement cannot be retried outside its transaction, so rerun the whole attempt.
     const message = `the destination database became unavailable to a handler: ${reasonOf(error)}`;
     throw new DestinationOutageError(message, { cause: error });
   };
   return {
     openSession(signal) {
       const session = sessions.open({ signal, recover });
-      // Another attempt would make the same mistake, and repeat the other effects of the handler.
+      // Do not retry a handler that leaves a transaction open. It would hit the same bug and repeat its side effects.
       const withoutRetry = (error: unknown) => {
         throw error instanceof OpenTransactionError ? new InvalidResultError(error.message) : error;
       };

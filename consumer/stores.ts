@@ -8,17 +8,16 @@ import { holdOf } from './handlers.ts';
 import type { OutageHold } from './outage/hold.ts';
 import type { Decide } from './outcome.ts';
 
-/** The number of connections on which a lane runs `store`. They are opened when they are needed. */
+/** Maximum connections per lane for running `store`. Connections are opened on demand. */
 const STORE_CONNECTIONS = 3;
-/** A batch uses one connection for every this many messages. */
 const JOBS_PER_CONNECTION = 20;
 
-/** Whether an attempt is only complete once the `store` or `storeDeletion` of its kind has run. */
+/** Whether the kind's `store` or `storeDeletion` must run to complete this attempt. */
 export const needsStore = ({ outcome }: Attempt): boolean =>
   (outcome.state === 'stored' && outcome.kind.store !== undefined) ||
   (outcome.state === 'deleted' && outcome.kind.storeDeletion !== undefined);
 
-/** Runs the `store` of kinds on connections of their lane, so that a slow or blocked one holds up no other lane. `name` is shown in `pg_stat_activity`. */
+/** Runs `store` callbacks on a per-lane pool, so a slow or blocked callback cannot stall other lanes. `name` appears in `pg_stat_activity`. */
 export function openStores(
   url: string,
   name: string,
@@ -31,8 +30,8 @@ export function openStores(
 
   return {
     /**
-     * Resolves with the attempts that it has settled, and those that have failed, which the caller has to settle. The others were interrupted,
-     * or another process has settled their messages. Rejects with a `DestinationOutageError`.
+     * Resolves with the settled and the failed attempts. The caller must settle the failed ones. Attempts in neither list were interrupted
+     * or already settled by another process. Rejects with a `DestinationOutageError` on an outage.
      */
     async run(attempts: readonly Attempt[]): Promise<{ settled: Attempt[]; failed: Attempt[] }> {
       const queue = attempts.map((attempt): Job => ({ attempt, setbacks: 0, isAlone: false }));

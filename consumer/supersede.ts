@@ -12,25 +12,24 @@ import type { Named } from './in-flight.ts';
 import { isSameVersion, type NewerVersion } from './judge.ts';
 import type { OutageHold } from './outage/hold.ts';
 
-/** Milliseconds that the record of an attempt may take to reach the attempt log, even if its consumer crashed. */
+/** Upper bound on how long a record takes to reach the attempt log, even after a consumer crash, in milliseconds. */
 const MAX_RECORD_DELAY = 10 * 60_000;
 
 type CycleContext = Pick<PublishContext, 'kinds' | 'maxAttemptsOf' | 'publish'> & { ttl: number };
 
 /**
- * Supersedes messages with newer versions of their source rows. If the content has changed, the message starts a new cycle and waits for its first attempt, and
- * otherwise only the number of its version rises. Resolves with the messages that have to be judged again: all of them, because another
- * consumer may have been faster.
+ * Supersedes messages with newer versions of their source rows. If the content changed, the message starts a new cycle and waits for its first attempt.
+ * Otherwise only the version number is bumped. Resolves with all the messages, which must be judged again because another consumer may have won the race.
  */
 export async function supersede(
   newer: readonly NewerVersion[],
   context: CycleContext & { pool: Pool; hold: OutageHold; lanes: Lanes },
 ): Promise<Named[]> {
   const { pool, hold, kinds, lanes } = context;
-  /** A message stays in the scheduler, but its new content may belong to another group. Other messages enter it when they are judged again. */
+  /** Recomputes the group from the new content if the message is already in the scheduler. Other messages are placed when judged again. */
   const withPlacement = ({ row, arrived }: NewerVersion) => {
     if (!row.placement) return { row, arrived };
-    // The deletion of a discarded row does not run, so it must not keep a key that came from the deleted data.
+    // A discarded row's deletion never runs, so it must not retain a group key derived from the deleted data.
     const group = groupOfContent(
       contentOf(arrived, kinds),
       row.state === 'discarded' ? undefined : row.placement.group,
@@ -47,14 +46,14 @@ export async function supersede(
   if (changed.length > 0) await hold(() => beginVersions(pool, changed.map(withPlacement)));
   return newer.map(({ named, row, arrived }) => {
     if (isSameVersion(row, arrived)) return named;
-    // The delivery goes on from the beginning of the new cycle.
+    // Point the delivery at the start of the new cycle.
     const { messageId } = row;
     const members = [...named.members, { messageId, cycle: row.cycle + 1, attempt: 0 }];
     return { ...named, members, redelivered: true };
   });
 }
 
-/** The records go through the queue of the attempt log, so that listeners are not notified of the same attempts again. */
+/** Sends the records through the attempt log's queue, so listeners are not notified twice about the same attempt. */
 export const recordBeforeNewCycle = (messages: readonly KeptMessage[], context: CycleContext): Promise<void> =>
   recordLastAttempts(
     messages,
@@ -62,7 +61,7 @@ export const recordBeforeNewCycle = (messages: readonly KeptMessage[], context: 
     Math.min(context.ttl, MAX_RECORD_DELAY),
   );
 
-/** Settling a newer version overwrites the row of the previous one, whose last attempt may not be on record yet. */
+/** Records the previous version's last attempt, which may not be logged yet, before settling overwrites its row. */
 export const recordReplacedVersions = (context: Parameters<typeof recordBeforeNewCycle>[1]): Extension => ({
   beforeSettling(attempts) {
     const replaced: KeptMessage[] = [];

@@ -17,28 +17,28 @@ import { settleAttempts } from './settle.ts';
 /** A kind whose table currently rejects all rows. */
 interface Blocked {
   kind: TableKind;
-  /** The error in parentheses, and its remedy. */
+  /** The error message in parentheses, followed by the suggested fix. */
   explanation: string;
   since: Date;
-  /** The statement that fails even without rows. Undefined if only a row shows the error, for example in a trigger. */
+  /** The statement that fails even with no rows. Undefined if reproducing the error takes a real row, as with a failing trigger. */
   how: How | undefined;
-  /** When the next message may try the table, if there is no statement to probe it with. */
+  /** When to let the next message through as a probe. Used only if `how` is undefined. */
   triesAt: number;
 }
 
 type Stopped = Pick<Blocked, 'kind' | 'explanation' | 'since'>;
 
-/** Milliseconds after which an error that only a row can show is forgotten. Other consumers must have stored the messages. */
+/** TTL in milliseconds for blocks that only a real row can probe. After that, we assume other consumers have stored the messages. */
 const BLOCK_TTL = 3 * PROBES.longest;
 
 /**
- * Confines a problem with a table, such as a revoked permission, to its kind. Messages of that kind wait in the destination without using up attempts,
- * so other kinds continue even if they share the lane.
+ * Isolates a table problem, such as a revoked permission, to the affected kind. That kind's messages wait in the destination without using
+ * up attempts, while other kinds keep running, even in the same lane.
  */
 export function createTables(options: DescriptionsOptions & { onChange?: () => void }) {
   const { pool, lanes, logger, onChange } = options;
   const blocked = new Map<string, Blocked>();
-  /** The kinds whose tables do not fit a description yet. Only the rows that need it wait. */
+  /** Kinds whose table does not match a description yet. Only rows that depend on that description have to wait. */
   let unfit = new Map<string, Stopped>();
   const all = (): Stopped[] => [...new Map<string, Stopped>([...blocked, ...unfit]).values()];
   let holds: ReadonlyMap<string, Hold & { explanation: string }> = new Map();
@@ -84,7 +84,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
   const probe = (kind: TableKind, how: How) =>
     withClient(pool, (client) => probeTable(client, ALL_SINKS, kind, how)).catch(unlessLocked);
 
-  /** Probes the statements that these attempts use to find the failing one, and blocks the kind. */
+  /** Finds the failing statement by probing each one these attempts use, then blocks the kind. */
   async function diagnose(attempts: readonly Attempt[], kind: TableKind, error: unknown): Promise<void> {
     for (const how of new Set(attempts.flatMap((attempt) => ALL_SINKS.statementOf(attempt) ?? []))) {
       const explanation = await probe(kind, how);
@@ -95,7 +95,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     block(kind, await withClient(pool, (client) => explainTableError(client, kind, error)), undefined);
   }
 
-  /** Makes messages wait. The caller has to judge them again, which publishes their tickets. */
+  /** The caller must judge the postponed messages again so that their tickets get published. */
   async function postpone(messages: readonly Message[], hold: OutageHold): Promise<void> {
     const delay = Math.min(
       ...messages.map(({ kind }) => delaySince((blockOf(kind) ?? unfit.get(kind))?.since ?? new Date())),
@@ -103,9 +103,9 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     await hold(() => postponeMessages(pool, messages, delay));
   }
 
-  /** Like `settleAttempts`. Attempts whose table takes no rows are postponed, and left out of the result. */
+  /** Like `settleAttempts`, but attempts on a blocked table are postponed and omitted from the result. */
   const settle: typeof settleAttempts = async (attempts, context, earlier) => {
-    // A quarantine runs its messages without asking `admits`.
+    // Check again here, because the quarantine runs messages without calling `admits`.
     const early = attempts.filter(({ message }) => !descriptions.admits(message)).map(({ message }) => message);
     if (early.length > 0) {
       await postpone(early, context.hold);
@@ -159,8 +159,8 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     receive: descriptions.receive,
     prepare: descriptions.prepare,
     /**
-     * Learns the matched tables, and probes the statements of these kinds. A failing statement for changed or deleted source rows
-     * only causes a warning, because there may never be such a row.
+     * Loads the pattern-matched tables and probes each kind's statements. A failing update or delete statement only logs a warning, because
+     * the source may never update or delete a row.
      */
     async check(kinds: readonly AnyKind[], attached: readonly AttachedTable[]): Promise<void> {
       await descriptions.open();
@@ -176,7 +176,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
         }
     },
     isBlocked: (kind: string): boolean => blocked.has(kind),
-    /** Whether the handler of a message may run. If only a row can show that its table works again, one message at a time is admitted. */
+    /** Whether the message's handler may run. If a blocked table can only be probed with a real row, admits one message at a time. */
     admits(message: Message): boolean {
       if (!descriptions.admits(message)) return false;
       const one = blockOf(message.kind);
@@ -204,7 +204,7 @@ export function createTables(options: DescriptionsOptions & { onChange?: () => v
     } satisfies Task,
     /** Undefined if no table is blocked. */
     notReady: (): string | undefined => all().map(describe).join('; ') || undefined,
-    /** The table that has been blocked the longest in each lane. It is the same map until something changes. */
+    /** Maps each lane to its longest-blocked table. Returns the same Map instance until something changes. */
     holds: () => holds,
   };
 }
@@ -212,11 +212,11 @@ export type Tables = ReturnType<typeof createTables>;
 
 const describe = ({ kind, explanation }: Stopped): string => `cannot ${purposeOf(kind, 'insert', true)} ${explanation}`;
 
-/** Milliseconds until a message that has to wait comes back. The longer its table has been blocked, the less often it does. */
+/** Retry delay for a postponed message, in milliseconds. The delay grows the longer the table stays blocked. */
 const delaySince = (since: Date): number =>
   Math.round(Math.min(PROBES.longest, Math.max(PROBES.shortest, (Date.now() - since.getTime()) / 4)));
 
-/** Turns a lock timeout into null, because it does not show whether the table works. */
+/** Maps a lock timeout to null, meaning that the probe was inconclusive. */
 function unlessLocked(error: unknown): null {
   if (isDatabaseError(error, 'lock_not_available')) return null;
   throw error;

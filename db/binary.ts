@@ -1,9 +1,9 @@
 /**
- * Encodes values in PostgreSQL's binary format, for COPY and for array parameters. Neither side has to escape or parse them, which with the
- * text format is about a third of the cost of inserting a row.
+ * Encodes values in PostgreSQL's binary format, for COPY and array parameters. This avoids escaping and parsing, which account for about a
+ * third of the cost of inserting a row in text format.
  */
 
-/** The JavaScript values of each type. Times are milliseconds since 1970, and JSON is already serialized. */
+/** Maps PostgreSQL types to JavaScript types. Timestamps are epoch milliseconds, and JSON is already serialized. */
 interface Values {
   uuid: string;
   text: string;
@@ -15,15 +15,15 @@ interface Values {
 }
 const OIDS = { uuid: 2950, text: 25, json: 114, bytea: 17, int4: 23, int8: 20, timestamptz: 1184 };
 
-/** The type of a column, and a function that returns its value for an item. Undefined and empty strings become null. */
+/** A column's type and value getter. `undefined` and empty strings are encoded as NULL. */
 export type Column<Item> = {
   [Type in keyof Values]: readonly [type: Type, valueOf: (item: Item) => Values[Type] | undefined];
 }[keyof Values];
 
-/** The header of binary COPY: the signature, empty flags and an empty extension area. */
+/** The binary COPY header: signature, empty flags and an empty extension area. */
 const COPY_HEADER = Buffer.from('PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0', 'latin1');
 
-/** Returns the input of `copy ... from stdin (format binary)`. Throws a `RangeError` if a value does not fit its type. */
+/** Builds the payload for `copy ... from stdin (format binary)`. Throws a `RangeError` if a value does not fit its type. */
 export function encodeRows<Item>(columns: readonly Column<Item>[], items: readonly Item[]): Buffer {
   const output = new Output();
   output.bytes(COPY_HEADER);
@@ -46,10 +46,10 @@ export function encodeArray<Item>([type, valueOf]: Column<Item>, items: readonly
 
 /** PostgreSQL counts microseconds from the year 2000. */
 export const EPOCH = Date.UTC(2000, 0);
-/** Up to this length, copying the characters of a string is faster than calling the native encoder. */
+/** Up to this length, copying a string character by character is faster than calling the native encoder. */
 const SHORT_TEXT = 24;
 const HYPHEN = '-'.charCodeAt(0);
-/** The values of hexadecimal digits by their character codes, and -1 for other characters. */
+/** Maps character codes to hex digit values, or to -1 for non-hex characters. */
 const DIGITS = Int8Array.from({ length: 128 }, (_, code) =>
   '0123456789abcdef'.indexOf(String.fromCharCode(code).toLowerCase()),
 );

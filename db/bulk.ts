@@ -1,26 +1,23 @@
 import { type Column, encodeArray, encodeRows } from './binary.ts';
 import type { Statement } from './together.ts';
 
-/** Columns by their names in SQL. */
+/** Columns keyed by SQL name. */
 export type Columns<Item> = Readonly<Record<string, Column<Item>>>;
 
-/** Describes how to send many items to PostgreSQL at once, either as parameters of a statement or with COPY. */
+/** Builds helpers for sending items to PostgreSQL in bulk, either as array parameters or through COPY. */
 export function bulkOf<Item>(described: Columns<Item>) {
   const columns = Object.values(described);
   const names = Object.keys(described).join(', ');
   return {
     names,
     /**
-     * Returns SQL for a table `i` with one row per item. Its parameters come from `values` and start at number `first`. `unnest` is in the select
-     * list, because in a FROM clause it would first copy each array to a temporary store.
+     * Returns SQL for a subquery `i` with one row per item. Its parameters come from `values` and are numbered from `first`. `unnest` goes
+     * in the select list because in a FROM clause it would materialize each array first.
      */
     unnest: (first = 1): string =>
       `(select ${columns.map(([type], n) => `unnest($${first + n}::${type}[])`).join(', ')}) as i (${names})`,
     values: (items: readonly Item[]): Buffer[] => columns.map((column) => encodeArray(column, items)),
-    /**
-     * Costs PostgreSQL about half as much as an insert, but fails with a unique violation if a key exists. The columns of the table must
-     * have exactly these types.
-     */
+    /** About half the server cost of an INSERT, but fails with a unique violation if a key already exists. The table's column types must match exactly. */
     copy: (table: string, items: readonly Item[]): Statement => ({
       text: `copy ${table} (${names}) from stdin (format binary)`,
       data: () => encodeRows(columns, items),

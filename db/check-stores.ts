@@ -5,8 +5,8 @@ import { destinationStore } from './destination/prepare.ts';
 import { withMigrationClient } from './migrate.ts';
 
 /**
- * Rejects with a `CodedError` if this release cannot use the destination database or the attempt log, and with any programming error.
- * Call it before either of them is changed. A store that does not respond is skipped: it is checked again before its migrations.
+ * Rejects with a `CodedError` if the destination database or the attempt log is incompatible with this release. Programming errors also
+ * propagate. Call before modifying either store. An unreachable store is skipped, since it is checked again before it is migrated.
  */
 export async function checkStores(destinationUrl: string, attemptLog: AttemptLog, logger: Logger): Promise<void> {
   const checks = await Promise.allSettled([

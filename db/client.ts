@@ -6,7 +6,7 @@ import { ConfigurationError } from '../runtime/configuration.ts';
 import { reasonOf } from '../runtime/logger.ts';
 import { faultOfLogin, STRAY_PERCENT } from '../runtime/url-login.ts';
 
-/** The TLS parameters of a URL do not fit the server or this machine. The message says how to change them. */
+/** The URL's TLS parameters do not work with the server or on this machine. The error message suggests a fix. */
 export class TlsError extends Error {
   readonly code = 'TLS_FAILED';
 }
@@ -22,8 +22,8 @@ const PARSERS = new Map<number, Parser>();
 type Connected = (error: Error | null, client?: pg.Client) => void;
 
 /**
- * The client for every connection to PostgreSQL. It differs from that of node-postgres in four ways: it ignores `pg.types`, it accepts `sslrootcert=system`,
- * `connect` rejects with a `TlsError` if the TLS parameters of the URL have to be changed, and a broken connection never ends the process.
+ * Used for all PostgreSQL connections. Unlike the node-postgres client, it ignores `pg.types`, supports `sslrootcert=system`, and never
+ * crashes the process on a broken connection. Also, `connect` rejects with a `TlsError` if the URL's TLS parameters are wrong.
  */
 export class Client extends pg.Client {
   /** Overrides `pg.defaults.binary`, because our parsers read text. */
@@ -39,7 +39,7 @@ export class Client extends pg.Client {
     const unreadable = fault ? new ConfigurationError(`the URL of the database ${fault}`) : findUnreadable(parameters);
     const getTypeParser: pg.CustomTypesConfig['getTypeParser'] = (oid, format): unknown =>
       this.usesApplicationParsers ? pg.types.getTypeParser(oid, format) : (PARSERS.get(oid) ?? String);
-    // An unusable URL is withheld and reported by `connect`. node-postgres would throw in the constructor, where a pool does not expect it.
+    // If the URL is unusable, defer the error to `connect`. node-postgres would throw from the constructor, which pools do not expect.
     super({
       ...config,
       types: { getTypeParser },
@@ -50,7 +50,7 @@ export class Client extends pg.Client {
     // An error can arrive together with the handshake or another response, before a pool or caller has added its listener. Ignoring the event keeps
     // the process alive, and the next statement fails instead.
     this.on('error', () => undefined);
-    // The driver ignores the option `ssl` if the URL has TLS parameters, so we add the CA certificates to the options that it has parsed.
+    // The driver ignores the `ssl` option when the URL has TLS parameters, so add the CA certificates to the parsed options instead.
     if (parameters.get('sslrootcert') === SYSTEM && this.ssl) Object.assign(this.ssl, { ca: systemAuthorities() });
   }
 
@@ -63,14 +63,14 @@ export class Client extends pg.Client {
           throw explain(error, `${this.host}:${this.port}`, this.#parameters);
         });
     if (callback === undefined) return connecting;
-    // A pool passes a callback.
+    // Pools use the callback form.
     const done = callback as Connected;
     connecting.then((client) => done(null, client), done);
     return undefined;
   }
 }
 
-/** Runs statements that users have written. Their results are parsed as on the application's own connections. */
+/** Runs user-written statements with the application's type parsers (`pg.types`). */
 export async function withApplicationParsers<T>(client: pg.ClientBase, work: () => Promise<T>): Promise<T> {
   if (!(client instanceof Client)) return work();
   client.usesApplicationParsers = true;
@@ -83,7 +83,7 @@ export async function withApplicationParsers<T>(client: pg.ClientBase, work: () 
 
 const SYSTEM = 'system';
 
-/** libpq does not verify the host name in these modes. node-postgres does, but announces that it will follow libpq. */
+/** libpq does not verify the host name in these modes. node-postgres does for now, but plans to match libpq. */
 const STRICTER_THAN_LIBPQ = ['allow', 'prefer', 'require', 'verify-ca'];
 
 const isStricter = (parameters: URLSearchParams): boolean =>
@@ -92,17 +92,17 @@ const isStricter = (parameters: URLSearchParams): boolean =>
 /** Escapes spaces and stray percent signs. Otherwise node-postgres would encode the whole URL again, including an encoded password. */
 const escaped = (url: string): string => url.replaceAll(STRAY_PERCENT, '%25').replaceAll(' ', '%20');
 
-/** Translates the TLS parameters for node-postgres. It edits the string, because `URL` would encode other parts differently. */
+/** Translates TLS parameters for node-postgres. Edits the string directly, because `URL` would re-encode other parts. */
 function forDriver(url: string, parameters: URLSearchParams): string {
   const given = parameters.get('sslmode') ?? '';
   const isSystem = parameters.get('sslrootcert') === SYSTEM;
   if (!isSystem && !isStricter(parameters)) return url;
-  // Anyone can get a certificate from a public authority, so it proves nothing without the host name.
+  // Anyone can get a certificate from a public CA, so the host name must be verified too.
   const mode = ['disable', 'no-verify'].includes(given) ? given : 'verify-full';
   return url.replaceAll(/(?<=[?&])(sslmode=[^&#]*|sslrootcert=system(?=[&#]|$))/g, `sslmode=${mode}`);
 }
 
-/** Where Debian and Alpine, Red Hat, SUSE and macOS keep the certificates of trusted authorities. */
+/** CA bundle paths for Debian/Alpine, Red Hat, SUSE and macOS. */
 const BUNDLES = [
   '/etc/ssl/certs/ca-certificates.crt',
   '/etc/pki/tls/certs/ca-bundle.crt',
@@ -110,7 +110,7 @@ const BUNDLES = [
   '/etc/ssl/cert.pem',
 ];
 
-/** Reads the system's CA certificates. Returns undefined if there are none, as in small container images, so that Node uses its built-in ones. */
+/** Reads the system CA certificates. Returns undefined if there are none, as in slim container images, so Node falls back to its bundled CAs. */
 function systemAuthorities(): string[] | undefined {
   const { SSL_CERT_FILE = '', NODE_EXTRA_CA_CERTS = '' } = process.env;
   const bundle = [SSL_CERT_FILE, ...BUNDLES].find(existsSync);

@@ -1,8 +1,8 @@
-// Migrations that build an index while reads and writes continue. PostgreSQL cannot do that in a transaction.
+// Support for migrations that build an index concurrently, which PostgreSQL cannot do inside a transaction.
 import type pg from 'pg';
 import { rowsOf } from './pool.ts';
 
-/** `name` and `table` are SQL identifiers, as the statement spells them. */
+/** `name` and `table` are SQL identifiers, exactly as written in the statement. */
 interface ConcurrentIndex {
   sql: string;
   name: string;
@@ -10,7 +10,7 @@ interface ConcurrentIndex {
 }
 
 const NAME = String.raw`(?:"[^"]+"|[^\s"(.]+)`;
-// `if not exists` is required, because a process may crash after the build and before it has recorded the migration.
+// `if not exists` is required because the process could crash between building the index and recording the migration.
 const STATEMENT = new RegExp(
   String.raw`^\s*create\s+(?:unique\s+)?index\s+concurrently\s+if\s+not\s+exists\s+(${NAME})\s+on\s+(?:only\s+)?(${NAME}(?:\.${NAME})?)`,
   'i',
@@ -18,15 +18,15 @@ const STATEMENT = new RegExp(
 
 export const withoutComments = (sql: string): string => sql.replaceAll(/--.*|\/\*[^]*?\*\//g, ' ');
 
-/** Recognizes a file that begins with `create index concurrently if not exists`. PostgreSQL refuses it if another statement follows. */
+/** Matches a file that starts with `create index concurrently if not exists`. PostgreSQL rejects such a file if it has further statements. */
 export function concurrentIndexOf(sql: string): ConcurrentIndex | undefined {
   const [, name, table] = STATEMENT.exec(withoutComments(sql)) ?? [];
   return name && table ? { sql, name, table } : undefined;
 }
 
-/** Builds the index, unless a valid one has its name. Call it outside a transaction. */
+/** Builds the index unless a valid index with that name already exists. Must be called outside a transaction. */
 export async function buildIndex(client: pg.Client, index: ConcurrentIndex, searchPath?: string): Promise<void> {
-  // The build waits for all older transactions, which blocks no reads or writes. A timeout would only discard its work.
+  // Disable timeouts. The build waits for all older transactions but blocks no reads or writes, so aborting it would only waste work.
   const previous = await changeSettings(client, {
     lock_timeout: '0',
     statement_timeout: '0',
@@ -37,7 +37,7 @@ export async function buildIndex(client: pg.Client, index: ConcurrentIndex, sear
     await dropIfInvalid(client, index);
     await client.query(index.sql);
   } catch (error) {
-    // An invalid index can slow down writes, and a unique one can reject them. If the connection is lost, the next run drops it.
+    // An invalid index can still slow down writes, or reject them if it is unique. If the connection is lost, the next run drops the index.
     await dropIfInvalid(client, index).catch(() => undefined);
     await changeSettings(client, previous).catch(() => undefined);
     throw error;
@@ -56,7 +56,7 @@ async function dropIfInvalid(client: pg.Client, { name, table }: ConcurrentIndex
   if (invalid) await client.query(`drop index concurrently ${invalid.name}`);
 }
 
-/** Changes settings of the session, and resolves with their previous values. Skips those that this version of PostgreSQL lacks. */
+/** Applies session settings and resolves with their previous values. Skips settings that this PostgreSQL version does not support. */
 async function changeSettings(client: pg.Client, settings: Record<string, string>): Promise<Record<string, string>> {
   const rows = await rowsOf<{ name: string; setting: string }>(
     client,

@@ -2,7 +2,7 @@ import pg from 'pg';
 import { reasonOf } from '../runtime/logger.ts';
 import { isProgrammingError } from '../runtime/programming-errors.ts';
 
-/** SQLSTATEs by their names in PostgreSQL's documentation (https://www.postgresql.org/docs/current/errcodes-appendix.html). */
+/** Maps PostgreSQL condition names to SQLSTATEs (https://www.postgresql.org/docs/current/errcodes-appendix.html). */
 const CODES = {
   active_sql_transaction: '25001',
   character_not_in_repertoire: '22021',
@@ -33,56 +33,55 @@ export const isDatabaseError = (error: unknown, ...conditions: (keyof typeof COD
   error instanceof pg.DatabaseError &&
   (conditions.length === 0 || conditions.some((condition) => error.code?.startsWith(CODES[condition])));
 
-/** A rule or trigger of the table suppressed a row, or a column cannot hold its value. */
+/** Thrown when a rule or trigger suppresses a row, or when a value does not fit its column. */
 export class RowLeftOutError extends Error {
   readonly code = 'ROW_LEFT_OUT';
   override readonly name = 'RowLeftOutError';
 }
 
-/** A foreign key would have deleted or changed rows of a copy. */
+/** Thrown when a write would cascade through a foreign key and delete or update copied rows. */
 export class StillReferencedError extends Error {
   readonly code = 'STILL_REFERENCED';
   override readonly name = 'StillReferencedError';
 }
 
-/** The table of a kind rejects all rows until an operator corrects it. The cause is the database's error. */
+/** Thrown when a kind's table rejects all rows and an operator has to fix it. `cause` is the database error. */
 export class TableError extends Error {
   readonly code = 'TABLE_BLOCKED';
   override readonly name = 'TableError';
 }
 
 /**
- * The SQLSTATEs of a rejected row: a trigger failed, a value does not fit its type, a constraint is violated, the row changes a generated column or
- * violates the check option of a view, or a value exceeds a limit.
+ * SQLSTATEs that indicate a rejected row: trigger failure, invalid value for a type, constraint violation, write to a generated column,
+ * view check option violation, or a value that exceeds a limit.
  */
 const REFUSED = /^(09|20|21|22|23|27|2F|38|39|428C9|44|54|P0)/;
 /**
- * A trigger can raise any code, and a policy that rejects a row reports a missing permission. So we recognize both by the PostgreSQL routine that
- * raised the error.
+ * A trigger can raise any SQLSTATE, and a row-level security violation looks like a permission error, so both are identified by the
+ * PostgreSQL routine that raised the error.
  */
 const REFUSING_ROUTINES = ['exec_stmt_raise', 'ExecWithCheckOptions'];
 
 const isRefusal = ({ code = '', routine = '' }: pg.DatabaseError): boolean =>
   REFUSED.test(code) || (REFUSING_ROUTINES.includes(routine) && !TEMPORARY.test(code));
 
-/** The SQLSTATEs of an unusable table: a statement is not supported, a schema, table, column or permission is missing, or a view cannot be changed. */
+/** SQLSTATEs that indicate an unusable table: an unsupported statement, a non-updatable view, or a missing schema, table, column or privilege. */
 const TABLE_UNUSABLE = /^(0A|3F|42|55000)/;
 
-/** Whether the error is about a table, and neither about one of its rows nor about the server. */
+/** Whether the error concerns a whole table, as opposed to a single row or the server. */
 export const isTableError = (error: unknown): error is pg.DatabaseError =>
   isDatabaseError(error) && TABLE_UNUSABLE.test(error.code ?? '') && !isRefusal(error);
 
-/** A `catch` handler that rethrows an error unless `isTableError` is true. */
 export function ignoreTableError(error: unknown): undefined {
   if (!isTableError(error)) throw error;
 }
 
-/** Whether a value has a character that the encoding of the database cannot represent. */
+/** Whether the error was caused by a character that the database encoding cannot represent. */
 export const lacksCharacter = (error: unknown): boolean => isDatabaseError(error, 'untranslatable_character');
 
 /**
- * row_refused: the database rejects a value, and will reject it again. conflict: the same statement may succeed when it is repeated
- * immediately. bug: a programming error. outage: any other error, such as a lost connection, a read-only server, a missing permission or table, or a full disk.
+ * `row_refused`: the database rejected a value, and retrying will not help. `conflict`: an immediate retry may succeed. `bug`: a
+ * programming error. `outage`: anything else, such as a lost connection, a read-only server, a missing privilege or table, or a full disk.
  */
 export function classifyDestinationError(error: unknown): 'row_refused' | 'conflict' | 'bug' | 'outage' {
   if (isProgrammingError(error)) return 'bug';
@@ -91,9 +90,9 @@ export function classifyDestinationError(error: unknown): 'row_refused' | 'confl
   return isDatabaseError(error) && isRefusal(error) ? 'row_refused' : 'outage';
 }
 
-/** Names the objects, such as views, that prevent a change of a table. Undefined if the error has another cause. */
+/** Lists the dependent objects, such as views, that block altering a table. Returns undefined for any other error. */
 export const dependentsOf = (error: unknown): string | undefined =>
-  // PostgreSQL reports a view that prevents a change of a column's type as an unsupported feature.
+  // When a view blocks a column type change, PostgreSQL reports it as an unsupported feature.
   isDatabaseError(error, 'dependent_objects_still_exist') ||
   (isDatabaseError(error, 'feature_not_supported') && /ColumnType|RememberAllDependent/.test(error.routine ?? ''))
     ? error.detail?.replaceAll('\n', '; ')
@@ -104,7 +103,7 @@ export const dependsOnOthers = (error: unknown): boolean =>
   error instanceof StillReferencedError ||
   isDatabaseError(error, 'foreign_key_violation', 'restrict_violation', 'unique_violation', 'exclusion_violation');
 
-/** Returns why the database rejects a row, or undefined if the error has another cause. */
+/** Returns the reason the database rejected a row, or undefined for any other error. */
 export const refusalOf = (error: unknown): string | undefined =>
   classifyDestinationError(error) === 'row_refused' ? reasonOf(error) : undefined;
 
@@ -114,7 +113,7 @@ export const refusalOf = (error: unknown): string | undefined =>
  */
 const TEMPORARY = /^(08|53|57|58|28|3D|40|25006|55P03)/;
 
-/** Whether the same statement may succeed later, without a change of its tables or values. */
+/** Whether the error is transient, meaning a later retry may succeed with no change to the tables or values. */
 export function isTemporary(error: unknown): boolean {
   if (isDatabaseError(error)) return TEMPORARY.test(error.code ?? '');
   // node-postgres reports lost connections and timeouts as plain Errors. Our own errors have other names.

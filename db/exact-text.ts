@@ -1,6 +1,6 @@
 /**
- * SQL for the name of a column's type without its domains, such as `money[]` for an array of a domain over `money`. The arguments are
- * expressions for the OID of the type and for its modifier. Without the modifier, the name has no length or precision.
+ * Builds SQL for a column's type name with domains resolved, such as `money[]` for an array of a domain over `money`. The arguments are SQL
+ * expressions for the type OID and type modifier. If the modifier is omitted, the name has no length or precision.
  */
 export const baseTypeOf = (type: string, modifier = 'null::int'): string => `(
   with recursive layers (id, modifier, depth, suffix) as (
@@ -12,7 +12,7 @@ export const baseTypeOf = (type: string, modifier = 'null::int'): string => `(
   )
   select format_type(id, modifier) || suffix from layers order by depth desc limit 1)`;
 
-/** The catalogs of the types whose text depends on `search_path`. */
+/** Maps each OID alias type to its catalog. The text output of these types depends on `search_path`. */
 const CATALOGS: Readonly<Record<string, string>> = {
   ...{ regclass: 'pg_class', regtype: 'pg_type', regcollation: 'pg_collation' },
   ...{ regproc: 'pg_proc', regprocedure: 'pg_proc', regoper: 'pg_operator', regoperator: 'pg_operator' },
@@ -20,8 +20,8 @@ const CATALOGS: Readonly<Record<string, string>> = {
 };
 
 /**
- * SQL for the exact value of a column of row `t`, as text that another database can read. The session has to fix the formats of times,
- * floating-point numbers and `bytea`. The other settings make no difference.
+ * Builds SQL that losslessly converts a column of row `t` to text that another database can parse. The session must pin the output formats
+ * for times, floats and `bytea`. No other setting affects the result.
  */
 export function textOf({ name, type, baseType = type }: { name: string; type: string; baseType?: string }): string {
   const value = `t.${name}`;
@@ -41,7 +41,7 @@ export function textOf({ name, type, baseType = type }: { name: string; type: st
                then array(select ${qualified('e')} from unnest(${value}) e)::text else ${value}::text end`;
 }
 
-/** Matches base types whose equal values have the same text, unless their collation is nondeterministic. */
+/** Matches base types where equal values always have identical text, assuming a deterministic collation. */
 export const ONE_SPELLING =
   /^(smallint|integer|bigint|uuid|boolean|bytea|date|timestamp.*zone|text|character varying)$/;
 

@@ -14,15 +14,15 @@ export async function bypassFor(client: Database, table: string): Promise<string
   return `make ${found.user} a member of the role that owns ${table}, or as an administrator, run: alter role ${found.user} bypassrls`;
 }
 
-/** If a permission is missing, says which statement an administrator has to run. `likely` is the table that the statement names. */
+/** For a permission error, suggests the statement an administrator should run. `likely` is the table the failed query targeted. */
 export async function grantFor(error: unknown, client: pg.ClientBase, likely?: string): Promise<string | undefined> {
   if (!isDatabaseError(error, 'insufficient_privilege')) return undefined;
   if (likely && error.routine === 'check_enable_rls') return bypassFor(client, likely);
-  // The server may write its errors in another language. In that case, we assume the `likely` table.
+  // Server messages may be localized. If the pattern does not match, fall back to the `likely` table.
   const [, type = likely && 'table', name] =
     /permission denied for (schema|table|view|sequence|function) (.+)/.exec(error.message) ?? [];
   if (type === undefined) return undefined;
-  // The error does not name the table's schema, so we look it up. It may not be the `likely` table, but one that a trigger uses.
+  // The error omits the table's schema, so look it up. The table may differ from `likely` if the error came from a trigger.
   const [found] = await rowsOf<{ user: string; name: string | null; relation: string | null }>(
     client,
     `select '"' || replace(current_user, '"', '""') || '"' as user, quote_ident($1) as name,

@@ -15,7 +15,7 @@ import { closeClient, requireSession } from './pooler.ts';
 /** @internal */
 declare module '../messages/plugin.ts' {
   interface PluginSource {
-    /** Loads the migrations of the source's database. */
+    /** Loads the source database's migrations. */
     store: () => Promise<Store>;
   }
 }
@@ -24,20 +24,20 @@ declare module '../messages/plugin.ts' {
 export interface Step {
   name: string;
   run: () => Promise<unknown>;
-  /** The statement with which an administrator allows the step, if the user of `client` lacks the permission. */
+  /** The SQL an administrator should run if this step fails with a permission error. */
   grant?: string;
-  /** The step builds an index concurrently, so it runs outside a transaction, after the steps before it have been committed. */
+  /** True if the step builds an index concurrently. Such a step runs outside a transaction, after all earlier steps have committed. */
   isConcurrent?: boolean;
 }
 
-/** The steps that a database still needs, in order. Each inner list runs in one transaction, unless a concurrent step divides it. */
+/** A database's pending steps, in order. Each inner list runs in one transaction, unless it has to be split around a concurrent step. */
 export type Steps = readonly (readonly Step[])[];
 
-/** One of our databases, or our schema in the database of another application. */
+/** One of our databases, or our schema in another application's database. */
 export interface Store {
-  /** Finds the steps without changing anything. Rejects with a `CodedError` if this release cannot use the database. */
+  /** Lists the pending steps without running them. Rejects with a `CodedError` if the database is incompatible with this release. */
   findSteps: (client: pg.Client) => Promise<Steps>;
-  /** The file that describes the tables after all migrations. */
+  /** The SQL file that describes the fully migrated schema. */
   schemaFile: string;
 }
 
@@ -45,21 +45,21 @@ export const namesOf = (steps: Steps): string[] => steps.flat().map(({ name }) =
 
 interface MigrationOptions {
   logger: Logger;
-  /** Called before each step. By default, logs it. */
+  /** Called before each step. The default logs the step's name. */
   onStep?: (name: string) => void;
-  /** False with `MIGRATE=off`: rejects with a `CodedError` that names the missing steps instead of running them. */
+  /** If false (`MIGRATE=off`), pending steps are not run, and `runSteps` rejects with a `CodedError` that lists them. */
   migrates?: boolean;
   /** The response timeout in milliseconds. It does not apply while a step runs. */
   timeout?: number;
 }
 
-/** In milliseconds. It must exceed the lock timeout of 30 s. */
+/** The default response timeout, in milliseconds. Must exceed the 30 s lock timeout. */
 const TIMEOUT = 35_000;
 
 const MIGRATE_IS_OFF =
   'The database is not up to date, and MIGRATE is off. Run order-ingestion migrate, and this process continues automatically. Missing: ';
 
-/** Runs the steps that a database needs, and resolves with their names. Processes that start together wait for each other. */
+/** Runs a database's pending steps and resolves with their names. A lock serializes processes that start at the same time. */
 export const runSteps = (
   url: string,
   { findSteps, schemaFile }: Store,
@@ -84,7 +84,7 @@ export const runSteps = (
       done.push(...together);
       if (isConcurrent) {
         await waitForLock(client, RELEASED_LOCK);
-        // A process of an earlier release may have run some of the remaining steps during the build.
+        // A process on an older release may have run some of the remaining steps during the index build.
         pending = (await findSteps(client)).flatMap(splitAtConcurrent);
       }
     }
@@ -92,7 +92,7 @@ export const runSteps = (
     return namesOf([done]);
   });
 
-/** Splits a list so that each concurrent step is alone in its list. */
+/** Splits `steps` so that each concurrent step gets its own list. */
 function splitAtConcurrent(steps: readonly Step[]): Steps {
   const at = steps.findIndex((step) => step.isConcurrent);
   const lists =
@@ -100,7 +100,7 @@ function splitAtConcurrent(steps: readonly Step[]): Steps {
   return lists.filter(({ length }) => length > 0);
 }
 
-/** Runs `use` on a connection for schema changes, and closes it afterwards. Rejects if the database stops responding. */
+/** Opens a connection for schema changes, passes it to `use`, and then closes it. Rejects if the database stops responding. */
 export async function withMigrationClient<T>(
   url: string,
   { logger, timeout = TIMEOUT }: Pick<MigrationOptions, 'logger' | 'timeout'>,
@@ -110,7 +110,7 @@ export async function withMigrationClient<T>(
     connectionString: url,
     connectionTimeoutMillis: responseTimeout(TIMEOUTS.connection),
     application_name: 'migrations',
-    // Detects a broken network during a step. By default, the first probe is sent after two hours.
+    // Keepalives detect network failures during a step. The default delay before the first probe would be two hours.
     keepAlive: true,
     keepAliveInitialDelayMillis: 10_000,
   });
@@ -120,7 +120,7 @@ export async function withMigrationClient<T>(
   socket.setTimeout(timeout, () => socket.destroy(new Error(`the database did not respond for ${timeout / 1000} s`)));
   try {
     await requireSession(client, url);
-    // Statements fail with SQLSTATE 55P03 instead of waiting forever for a process that hangs while it holds a lock.
+    // If a hung process holds a lock, fail with SQLSTATE 55P03 instead of waiting forever.
     await client.query(`set lock_timeout to '30s'; set jit to off`);
     return await use(client);
   } finally {
@@ -137,12 +137,12 @@ function socketOf({ connection: { stream } }: pg.Client): Socket {
 const LOCK = `hashtextextended('ingestion.migrate', 0)`;
 
 /**
- * The only lock of releases up to 1.3.0, inherited from node-pg-migrate. They wait for it inside a statement, and a concurrent index build
- * waits for all older statements. Holding it during a build would therefore cause a deadlock.
+ * The legacy lock from node-pg-migrate, and the only lock used up to release 1.3.0. Those releases block on it inside a statement, and a
+ * concurrent index build waits for all older statements, so holding this lock during a build would deadlock.
  */
 const RELEASED_LOCK = '7241865325823964';
 
-/** Polls for the lock, because a statement that waited for it would deadlock with an index build of its holder. */
+/** Polls for the lock, because a blocking wait would deadlock with the lock holder's concurrent index build. */
 async function waitForLock(client: pg.Client, lock: string): Promise<void> {
   const deadline = performance.now() + 30_000;
   while (!(await hasRow(client, `select where pg_try_advisory_lock(${lock})`))) {
@@ -189,20 +189,20 @@ function remedyOf(error: unknown, grant: string | undefined): string {
     : ` (${dependents}). Save the definitions of the dependent objects and drop them. Create them again after the migration has run`;
 }
 
-/** A folder of SQL files that run once in each database, sorted by name. */
+/** A folder of SQL files. Each file runs once per database, in filename order. */
 export interface Migrations {
   folder: string;
-  /** The schema of the table that lists the files that have run. */
+  /** The schema that contains the `migrations` history table. */
   schema: string;
-  /** The `search_path` with which the files run. By default, the user's setting applies. */
+  /** The `search_path` to use for the migrations. Defaults to the user's setting. */
   searchPath?: string;
-  /** Display names by file name. They exist because a released file cannot be renamed. */
+  /** Maps filenames to display names. Needed because a migration cannot be renamed once released. */
   shownAs?: Readonly<Record<string, string>> | undefined;
-  /** Called after each file that runs in a transaction, before the commit. */
+  /** Called after each transactional migration, before the commit. */
   after?: () => Promise<unknown>;
 }
 
-/** Returns a step for each file that is not in `run`. */
+/** Returns a step for each pending migration file. `run` holds the names of those already applied. */
 export async function findFiles(
   client: pg.Client,
   { folder, schema, searchPath, shownAs, after }: Migrations,
@@ -226,9 +226,9 @@ export async function findFiles(
   return Promise.all(missing.map(stepOf));
 }
 
-/** Adds files to the list of those that have run. */
+/** Records migrations as applied. */
 export async function noteRun(client: pg.Client, schema: string, names: readonly string[]): Promise<void> {
-  // Releases before 1.1.0 read the list of a source, and expect these columns.
+  // Releases before 1.1.0 read this table in source databases and expect these columns.
   await client.query(
     `create table if not exists ${schema}.migrations
        (id serial primary key, name varchar(255) not null, run_on timestamp not null)`,
@@ -236,21 +236,21 @@ export async function noteRun(client: pg.Client, schema: string, names: readonly
   await client.query(`insert into ${schema}.migrations (name, run_on) select unnest($1::text[]), now()`, [names]);
 }
 
-/** Runs an SQL file in the transaction of the caller. */
+/** Runs an SQL file in the caller's transaction. */
 export async function runFile(client: pg.Client, file: URL | string, searchPath?: string): Promise<void> {
   if (searchPath !== undefined) await client.query(`select set_config('search_path', $1, true)`, [searchPath]);
   await client.query(await readSql(file));
 }
 
 async function readSql(file: URL | string): Promise<string> {
-  // Files in the format of node-pg-migrate may have a down migration, which we skip.
+  // Files written for node-pg-migrate may include a down migration, which we skip.
   const [text = ''] = (await readSqlFile(file)).split(/^\s*--[\s-]*down\s+migration/im);
   return text;
 }
 
 /**
- * Returns the files that have run, as listed in `schema`. Empty if there is no list that the user can read. In a shared database, another program may
- * have a table with the same name.
+ * Returns the applied migrations recorded in `schema`, or an empty set if the table is missing or unreadable. Makes no assumptions about
+ * the columns, because in a shared database the `migrations` table may belong to another program.
  */
 export async function listRun(client: pg.Client, schema: string): Promise<Set<string>> {
   const isReadable = await hasRow(
@@ -265,7 +265,7 @@ export async function listRun(client: pg.Client, schema: string): Promise<Set<st
   return new Set((await rowsOf<{ name: string }>(client, text)).map(({ name }) => name));
 }
 
-/** Rejects with a `CodedError` if only newer releases can open the database. `table` is its `store_format`. */
+/** Rejects with a `CodedError` if the database requires a newer release. `table` is the name of the `store_format` table. */
 export async function requireFormat(client: pg.Client, table: string): Promise<void> {
   if (!(await relationExists(client, table))) return;
   const text = `select format, opens_from, release, current_database() as name from ${table}`;
@@ -274,8 +274,8 @@ export async function requireFormat(client: pg.Client, table: string): Promise<v
 }
 
 /**
- * Rejects with a `CodedError` if a column is missing that `schema.sql` has. Otherwise a process would report that it is ready and
- * then fail at every statement, for example after a migration was edited that the database had already run.
+ * Rejects with a `CodedError` if any column in `schema.sql` is missing, for example because a migration was edited after being applied.
+ * Without this check, the process would report ready and then fail on every statement.
  */
 export async function requireColumns(client: pg.Client, schemaFile: string): Promise<void> {
   const tables = (await readSqlFile(schemaFile)).matchAll(/^CREATE TABLE ([\w.]+) \(\n([^]*?)\n\)/gm);

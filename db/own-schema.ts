@@ -12,21 +12,21 @@ export interface OwnTables {
 }
 
 /**
- * The objects that releases before 1.1.0 created in the first schema of the user's `search_path`, which is `public` by default. They listed the
+ * Legacy objects. Releases before 1.1.0 created these in the first schema on the user's `search_path` (`public` by default), and tracked
  * migrations in `public.migrations`.
  */
 interface Released {
-  /** The migrations that have run. Without the first one, the database is new. */
+  /** The applied migrations. If this does not include `first`, the database is treated as new. */
   run: ReadonlySet<string>;
   first: string;
-  /** The tables, in the order in which consumers lock them. */
+  /** Listed in the order that consumers lock them. */
   tables: readonly [string, ...string[]];
   functions?: readonly string[];
-  /** Returns SQL for any objects besides the views that processes of these releases need in the previous schema. */
+  /** Returns DDL for any objects, other than the views, that older releases still need in the previous schema. */
   compatible?: (previous: string) => string;
 }
 
-/** Finds the steps that our tables need. The steps before the first concurrent one have to run in one transaction. */
+/** Lists the pending steps for our tables. All steps before the first concurrent step must run in one transaction. */
 export async function findOwnSteps(
   client: pg.Client,
   { schema, folder, shownAs, released }: OwnTables,
@@ -72,7 +72,7 @@ export async function findOwnSteps(
   return [{ ...first, run: () => client.query(KEEP_PUBLIC_FIRST).then(first.run) }, ...others];
 }
 
-/** Returns the quoted name of the schema in which the user finds a table. */
+/** Resolves a table through the user's `search_path` and returns its quoted schema name. */
 async function findSchema(client: pg.Client, table: string): Promise<string> {
   const text = 'select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass($1)';
   return (await rowsOf<{ schema: string }>(client, text, [table]))[0]?.schema ?? 'public';
@@ -100,7 +100,7 @@ async function createViews(client: pg.Client, schema: string, previous: string, 
     );
   }
   await client.query(released.compatible?.(previous) ?? '');
-  // Copies the tables' grants to the views. Grantees also need the new schema, because triggers run as them and use other tables in it.
+  // Copy the table grants to the views. Grantees also need USAGE on the new schema, because triggers access it with the caller's privileges.
   const grants = await rowsOf<{ sql: string }>(
     client,
     `select format('grant %s on %s.%I to %s; grant usage on schema ${schema} to %4$s', string_agg(privilege_type, ', '), $1::text,

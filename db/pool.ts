@@ -6,7 +6,6 @@ import { requireSession } from './pooler.ts';
 
 export type { Pool, PoolClient } from 'pg';
 
-/** A pool or a single connection. */
 export type Database = pg.Pool | pg.ClientBase;
 
 export interface PoolOptions {
@@ -14,23 +13,23 @@ export interface PoolOptions {
   name: string;
   logger: Logger;
   max?: number;
-  /** Milliseconds. */
+  /** Client-side timeout, in milliseconds. */
   queryTimeout?: number;
-  /** Milliseconds after which the server cancels a statement. */
+  /** Server-side timeout, in milliseconds. */
   statementTimeout?: number;
   /** Runs on every new connection before the pool hands it out. */
   prepare?: (client: pg.ClientBase) => unknown;
 }
 
-/** The default size of a pool. */
+/** The default pool size. */
 export const CONNECTIONS = 5;
 
-/** Milliseconds that we wait for a connection and, by default, for a query of a pool. */
+/** The connection timeout and the default query timeout, in milliseconds. */
 export const TIMEOUTS = { connection: 5_000, query: 30_000 };
 
 /**
- * Creates a pool whose queries time out, so that a hanging server is handled like one that refuses connections. If the pool changes session settings,
- * it refuses a pooler that shares sessions, because the settings would leak to other applications.
+ * Creates a pool with query timeouts, so that a hung server is treated like an unreachable one. A pool that changes session settings
+ * refuses to connect through a pooler that shares sessions, because the settings would leak to other applications.
  */
 export function createPool(url: string, options: PoolOptions): pg.Pool {
   const { statementTimeout } = options;
@@ -42,7 +41,7 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
     }));
   const prepare: PoolOptions['prepare'] = async (client) => {
     if (statementTimeout !== undefined || options.prepare) await checkOnce(client);
-    // PgBouncer would refuse this as a startup parameter.
+    // Use SET, because PgBouncer rejects `statement_timeout` as a startup parameter.
     if (statementTimeout !== undefined) await client.query(`set statement_timeout to ${statementTimeout}`);
     await options.prepare?.(client);
   };
@@ -56,13 +55,13 @@ export function createPool(url: string, options: PoolOptions): pg.Pool {
     query_timeout: options.queryTimeout ?? TIMEOUTS.query,
     keepAlive: true,
   });
-  // Emitted when an idle connection breaks. Without a listener, it would end the process. The error refers to the whole client, including
-  // its key for canceling queries, so only its message is logged.
+  // Emitted when an idle connection breaks, and would crash the process if unhandled. Log only the message, because the error object
+  // references the whole client, including its secret cancel key.
   pool.on('error', (error) => options.logger.warn({ reason: error.message }, 'an idle database connection broke'));
   return pool;
 }
 
-/** The greatest UUID. A list that is sorted newest first starts below it. */
+/** The maximum UUID, used as the initial cursor for lists sorted newest first. */
 export const LAST_ID = 'ffffffff-ffff-ffff-ffff-ffffffffffff';
 
 export const rowsOf = async <Row extends pg.QueryResultRow>(
@@ -78,7 +77,7 @@ export const hasRow = async (client: Database, text: string, values?: unknown[])
 export const relationExists = (client: Database, name: string): Promise<boolean> =>
   hasRow(client, 'select where to_regclass($1) is not null', [name]);
 
-/** Runs `use` on a dedicated connection. If it rejects, the connection may be busy, so it is closed unless `keep` was called. */
+/** Runs `use` on a dedicated connection. If `use` rejects without calling `keep`, the connection is closed because it may still be busy. */
 export async function withClient<T>(
   pool: pg.Pool,
   use: (client: pg.PoolClient, keep: () => void) => Promise<T>,
@@ -90,7 +89,7 @@ export async function withClient<T>(
     isKept = true;
     return result;
   } finally {
-    // The pool also closes a connection that is broken.
+    // The pool discards broken connections even if `isKept` is true.
     client.release(!isKept);
   }
 }
@@ -103,7 +102,7 @@ export const inTransaction = <T>(pool: pg.Pool, work: (client: pg.PoolClient) =>
 export const transactionOn = <T>(client: pg.ClientBase, work: () => Promise<T>, onRollback?: () => void): Promise<T> =>
   commitAfter(client, () => client.query('begin').then(work), onRollback);
 
-/** Like `transactionOn`, but for `work` that begins the transaction itself. Calls `onRollback` if a rollback has succeeded. */
+/** Like `transactionOn`, but `work` must begin the transaction itself. Calls `onRollback` after a successful rollback. */
 export async function commitAfter<T>(
   client: pg.ClientBase,
   work: () => Promise<T>,
@@ -119,13 +118,13 @@ export async function commitAfter<T>(
   }
 }
 
-/** Takes a lock that lasts until the transaction of `client` ends. Returns false if another process holds it. */
+/** Tries to take a transaction-level advisory lock. Returns false if another process holds it. */
 export const takesLock = (client: pg.ClientBase, name: string): Promise<boolean> =>
   hasRow(client, 'select where pg_try_advisory_xact_lock(hashtextextended($1, 0))', [name]);
 
 /**
- * Writes `items` in order. If the database refuses one, the batch is split in half until that item stands alone. `refusalOf`
- * returns the reason for a refusal, or undefined if the error has another cause, and then the error is rethrown.
+ * Writes `items` in order, bisecting the batch to isolate any items the database rejects. `refusalOf` maps an error to a rejection reason.
+ * If it returns undefined, the error is rethrown.
  */
 export async function isolateRefused<T, Reason = string>(
   items: readonly T[],

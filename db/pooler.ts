@@ -10,20 +10,20 @@ const REFUSED =
 
 const LOCK = `hashtextextended('ingestion.session', 0)`;
 
-/** How often to repeat the test, because other clients of the pooler can interfere with it. */
+/** The check runs this many times, because the pooler's other clients can interfere with any single run. */
 const ROUNDS = 20;
 /** The timeout in milliseconds for connecting and querying on the second connection, and for closing any connection. */
 const TIMEOUT = 5_000;
 
 /**
- * Rejects if a pooler such as PgBouncer shares the server session of this connection. Resolves with true if there is a pooler that does
- * not. It changes no setting, which would stay behind for other clients of the pooler.
+ * Rejects if a pooler such as PgBouncer shares this connection's server session. Resolves with true for a session-mode pooler and false for
+ * a direct connection. Avoids changing settings, because they would leak to the pooler's other clients.
  */
 export async function requireSession(client: pg.ClientBase, url: string): Promise<boolean> {
   // Some poolers pin a connection to its session once it has used an advisory lock or changed a setting, so we take a lock first.
   await client.query(`select case when pg_try_advisory_lock(${LOCK}) then pg_advisory_unlock(${LOCK}) end`);
   const own = await sessionOf(client);
-  // The server reports this process ID when a connection is opened. Poolers report a number that they made up.
+  // PostgreSQL sends the real backend PID at connection startup, whereas poolers send a fake one. A match means there is no pooler.
   if (own === (client as unknown as { processID: number | null }).processID) return false;
 
   const other = new Client({
@@ -34,7 +34,7 @@ export async function requireSession(client: pg.ClientBase, url: string): Promis
   try {
     await other.connect();
     for (let round = 0; round < ROUNDS; round += 1) {
-      // A pooler reuses free sessions round-robin, which changes our session, or last in, first out, which gives ours to the other connection.
+      // A round-robin pooler would move us to a different session. A LIFO pooler would hand our session to the other connection.
       const isShared = (await sessionOf(client)) !== own || (await sessionOf(other)) === own;
       if (isShared) throw new CodedError('POOLER_SHARES_SESSIONS', REFUSED);
     }

@@ -2,19 +2,19 @@ import type pg from 'pg';
 import { rowsOf } from './pool.ts';
 
 /**
- * An SQL expression that appends the schemas of extensions' comparison operators to the search path, until the transaction ends. Otherwise, keys
- * of type `ltree` could not be compared, and `citext` would be compared as text, without its index. Only superusers can create operator classes.
+ * An SQL expression that appends the schemas containing extension comparison operators to the search path for the current transaction. Without it, `ltree` keys
+ * could not be compared, and `citext` would be compared as text, bypassing its index. This is safe because only superusers can create operator classes.
  */
 export const FINDS_OPERATORS = `set_config('search_path', concat_ws(', ', nullif(current_setting('search_path'), ''), (
   select string_agg(distinct quote_ident(nspname), ', ') from pg_opclass o join pg_namespace n on n.oid = opcnamespace
    where o.oid >= 16384 and opcdefault and nspname <> all (current_schemas(true)))), true)`;
 
 /**
- * PostgreSQL's default `search_path` begins with the schema that is named like the role. A role named `ingestion` would therefore create
- * its own tables in our schema, and find our `users` and `messages` before its own.
+ * PostgreSQL's default `search_path` starts with the schema named after the role. A role named `ingestion` would therefore create its
+ * tables in our schema, and our `users` and `messages` tables would shadow the role's own.
  */
 
-/** The `search_path` with which that role starts a session in this database. Null if there is no such role. */
+/** SQL for the `ingestion` role's default `search_path` in this database, or null if the role does not exist. */
 const PATH_OF_ROLE = `(
   select coalesce(
            (select substring(setting from 13) from pg_db_role_setting, unnest(setconfig) setting
@@ -23,12 +23,12 @@ const PATH_OF_ROLE = `(
            (select case source when 'configuration file' then reset_val else boot_val end from pg_settings where name = 'search_path'))
     from pg_roles r, pg_database d where rolname = 'ingestion' and datname = current_database())`;
 
-/** An SQL condition that is true if our schema comes first in the `search_path` of the role `ingestion`. */
+/** An SQL condition that is true if our schema comes first on the `ingestion` role's `search_path`. */
 export const PREFERS_OUR_SCHEMA = `coalesce(${PATH_OF_ROLE} ~ '^"?\\$user', false)`;
 
 /**
- * SQL that keeps `public` first for that role, if we have the permission. It only acts while our schema is empty, so nothing depends on the old
- * order.
+ * SQL that puts `public` first on the `ingestion` role's `search_path`, privileges permitting. A no-op unless our schema is still empty, so
+ * that nothing can depend on the old order.
  */
 export const KEEP_PUBLIC_FIRST = `
 -- A role named ingestion would otherwise create its own tables in the schema with its name.
@@ -43,7 +43,7 @@ end
 $$;
 `;
 
-/** Returns a warning with its remedy if the role `ingestion` searches our schema first. */
+/** Returns a warning and a suggested fix if the `ingestion` role searches our schema first. */
 export async function warnOfSearchPath(client: pg.ClientBase): Promise<string[]> {
   const rows = await rowsOf<{ database: string; rest: string }>(
     client,

@@ -1,12 +1,12 @@
 import { EPOCH } from './binary.ts';
 import type { Statement } from './together.ts';
 
-/** The types that can be selected. Times are read as whole milliseconds since 1970. */
+/** The supported column types. Timestamps are read as whole milliseconds since the Unix epoch. */
 type Type = 'text' | 'json' | 'bytea' | 'int4' | 'float8' | 'timestamptz';
 
 /**
- * Describes the columns of a query. Each has an SQL expression and a type to cast it to. A row is an array of their values, whether an
- * ordinary query with `rowMode: 'array'` reads it or COPY does.
+ * Defines a query's columns as pairs of SQL expression and cast type. Rows are arrays of values, and look the same whether read through
+ * COPY or through an ordinary query with `rowMode: 'array'`.
  */
 export function selectionOf<Row extends unknown[]>(columns: {
   readonly [Index in keyof Row]: readonly [sql: string, type: Type];
@@ -19,9 +19,8 @@ export function selectionOf<Row extends unknown[]>(columns: {
       .map((sql, n) => (types[n] === 'timestamptz' ? `floor(extract(epoch from ${sql}) * 1000)::float8` : sql))
       .join(', '),
     /**
-     * Reads rows in the binary format, which takes a third less CPU than an ordinary query for 600 rows. `queryWith` gets the select list.
-     * COPY takes no parameters and is planned each time, so use it only for many rows. A row and its buffers are valid only until `onRow`
-     * returns.
+     * Reads rows with binary COPY, which uses a third less CPU than an ordinary query at 600 rows. `queryWith` builds the query from the select list. COPY
+     * takes no parameters and is replanned every time, so use it only for large results. A row and its buffers are valid only until `onRow` returns.
      */
     copy: (queryWith: (list: string) => string, onRow: (row: Row) => void): Statement => ({
       text: `copy (${queryWith(casts.join(', '))}) to stdout (format binary)`,
@@ -30,19 +29,19 @@ export function selectionOf<Row extends unknown[]>(columns: {
   };
 }
 
-/** The size of the COPY header in bytes: the signature, the flags and the length of an extension, which PostgreSQL does not write. */
+/** The COPY header size in bytes: signature, flags and extension length. PostgreSQL always leaves the extension area empty. */
 const HEADER = 19;
-/** Up to this number of characters, comparing a string with the previous one is faster than calling the native decoder. */
+/** For strings up to this length, checking for a repeat of the previous row's value is faster than calling the native decoder. */
 const SHORT_TEXT = 32;
 
-/** Returns a decoder for the CopyData messages of one COPY. PostgreSQL sends one per row, and the first one includes the header. */
+/** Returns a decoder for a single COPY stream. PostgreSQL sends one CopyData message per row, with the header in the first message. */
 function createDecoder(types: readonly Type[], onRow: (row: unknown[]) => void): (data: Buffer) => void {
   const row: unknown[] = types.map(() => null);
   let start = HEADER;
   return (data) => {
     let at = start + 2;
     start = 0;
-    // The last message has only an end mark in place of the number of columns.
+    // The last message contains only the trailer, in place of a column count.
     if (at >= data.length) return;
     for (let column = 0; column < types.length; column += 1) {
       const size = data.readInt32BE(at);

@@ -4,7 +4,7 @@
 const TOKEN =
   /--[^\n\r]*|\/\*|e'(?:[^'\\]|\\.|'')*'|(?:'[^']*')+|"[^"]*"|\$(?:[a-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$|[a-z_\u0080-\uffff][\w$\u0080-\uffff]*|\S/gis;
 
-/** Splits SQL into tokens in lower case, without comments. A dollar-quoted string becomes an ordinary one. */
+/** Splits SQL into lowercase tokens, dropping comments. Dollar-quoted strings are converted to single-quoted strings. */
 export function tokensOf(text: string): string[] {
   const found: string[] = [];
   const tokens = new RegExp(TOKEN);
@@ -29,7 +29,7 @@ export const statementsIn = (text: string): string[] =>
     .split(';')
     .flatMap((statement) => statement.trim() || []);
 
-/** Comments can be nested. */
+/** Returns the offset just past a block comment, allowing for nested comments. */
 function endOfComment(text: string, from: number): number {
   const marks = /\/\*|\*\//g;
   marks.lastIndex = from;

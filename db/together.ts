@@ -1,16 +1,16 @@
 import type pg from 'pg';
 
-/** A statement whose result is only its number of rows, unless it has `onData` or `onRow`. */
+/** A statement for `runTogether`. Only the row count is returned, so set `onData` or `onRow` to receive the data. */
 export interface Statement {
-  /** A statement with a name is planned once for each connection. Do not use the same name with `client.query`. */
+  /** Named statements are prepared once per connection. Do not reuse the name with `client.query`. */
   name?: string;
   text: string;
   values?: (string | Buffer)[];
-  /** The input of `copy ... from stdin`. It is a function so that the statement does not keep the buffer, which would cause full garbage collections. */
+  /** Returns the input for `copy ... from stdin`. Storing the buffer here instead would keep it alive and cause full garbage collections. */
   data?: () => Buffer;
-  /** Receives the output of `copy ... to stdout`, message by message. The driver reuses the memory afterwards. */
+  /** Called with each chunk of `copy ... to stdout` output. The driver reuses the buffer afterward. */
   onData?: (data: Buffer) => void;
-  /** Receives each row of the result, with its values as strings. It must not throw. */
+  /** Called for each result row, with the values as strings. Must not throw. */
   onRow?: (values: (string | null)[]) => void;
 }
 
@@ -18,23 +18,21 @@ export interface Statement {
 const preparedOn = new WeakMap<pg.ClientBase, Set<string>>();
 
 /**
- * Runs statements in one round trip, and resolves with the number of rows that each has changed or found. Without `begin`, they are committed
- * together. With it, the caller has to commit or roll back. If one fails, the server skips the rest, so nothing runs after a failed `begin`.
- *
- * The driver's pipeline mode would run the rest, and it does not support COPY. The package `pg-copy-streams` throws an uncaught error if the
- * server answers after a timeout.
+ * Runs statements in one round trip and resolves with their row counts. They commit together unless they include `begin`, in which case the caller must commit
+ * or roll back. After an error, even in `begin`, the server skips the remaining statements. We avoid the driver's pipeline mode because it continues after
+ * errors and does not support COPY, and `pg-copy-streams` because it throws an uncaught error if the server responds after a timeout.
  */
 export async function runTogether(client: pg.ClientBase, statements: readonly Statement[]): Promise<number[]> {
   const prepared = preparedOn.get(client) ?? new Set();
   const counts: number[] = [];
-  // The driver assigns a function to each query, and V8 allocates that function in the old generation. So the query stays in memory until the
-  // next full garbage collection. If it kept the statements, every minor collection would have to copy their rows and messages.
+  // Drain a copy so that the query does not retain the statements. The driver attaches a function that V8 allocates in the old generation,
+  // which keeps the query alive until the next full GC. Every minor GC would have to copy any retained rows and messages.
   const pending = [...statements];
   const inputs = statements.map(({ data }) => data?.());
   await new Promise<void>((resolve, reject) => {
     let failure: Error | undefined;
     const query = {
-      // The driver replaces this function, to start and stop its timeout.
+      // The driver wraps this callback to implement its query timeout.
       callback: (error?: Error) => (error ? reject(error) : resolve()),
       submit: (connection: pg.Connection) => {
         connection.stream.cork();

@@ -5,13 +5,13 @@ import { dataFolder } from '../runtime/data-folder.ts';
 import { loadSample } from './sample.ts';
 import { UserError } from '../local/user-error.ts';
 
-/** Commands of this repository's Makefile that are not part of the package. */
+/** Commands used by this repository's Makefile. They do not ship with the package. */
 const COMMANDS: Record<string, () => Promise<void>> = {
   sample: async () => loadSample(process.env, (await import('../ingestion.config.ts')).default),
   // Tests and benchmarks run servers without Docker, even if the system itself runs in Docker.
   requirements: async () => {
     const folder = dataFolder({});
-    // Only its owner may read the data that a later start keeps there.
+    // Restrict the folder to its owner, because starting the system later stores data here.
     await mkdir(folder, { recursive: true, mode: 0o700 });
     await installForProject(['redis-server'], folder, process.env, { say: console.log });
   },

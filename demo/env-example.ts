@@ -1,4 +1,4 @@
-// `npm run env-example`: writes the lists of settings from the schemas that validate them.
+// `npm run env-example`: generates the settings lists from the validation schemas.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { SETTING_LISTS } from './setting-lists.ts';

@@ -10,7 +10,7 @@ import { UserError } from '../local/user-error.ts';
 const POSITIVE = 140;
 const NEGATIVE = 60;
 
-/** `make sample`: inserts orders through both APIs and publishes them. Throws a `UserError` if an API refuses. */
+/** `make sample`: inserts orders through both APIs and publishes them. Throws a `UserError` if a request fails. */
 export async function loadSample(env: NodeJS.ProcessEnv, config: Config): Promise<void> {
   const file = join(dataFolder(env), ADDRESS_FILE);
   const running = existsSync(file) ? readEnvFile(file).values : env;

@@ -54,7 +54,7 @@ function listOf(what: string, sections: readonly Section[]): string {
   return `# ${what}, with their defaults. To change one, copy its line to .env and remove the #.\n\n${texts.join('\n\n')}\n`;
 }
 
-/** The text of each list of settings, by its file. Those in `docs/` are part of the package. */
+/** Maps each generated settings file to its contents. The files in `docs/` ship with the package. */
 export const SETTING_LISTS = {
   '.env.example': listOf('All settings of the demonstration', [...CORE, ...ORDERS, EARLIER]),
   'docs/settings.env': listOf('All settings', CORE),

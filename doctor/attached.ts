@@ -14,7 +14,7 @@ import { warningsOfUnused } from '../tables/read/hiding/unused.ts';
 /** How long a table may stay locked before we report it, in milliseconds. */
 const BRIEF_LOCK = 2_000;
 
-/** Reports each table that a source cannot publish, and checks how its database is attached. */
+/** Reports any tables that a source cannot publish, and checks that the source database is attached correctly. */
 export async function checkSource(report: Report, client: pg.Client, source: string, config: Config): Promise<void> {
   const { kinds, sources } = config;
   const open = () => openTables(client, { tables: [], ...sources[source]?.attached, system: source, kinds });
@@ -28,14 +28,14 @@ export async function checkSource(report: Report, client: pg.Client, source: str
   else await checkOutdated(report, client, source);
 }
 
-/** Warns about triggers from an earlier release, and resolves with true if there are any. It also works while tables are stopped. */
+/** Warns about triggers from an older release, and resolves with true if any exist. Works even if some tables cannot be published. */
 async function checkOutdated(report: Report, client: pg.Client, source: string): Promise<boolean> {
   const isOld = !(await lacksAccess(client)) && (await isOutdated(client, source));
   if (isOld) report.warning('attachment', OUTDATED);
   return isOld;
 }
 
-/** Checks how the database of a source is attached, once all its tables can be published. */
+/** Checks that a source database is attached correctly. Only called if all of its tables can be published. */
 async function checkAttached(
   report: Report,
   client: pg.Client,

@@ -4,8 +4,8 @@ import type { Report } from './finding.ts';
 const MAX_SKEW = 5_000;
 
 /**
- * Compares the clock of a server with that of this machine. Due times depend on the clock of the destination database only, but attempts
- * are dated by the processes and expire by the clock of the attempt log. `ahead` and `uncertainty` are in milliseconds.
+ * Checks for clock skew between a server and this machine. Due times use only the destination's clock, but skew still matters: attempts are
+ * timestamped by our processes and expired by the attempt log's clock. `ahead` and `uncertainty` are in milliseconds.
  */
 export function checkClock(report: Report, address: string, ahead: number, uncertainty: number): void {
   if (Math.abs(ahead) - uncertainty <= MAX_SKEW) {

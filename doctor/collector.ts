@@ -4,7 +4,7 @@ import type { Report } from './finding.ts';
 
 const TIMEOUT = 5_000;
 
-/** Checks the collector for traces by sending it an empty list. */
+/** Checks the trace collector by exporting an empty batch. */
 export async function checkCollector(
   report: Report,
   env: NodeJS.ProcessEnv,

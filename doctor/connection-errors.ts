@@ -5,19 +5,19 @@ import { reasonOf } from '../runtime/logger.ts';
 /** A server, parsed from the URL in a setting. */
 export interface Target {
   setting: string;
-  /** False if the address is the default of the setting. */
+  /** False if the setting is unset and the default address is used. */
   isSet: boolean;
   /** Host and port. */
   address: string;
-  /** Empty if the URL has none. */
+  /** Empty if the URL has no username. */
   user: string;
   /** The database or virtual host. */
   name: string;
 }
 
-/** Reads a target from the first URL of a setting. `port` is the default of the protocol. */
+/** Parses the first URL in a setting into a `Target`. `port` is the protocol's default port. */
 export function targetOf(env: NodeJS.ProcessEnv, setting: string, text: string, port: number): Target {
-  // MongoDB URLs can name several hosts, which `URL` does not accept.
+  // Parse manually, because MongoDB URLs can list several hosts and `URL` rejects that.
   const [, login = '', hosts = '', path = ''] = /^[^:]+:\/\/(?:([^/?#]*)@)?([^/?#]*)\/?([^?#]*)/.exec(text) ?? [];
   const address = hosts
     .split(',')
@@ -29,7 +29,7 @@ export function targetOf(env: NodeJS.ProcessEnv, setting: string, text: string, 
 
 type Rule = [error: RegExp, explanation: (target: Target) => string];
 
-/** The first rule that matches applies. Its pattern is compared with the code, the name and the message of the error and its causes. */
+/** The first match wins. Patterns are tested against the names, codes and messages in the error's cause chain. */
 const RULES: Rule[] = [
   [
     /ECONNREFUSED/,
@@ -99,7 +99,7 @@ const RULES: Rule[] = [
       `database ${name} does not exist: correct ${setting}, or run: createdb --owner ${user || 'USER'} ${name}`,
   ],
 
-  // Servers that are not available
+  // Unavailable servers
   [/wire version/, ({ address }) => `the MongoDB at ${address} is too old: upgrade it to version 4.4 or later`],
   [
     /53300|too many (clients|connections)/i,
@@ -123,7 +123,7 @@ const RULES: Rule[] = [
   ],
 ];
 
-/** Says why a server cannot be used and what to do about it. Never contains a password. */
+/** Explains a connection error and suggests a fix. The result never includes a password. */
 export function explainConnectionError(error: unknown, target: Target): string {
   if (error instanceof TlsError) return `${target.setting}: ${error.message}`;
   const text = wordsOf(error);
@@ -131,7 +131,7 @@ export function explainConnectionError(error: unknown, target: Target): string {
   return explain?.(target) ?? `${target.address} cannot be used: ${reasonOf(error)}. Check ${target.setting}`;
 }
 
-/** The names, codes and messages of an error and its causes. */
+/** Joins the names, codes and messages in an error's cause chain into one string. */
 function wordsOf(error: unknown, depth = 5): string {
   if (!(error instanceof Error) || depth === 0) return '';
   const { name, message, cause } = error;
@@ -141,13 +141,13 @@ function wordsOf(error: unknown, depth = 5): string {
   return [name, String(code), String(codeName), message, ...ofCauses].join(' ');
 }
 
-/** Allows only the names with a prefix, and the default exchange, through which we publish directly to our queues. */
+/** Returns a command that grants access only to names starting with `prefix`, plus the default exchange for publishing directly to our queues. */
 export function allowPrefix(user: string, vhost: string, prefix: string): string {
   const pattern = prefix.replaceAll('.', '[.]');
   return `rabbitmqctl set_permissions -p ${vhost || '/'} ${user || 'guest'} '^${pattern}' '^(${pattern}|amq[.]default$)' '^${pattern}'`;
 }
 
-/** The command that lets a RabbitMQ user do everything in a virtual host. */
+/** Returns a command that grants a RabbitMQ user full permissions on a virtual host. */
 export const allowVirtualHost = (user: string, name: string, creates = false): string => {
   const vhost = name || '/';
   const create = creates ? `rabbitmqctl add_vhost ${vhost}; ` : '';

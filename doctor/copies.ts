@@ -10,19 +10,19 @@ import { createPool, hasRow } from '../db/pool.ts';
 import type { TableKind } from '../messages/message-kind.ts';
 import type { Report } from './finding.ts';
 
-/** A table of a source, and its copy in the destination. */
+/** A source table and its copy in the destination. */
 interface Copy {
-  /** Names the table and its source in a message. */
+  /** A label for the table and its source, used in warnings. */
   origin: string;
   source: { url: string | undefined; table: string };
   kind: TableKind;
   isFollowed: boolean;
   table: Table;
-  /** The copied columns. The primary key of the destination stands in for that of the source. */
+  /** The copied columns. Assumes that the source table has the same primary key as the destination table. */
   columns: string[];
 }
 
-/** Warns of everything in the destination's schema that can keep a copy from being equal to its source. */
+/** Warns about anything in the destination schema that could make a copy diverge from its source. */
 export async function checkCopies(report: Report, client: pg.Client, sources: Config['sources']): Promise<void> {
   const copies = await copiesOf(client, sources);
   if (copies.length === 0) return;
@@ -48,7 +48,7 @@ async function copiesOf(client: pg.Client, sources: Config['sources']): Promise<
         : [];
     }),
   );
-  // Other checks report the tables that are missing or hidden from the user.
+  // Skip missing or unreadable tables, which other checks report.
   const text = `select where has_table_privilege(to_regclass($1), 'select')`;
   const existing: typeof configured = [];
   for (const copy of configured)
@@ -84,7 +84,7 @@ async function keptUniqueValues(client: pg.Client, copies: readonly Copy[]): Pro
   const indexes = await readUniqueIndexes(client, idsOf(kept));
   return kept.flatMap(({ table, origin }) => {
     const primary = table.columns.filter(({ isPrimary }) => isPrimary);
-    // An index that includes the whole key can only conflict with the row itself.
+    // A unique index that covers the whole primary key cannot cause conflicts between different rows.
     const hasKey = (columns: readonly string[]) =>
       primary.length > 0 && primary.every(({ name }) => columns.includes(name));
     return indexes
@@ -126,7 +126,7 @@ async function overwritingTriggers(client: pg.Client, copies: readonly Copy[]): 
 
 const patternOf = (name: string): string => `"?${name.replaceAll(/[^\p{L}\p{N}_]/gu, '.')}"?`;
 
-/** A function in C, such as `moddatetime`, gets the column as its first argument. */
+/** Guesses whether a trigger sets `column`. C functions such as `moddatetime` take the column name as their first argument. */
 function setsColumn({ isBefore, source, firstArgument }: Trigger, column: string): boolean {
   const field = `new\\s*\\.\\s*${patternOf(column)}`;
   const assignment = `(;|\\b(begin|then|else|loop))\\s*(${field}|new)\\s*:?=|\\binto\\s+${field}(?!\\w)`;
@@ -147,7 +147,7 @@ async function roundingColumns(client: pg.Client, copies: readonly Copy[]): Prom
     const pool = createPool(url, { name: 'doctor', max: 1, logger: pino({ level: 'silent' }) });
     try {
       for (const { source, origin, kind, columns } of copies.filter((copy) => copy.source.url === url)) {
-        // The checks of the source report why it cannot be read.
+        // Skip an unreadable source. The source checks report that error.
         const original = await readTypes(pool, source.table).catch(() => undefined);
         if (!original) break;
         for (const [name, type] of await readTypes(client, tableOf(kind))) {
@@ -165,7 +165,7 @@ async function roundingColumns(client: pg.Client, copies: readonly Copy[]): Prom
   return warnings;
 }
 
-/** Whether type `to` accepts values of type `from` that it cannot represent. Integers refuse fractions, so they never do. */
+/** Whether converting type `from` to type `to` can silently lose precision. False for integer targets, which reject fractions instead. */
 export function rounds(from: string, to: string): boolean {
   const [source = '', target = ''] = [from, to].map((type) => type.replace('[]', ''));
   if (source === target) return false;
@@ -186,7 +186,7 @@ function scaleOf(type: string): number {
   return type === 'money' ? 2 : Number(/^numeric\(\d+,(-?\d+)\)/.exec(type)?.[1] ?? Infinity);
 }
 
-/** The number of fractional digits of the seconds. */
+/** Returns a time type's fractional seconds precision. */
 const precisionOf = (type: string): number => Number(/^(?:time|interval).*\((\d)\)/.exec(type)?.[1] ?? 6);
 
 async function laggingSequences(client: pg.Client, copies: readonly Copy[]): Promise<string[]> {

@@ -10,7 +10,7 @@ const OR_SET_THEM =
   'set DESK_SIGNING_SECRET (openssl rand -base64 48 prints one) and DESK_OPERATOR_PASSWORD, or DESK_SECRETS_FOLDER to a folder that ' +
   'the web process may write';
 
-/** Checks that web processes are not open to the network, and that they have the secret that signs logins, or can create it. */
+/** Checks that web processes are not exposed to the network, and that the login signing secret exists or can be created. */
 export async function checkDesk(
   report: Report,
   { signingSecret, secretsFolder, http, login }: WebConfiguration,
@@ -44,7 +44,7 @@ export async function checkDesk(
   }
 }
 
-/** The folder itself, or the closest one above it that exists. */
+/** Returns `folder` if it exists, or else its nearest existing ancestor. */
 const existingFolder = (folder: string): Promise<string> =>
   stat(folder).then(
     () => folder,

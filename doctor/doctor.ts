@@ -43,10 +43,10 @@ declare module '../messages/plugin.ts' {
   }
 }
 
-/** The timeout for all checks of one server, in milliseconds. Each request also has a timeout, so that the command can exit. */
+/** The overall timeout for one server's checks, in milliseconds. Each request also has its own timeout, so that the command can exit. */
 const TIMEOUT = 30_000;
 
-/** The maximum number of connections that each process opens to its databases, see docs/operations.md. */
+/** The maximum number of database connections per process. See docs/operations.md. */
 const MAX_CONNECTIONS = { consumer: 5, web: 26, attemptLog: 5, source: 10 };
 
 /** PostgreSQL 13 is the first version with `gen_random_uuid`. */
@@ -54,22 +54,22 @@ const OLDEST = { destination: OLDEST_DESTINATION, others: 13 };
 
 interface Check {
   subject: string;
-  /** The settings that hold the server's addresses. The check is skipped if one of them is invalid. */
+  /** The settings that hold the server's addresses. The check is skipped if any are invalid. */
   needs?: readonly string[];
   run: (report: Report) => Promise<void> | void;
 }
 
-/** The checks of a plugin's source. `database` holds the PostgreSQL requirements that all sources share. */
+/** Builds the checks for a plugin's source. `database` holds the PostgreSQL requirements common to all sources. */
 export type SourceChecks = (
   env: NodeJS.ProcessEnv,
   database: Pick<Database, 'opened' | 'oldest'>,
   logger: Logger,
 ) => Check[];
 
-/** The checks of a plugin's consumer side. */
+/** Builds a plugin's consumer-side checks. */
 export type PluginChecks = (env: NodeJS.ProcessEnv, kinds: Kinds) => Check[];
 
-/** Checks the settings and every server that they name, without changing anything. Problems are returned as findings, not thrown. */
+/** Runs read-only checks on the settings and every configured server. Problems are returned as findings, not thrown. */
 export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promise<Finding[]> {
   const findings: Finding[] = [];
   for (const warning of config.warnings) createReport('config', findings).problem('config', warning);
@@ -98,7 +98,7 @@ export async function runDoctor(given: NodeJS.ProcessEnv, config: Config): Promi
   return [...findings, ...examined.flat()];
 }
 
-/** `env` contains only valid settings, and `given` all of them. */
+/** `env` contains only the valid settings. `given` also includes the invalid ones. */
 async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.ProcessEnv): Promise<Check[]> {
   const { kinds, sources, notify } = config;
   const logger = pino({ level: 'silent' });
@@ -109,7 +109,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
   const consumers = launcher.CONSUMERS;
   const processes = `${consumers === 1 ? 'a consumer' : `${consumers} consumers`} and a web process`;
   const ttl = consumer.attemptLogTtl;
-  // No kinds means that the config is invalid. We then know neither the tables nor the names of our queues.
+  // `kinds` is empty if the config is invalid, in which case our table and queue names are unknown.
   const hasConfig = kinds.size > 0;
 
   const rabbitmq: Check = {
@@ -195,7 +195,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
   const webUrl = [env.INGESTION_URL, env.BALANCE_URL].find(
     (url = '') => /^https?:/.test(url) && (URL.canParse(url) || faultOfLogin(url)),
   );
-  /** The `start` command reads the port of a process from a different setting than the process itself. */
+  /** A process reads its port from the `own` setting, but the `start` command uses `ofStart`. Check whichever is set, preferring `own`. */
   const runningAt = (name: string, own: string, port: number, ofStart: 'CONSUMER_PORT' | 'WEB_PORT') =>
     env[ofStart] && !env[own] ? running(name, ofStart, at(launcher[ofStart])) : running(name, own, at(port));
   const sourceToken = env.SOURCE_API_TOKEN ?? '';
@@ -208,7 +208,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
     run: (report) => report.warning('access', warning),
   }));
 
-  // In production, each process gets only the settings that it needs, so they tell us which servers to check.
+  // In production, each process gets only the settings it needs, so check only the servers that are configured.
   const isGiven = (...checks: Check[]) => checks.some(({ needs = [] }) => needs.some((name) => given[name]));
   const hasStores = isGiven(destination, attemptLog);
   const hasSource = isGiven(...ofPlugin);
@@ -240,7 +240,7 @@ async function checksOf(env: NodeJS.ProcessEnv, config: Config, given: NodeJS.Pr
   ];
 }
 
-/** Skips a check, because these are the settings of a process that does not use the server. */
+/** Marks a check as skipped because the current settings belong to a process that does not use that server. */
 const elsewhere = ({ subject, needs = [] }: Check, process: string): Check => ({
   subject,
   run: (report) =>

@@ -1,15 +1,12 @@
 /** The result of one check. */
 export interface Finding {
-  /** The checked server or part, such as `RabbitMQ` or `destination database`. */
+  /** The server or component that was checked, such as `RabbitMQ` or `destination database`. */
   subject: string;
   /** The stable name of the check, such as `login`. */
   check: string;
-  /**
-   * problem: something does not work until it is fixed. warning: it works, but not as well as it could. skipped: the check was not
-   * possible or does not apply here.
-   */
+  /** `problem`: something is broken and must be fixed. `warning`: something works but could be improved. `skipped`: the check could not run or does not apply. */
   status: 'ok' | 'warning' | 'problem' | 'skipped';
-  /** Describes the result and, unless all is well, says what to do about it. */
+  /** Describes the result, and suggests a fix if one is needed. */
   message: string;
 }
 

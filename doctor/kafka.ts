@@ -2,7 +2,7 @@ import { createProducer, TOPIC } from '../kafka-relay/relay.ts';
 import { explainConnectionError, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
 
-/** Checks the Kafka brokers of the relay. Creates no topic. */
+/** Checks the relay's Kafka brokers without creating the topic. */
 export async function checkKafka(report: Report, env: NodeJS.ProcessEnv, url: string): Promise<void> {
   const kafka = createProducer(url);
   const target = targetOf(env, 'KAFKA_URL', `kafka://${url.replaceAll('kafka://', '')}`, 9092);

@@ -8,7 +8,7 @@ import type { Report } from './finding.ts';
 
 const TIMEOUT = 5_000;
 
-/** Checks an attempt log in MongoDB. `ttl` is in milliseconds. */
+/** Checks a MongoDB attempt log. `ttl` is in milliseconds. */
 export async function checkMongodb(
   report: Report,
   env: NodeJS.ProcessEnv,
@@ -29,7 +29,7 @@ export async function checkMongodb(
     const asked = Date.now();
     const { localTime } = (await db.command({ hello: 1 })) as { localTime: Date };
     const answered = Date.now();
-    // Fails without a login if the server requires one.
+    // Unlike `hello`, this fails if the server requires authentication and the URL has no credentials.
     const indexes = await listIndexes(db.collection(COLLECTION));
     const { version } = (await db.command({ buildInfo: 1 })) as { version: string };
     report.ok('connection', `${target.address} accepts connections (MongoDB ${version})`);
@@ -87,11 +87,11 @@ async function checkPermissions(report: Report, db: Db, { user }: Target, change
   }
 }
 
-/** The fraction of disk space in use at which we warn. */
+/** The warning threshold for disk usage, as a fraction. */
 const ALMOST_FULL = 0.9;
 
 async function checkDisk(report: Report, db: Db, { address }: Target): Promise<void> {
-  // Not every user may read these statistics.
+  // Ignore errors, because the user may lack permission to run `dbStats`.
   const stats = (await db.command({ dbStats: 1 }).catch(() => ({}))) as { fsUsedSize?: number; fsTotalSize?: number };
   if (!stats.fsUsedSize || !stats.fsTotalSize) return;
   const used = stats.fsUsedSize / stats.fsTotalSize;

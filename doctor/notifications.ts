@@ -4,7 +4,7 @@ import { type ConfiguredChannel, faultsOfCredentials } from '../messages/channel
 import { readChannels } from '../db/destination/notifications/outbox.ts';
 import type { Report } from './finding.ts';
 
-/** Checks the URLs and secrets of the channels. It posts nothing. */
+/** Validates each channel's URL and secret without sending a notification. */
 export function checkChannelSettings(
   report: Report,
   channels: readonly ConfiguredChannel[],
@@ -20,7 +20,7 @@ export function checkChannelSettings(
   if (deskUrl === undefined) report.warning('links', NO_DESK_URL);
 }
 
-/** Reports the channels whose last post has failed. */
+/** Reports channels whose most recent notification failed. */
 export async function checkDeliveries(
   report: Report,
   client: pg.Client,

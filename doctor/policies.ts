@@ -3,7 +3,7 @@ import { findConflicts, nameOf, type Policy, readPolicies, settingsOf, UNCHECKED
 import { ORDERS_EXCHANGE, realName, type Topology } from '../rabbitmq/topology.ts';
 import type { Report } from './finding.ts';
 
-/** Checks what the policies of the broker do to our messages. `management` is undefined if the API cannot be used. */
+/** Checks how broker policies affect our messages. `management` is undefined if the management API is unavailable. */
 export async function checkPolicies(
   report: Report,
   topology: Topology & { prefix: string },
@@ -60,7 +60,7 @@ async function checkFederation(
     if (value === 'all') return upstreams.map(({ name }) => ({ upstream: name }));
     return sets.find(({ name }) => name === value)?.value ?? [];
   });
-  // An entry of a set can override the settings of its upstream.
+  // An entry in an upstream set can override the upstream's own settings.
   const untrusted = upstreams.filter(({ name, value }) =>
     links.some((link) => link.upstream === name && !(link['trust-user-id'] ?? value['trust-user-id'])),
   );

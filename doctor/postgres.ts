@@ -11,17 +11,17 @@ import { checkClock } from './clock.ts';
 import { explainConnectionError, type Target, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
 
-/** The fraction of the connection limit above which we warn. */
+/** The warning threshold, as a fraction of the connection limit. */
 const ALMOST_ALL = 0.9;
 
 export interface Database {
   setting: string;
   url: string;
-  /** Undefined for the database of another application, which we do not migrate. */
+  /** Undefined for another application's database, which we do not migrate. */
   store?: Store;
   /** The oldest supported major version of PostgreSQL. */
   oldest: number;
-  /** The maximum number of connections that our processes open, and a description of these processes. */
+  /** `connections` is the most that our processes can open. `by` names those processes in the report. */
   opened: { connections: number; by: string };
   /** Called first, whether or not migrations are pending. */
   whenConnected?: (client: pg.Client) => Promise<void>;
@@ -29,7 +29,6 @@ export interface Database {
   whenReady?: (client: pg.Client) => Promise<void>;
 }
 
-/** Checks one of our databases in PostgreSQL. */
 export async function checkPostgres(report: Report, env: NodeJS.ProcessEnv, database: Database): Promise<void> {
   const { setting, url, store, whenReady } = database;
   const fault = faultOfLogin(url);
@@ -80,7 +79,7 @@ interface Facts {
   isStandby: boolean;
   isReadOnly: boolean;
   now: number;
-  /** The lowest of the connection limits of the server, the user and the database. */
+  /** The effective connection limit: the lowest of the server, role and database limits. */
   limit: number;
   used: number;
 }
@@ -139,7 +138,7 @@ function checkConnections(report: Report, { limit, used }: Facts, { connections,
   else report.ok('connections', `${used} of ${limit} connections are in use; ${by} can open ${connections}`);
 }
 
-/** Resolves with false if the database cannot be used through this pooler. */
+/** Resolves with false if the connection goes through an unsupported pooler. */
 async function checkPooler(report: Report, client: pg.Client, url: string): Promise<boolean> {
   try {
     const isPooled = await requireSession(client, url);
@@ -174,7 +173,7 @@ async function checkSteps(
   else report.ok('migrations', `pending: ${names}. Processes run them when they start`);
 }
 
-/** Returns the statements with which an administrator has to allow the steps. */
+/** Returns the grants an administrator must run before the steps can be applied. */
 async function findMissingGrants(client: pg.Client, steps: Steps): Promise<string[]> {
   const grants = [...new Set(steps.flat().flatMap(({ grant }) => grant ?? []))];
   const missing = await rowsOf<{ sql: string }>(

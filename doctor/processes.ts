@@ -5,23 +5,23 @@ import { faultOfLogin, splitLogin } from '../runtime/url-login.ts';
 import { explainConnectionError, targetOf } from './connection-errors.ts';
 import type { Report } from './finding.ts';
 
-/** The timeout of a health request, in milliseconds. */
+/** The health check timeout, in milliseconds. */
 const TIMEOUT = 5_000;
 
 /** One of our processes, which may not be running. */
 interface OurProcess {
-  /** Such as `consumer`. */
+  /** The process name, such as `consumer`. */
   name: string;
   url: string;
-  /** The setting with the port or the URL. */
+  /** The name of the setting that holds the port or URL. */
   setting: string;
-  /** The login for a proxy, unless it is in the URL. */
+  /** The Authorization header for a proxy. Credentials in the URL take precedence. */
   authorization?: string;
-  /** For a source: SOURCE_API_TOKEN, which may be empty. */
+  /** The value of SOURCE_API_TOKEN, which may be empty. Only set for sources. */
   token?: string | undefined;
 }
 
-/** Whether a URL leads to this machine. */
+/** Whether a URL points to a loopback address. */
 export const isHere = (url: string): boolean => /^(127\.|localhost$|\[::1\]$)/.test(new URL(url).hostname);
 
 /** Asks a process whether it is ready. If a local process is not running, checks that its port is free. */
@@ -61,7 +61,7 @@ export async function checkProcess(report: Report, given: OurProcess): Promise<v
   }
 }
 
-/** Whether a source rejects the token. It requests the OpenAPI document, which needs the token but no database. */
+/** Checks whether a source rejects the token. Probes the OpenAPI document, which requires the token but not the database. */
 async function isRefused(url: string, token: string): Promise<boolean> {
   const request = {
     method: 'HEAD',

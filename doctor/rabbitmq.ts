@@ -31,10 +31,10 @@ import { allowPrefix, allowVirtualHost, explainConnectionError, type Target, tar
 import type { Report } from './finding.ts';
 import { checkPolicies } from './policies.ts';
 
-/** Quorum queues support a message TTL and at-least-once dead lettering since this version. */
+/** The first RabbitMQ version whose quorum queues support message TTLs and at-least-once dead lettering. */
 const OLDEST = [3, 10] as const;
 
-/** Milliseconds that the broker may take to confirm two messages. */
+/** How long to wait for the broker to confirm each probe message, in milliseconds. */
 const ALARM_TIMEOUT = 8_000;
 
 type Settings = Pick<ConsumerConfiguration, 'rabbitmq' | 'retryTransport' | 'handlerTimeout' | 'outageHold'> & {
@@ -42,7 +42,7 @@ type Settings = Pick<ConsumerConfiguration, 'rabbitmq' | 'retryTransport' | 'han
   lanes: Lanes;
   usesKafka: boolean;
   hasConfig: boolean;
-  /** True for the settings of a source, whose user only has to publish. */
+  /** True when checking a source's settings. A source's broker user only needs permission to publish. */
   isSource: boolean;
 };
 
@@ -101,7 +101,7 @@ function checkVersion(report: Report, { version }: BrokerConnection, { address, 
   else report.ok('version', `version ${version} is supported`);
 }
 
-/** Checks the retry transport, and resolves with the resulting topology of all processes. */
+/** Checks the retry transport, and resolves with the combined topology that all processes need for that transport. */
 async function checkTransport(
   report: Report,
   connection: BrokerConnection,
@@ -150,7 +150,7 @@ async function checkPermissions(
   return missing.length === 0;
 }
 
-/** Adds the intake queue of lane `primary` if the user may use it. Consumers work without it unless that lane is ordered. */
+/** Adds the `primary` lane's intake queue to the topology if the user has access. The queue is optional unless that lane is ordered. */
 async function withSharedIntake(
   report: Report,
   connection: BrokerConnection,
@@ -210,7 +210,7 @@ async function checkBacklog(report: Report, connection: BrokerConnection, { lane
   }
 }
 
-/** Resolves with false if the API cannot be used. */
+/** Resolves with false if the management API is unusable. */
 async function checkManagement(report: Report, env: NodeJS.ProcessEnv, { rabbitmq }: Settings): Promise<boolean> {
   const { members, management } = rabbitmq.replication;
   const setting = env.RABBITMQ_MANAGEMENT_URL ? 'RABBITMQ_MANAGEMENT_URL' : 'RABBITMQ_URL';
@@ -256,7 +256,7 @@ async function checkWithManagement(
   const existing = (await replication.management.get(`/queues/${replication.management.vhost}`)) as { name: string }[];
   const names = new Set(existing.map(({ name }) => name));
   const primary = realName(settings.rabbitmq, PRIMARY_QUEUE);
-  // RabbitMQ 4 and later get the timeout as an argument of the queue.
+  // On RabbitMQ 4 and later, the timeout is a queue argument, so there is nothing to check until the queue exists.
   const advice =
     names.has(primary) || major < 4
       ? await adviseOnTimeout(replication.management, primary, longestInFlight(settings))
@@ -278,7 +278,7 @@ async function checkWithManagement(
   }
 }
 
-/** Comes last, because the broker stops reading from a connection that publishes during an alarm. */
+/** Must run last, because the broker blocks any connection that publishes during an alarm. */
 async function checkAlarm(
   report: Report,
   connection: BrokerConnection,
@@ -287,7 +287,7 @@ async function checkAlarm(
 ): Promise<void> {
   const publisher = await createPublisher(connection);
   try {
-    // The broker notices the alarm at the first message, and does not confirm the second one.
+    // Send two probes. During an alarm, the first causes the broker to block the connection, and the second goes unconfirmed.
     for (const probe of [PROBE, PROBE]) await publisher.publishAll([probe], ALARM_TIMEOUT);
     report.ok('alarms', 'the broker accepts messages');
   } catch (error) {

@@ -8,7 +8,7 @@ import { readConfiguration, removedSettings } from '../runtime/configuration.ts'
 import { namesOf } from '../runtime/released-names.ts';
 import type { Report } from './finding.ts';
 
-/** Reports every invalid setting. Returns the environment without them, so that everything else can be checked. */
+/** Reports invalid settings and returns a copy of the environment without them, so that the remaining checks can run. */
 export function checkSettings(report: Report, env: NodeJS.ProcessEnv, kinds: Kinds): NodeJS.ProcessEnv {
   const faults = faultsOf(env, kinds);
   for (const fault of faults) report.problem('settings', fault);
@@ -17,7 +17,7 @@ export function checkSettings(report: Report, env: NodeJS.ProcessEnv, kinds: Kin
   return withoutInvalid(env, kinds);
 }
 
-/** Also reads the configuration of each process, which checks the settings that depend on each other. */
+/** Collects settings errors. Parses each process's configuration too, in order to validate interdependent settings. */
 const faultsOf = (env: NodeJS.ProcessEnv, kinds: Kinds): string[] => [
   ...new Set(
     [
@@ -30,7 +30,7 @@ const faultsOf = (env: NodeJS.ProcessEnv, kinds: Kinds): string[] => [
 ];
 
 function withoutInvalid(env: NodeJS.ProcessEnv, kinds: Kinds): NodeJS.ProcessEnv {
-  // Each fault begins with the name of its setting.
+  // Each error message starts with the setting's name.
   const invalid = new Set(faultsOf(env, kinds).flatMap((fault) => namesOf(fault.split(' ', 1).join())));
   const valid = Object.entries(env).filter(([name]) => !invalid.has(name));
   // Removing one setting can invalidate others, so we repeat until nothing changes.

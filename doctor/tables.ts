@@ -16,7 +16,7 @@ import { lanesOf } from '../messages/lanes.ts';
 import type { AttachedTable } from '../messages/source-table.ts';
 import type { Report } from './finding.ts';
 
-/** Checks that consumers can store every kind of message, and update and delete its rows if it needs that. Writes nothing. */
+/** Checks that consumers can insert rows for every kind, and update or delete rows where needed. Does not modify any data. */
 export async function checkTables(
   report: Report,
   client: pg.Client,
@@ -45,7 +45,7 @@ export async function checkTables(
   await checkGroups(report, client, kinds);
 }
 
-/** Says what the next consumer will do about changes of `group`, `ordered`, `onDead` or the lane of a kind. */
+/** Warns about how the next consumer to start will handle changes to a kind's lane, `group`, `ordered` or `onDead`. */
 async function checkGroups(report: Report, client: pg.Client, kinds: Kinds): Promise<void> {
   const lanes = lanesOf(kinds);
   const stored = await readRules(client);
@@ -59,16 +59,16 @@ async function checkGroups(report: Report, client: pg.Client, kinds: Kinds): Pro
     );
 }
 
-/** Checks that these settings have the same prefix as the processes that use the destination. */
+/** Checks that the configured prefix matches the prefix that other processes have recorded in the destination. */
 export async function checkPrefix(report: Report, client: pg.Client, settings: PrefixSettings): Promise<void> {
   const fault = faultOfChange((await readPrefix(client)) ?? settings.prefix, settings);
   if (fault !== undefined) report.problem('prefix', fault);
 }
 
-/** Expired attempts are deleted every minute, so older ones show that no consumer deletes them. */
+/** Consumers purge expired attempts every minute. If an attempt is this far past its expiry, the purge is not running. */
 const LATE = '10 minutes';
 
-/** Checks that expired attempts are deleted from an attempt log in PostgreSQL. `ttl` is in milliseconds. */
+/** Checks that expired attempts are being purged from a PostgreSQL attempt log. `ttl` is in milliseconds. */
 export async function checkExpiry(report: Report, client: pg.Client, ttl: number): Promise<void> {
   const text = `select from ingestion_log.attempts where processed_at < now() - $1 * interval '1 ms' - interval '${LATE}' limit 1`;
   if (await hasRow(client, text, [ttl]))

@@ -6,7 +6,7 @@ import { type Host, keepHeapSmall, runProcess, startHealthServer } from '../runt
 import { kafkaRelaySettings, processSettings, rabbitmqSettings } from '../runtime/settings.ts';
 import { createRelayMetrics, relayAttempts } from './relay.ts';
 
-/** Publishes every attempt to Kafka until it is stopped. Prints invalid settings and exits with code 1. */
+/** Publishes every attempt to Kafka until the process is stopped. If the settings are invalid, prints the errors and exits with code 1. */
 export async function runKafkaRelay(env: NodeJS.ProcessEnv, warnings: readonly string[] = []): Promise<void> {
   keepHeapSmall();
   const settings = readOrExit(() =>
@@ -42,7 +42,7 @@ export async function runKafkaRelay(env: NodeJS.ProcessEnv, warnings: readonly s
     relaying.catch(fail);
     closers.push('relay', () => {
       stop.abort();
-      // Events that a hanging Kafka has not confirmed are published again after the next start.
+      // If Kafka hangs, stop waiting. Unconfirmed events are republished after the next start.
       return inTime(relaying, stopTimeout - 1_000);
     });
   };

@@ -14,25 +14,25 @@ import { createMeters, createMetricsRegistry } from '../runtime/meters.ts';
 import { inPartsByWeight } from '../runtime/parts.ts';
 
 export const TOPIC = 'orders.events';
-/** Deliveries per batch, and the limit of unacknowledged ones. Each delivery has up to 256 KiB of records. */
+/** The batch size and prefetch limit, both in deliveries. Each delivery holds up to 256 KiB of records. */
 const DELIVERIES_AT_ONCE = 50;
 const PREFETCH = 100;
-/** Milliseconds that an incomplete batch waits for more deliveries. */
+/** How long to wait for a partial batch to fill, in milliseconds. */
 const BATCH_WAIT = 10;
-/** Largest request and largest single event, in bytes. By default Kafka rejects more than 1 MiB. */
+/** Size limits for a request and for a single event, in bytes. By default, Kafka rejects anything over 1 MiB. */
 const REQUEST_BYTES = 512 * 1024;
 const EVENT_BYTES = 1_000_000;
-/** Milliseconds that Kafka may take to respond. Its client does not report outages itself. */
+/** The Kafka response timeout, in milliseconds. Needed because the Kafka client does not report outages. */
 const KAFKA_TIMEOUT = 10_000;
 
 interface RelayOptions {
   rabbitmq: BrokerSettings;
-  /** One or more brokers, separated by commas. */
+  /** A comma-separated list of brokers. */
   kafkaUrl: string;
   metrics: RelayMetrics;
   logger: Logger;
   stop: AbortSignal;
-  /** Called with the reason why nothing is being published, and with undefined when publishing resumes. */
+  /** Called with a reason when publishing stops, and with undefined when it resumes. */
   onState: (reason: string | undefined) => void;
 }
 
@@ -47,14 +47,14 @@ export const relayAttempts = (options: RelayOptions): Promise<void> =>
     },
   });
 
-/** Rejects if a broker fails or `stop` is aborted. Events that Kafka has not confirmed return to their place in the queue. */
+/** Rejects if RabbitMQ or Kafka fails, or if `stop` is aborted. Unconfirmed events are requeued in their original order. */
 async function runSession(options: RelayOptions, works: () => void): Promise<never> {
   const { rabbitmq, metrics, logger, stop } = options;
   const closers = createClosers(logger);
   try {
     const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'kafka-relay' });
     closers.push('connection', connection.close);
-    // Declared before connecting to Kafka, so that attempts are kept even if Kafka is unavailable.
+    // Declare the queue before connecting to Kafka, so that attempts are buffered even if Kafka is unavailable.
     await declareTopology(connection, kafkaRelayTopology(connection), logger, rabbitmq.replication);
 
     const kafka = createProducer(options.kafkaUrl);
@@ -82,7 +82,7 @@ async function runSession(options: RelayOptions, works: () => void): Promise<nev
   }
 }
 
-/** Creates a client for one or more brokers, separated by commas. It connects on first use. */
+/** Creates a producer from a comma-separated list of brokers. The producer connects lazily. */
 export const createProducer = (kafkaUrl: string) =>
   new Producer({
     clientId: 'order-ingestion',
@@ -96,7 +96,7 @@ async function answered(request: Promise<object>): Promise<void> {
   if (answer === undefined) throw new Error(`Kafka did not respond within ${KAFKA_TIMEOUT} ms`);
 }
 
-/** An attempt as a CloudEvent 1.0 (https://github.com/cloudevents/spec). `source` and `id` together identify it permanently. */
+/** Converts an attempt to a CloudEvents 1.0 event (https://github.com/cloudevents/spec). `source` plus `id` is a stable, unique identifier. */
 export const eventOf = (record: AttemptRecord) => ({
   specversion: '1.0',
   id: attemptKey(record),
@@ -108,7 +108,7 @@ export const eventOf = (record: AttemptRecord) => ({
   data: record,
 });
 
-/** All events of a message have the same key, so they are in the same partition, which preserves their order. */
+/** Keyed by message ID, so that all of a message's events go to the same partition and stay in order. */
 const kafkaMessageOf = (record: AttemptRecord) => ({
   topic: TOPIC,
   key: record.message_id,

@@ -9,7 +9,7 @@ import { USER } from './service.ts';
 export function addressesOf(running: readonly Running[], password: string, desk: string): string[][] {
   return running.flatMap(({ service, url, copy = 1, isOwn }) => {
     const { title, path = '', note = '', asksForLogin, settings = [], links = [] } = service;
-    // The user's own server may have a password, which must not appear on the screen.
+    // The URL of a user-provided server may contain a password, so redact it.
     if (isOwn) return [[title, withoutPassword(url), `your ${settings.join()}`]];
     const login = asksForLogin ? `user ${USER}, password ${password}` : note;
     const address = [numbered(title, copy), url + path, login];
@@ -22,7 +22,7 @@ export function addressesOf(running: readonly Running[], password: string, desk:
 export const addressTable = (addresses: readonly string[][]): string[] =>
   inColumns(addresses, false).map((line) => `  ${line}`);
 
-/** The text after a successful start. `next` is the result of `nextStep`. */
+/** The banner shown after a successful start. `next` comes from `nextStep`. */
 export const readyText = (addresses: readonly string[][], seconds: string, next: string): string => `
 Everything is ready (${seconds} s).
 
@@ -32,8 +32,8 @@ ${next}Ctrl-C stops everything and keeps the data.
 `;
 
 /**
- * Tells the user how to log in to the dead-letter desk. `answer` is the output of the command `first-login`, which contains the password the first
- * time and the file with the password later. `show` is printed before the file name, such as a command that prints it.
+ * Returns login instructions for the dead-letter desk. `answer` is the `first-login` command's output, which contains the password on the
+ * first run and the password file's path after that. `show` is a prefix for that path, such as a `cat` command.
  */
 export function deskNote(env: NodeJS.ProcessEnv, answer: string, show = 'in'): string {
   const command = commandLine(env, 'desk-user');
@@ -46,7 +46,7 @@ export function deskNote(env: NodeJS.ProcessEnv, answer: string, show = 'in'): s
   return `user ${user}, password was changed; ${command} sets a new one`;
 }
 
-/** Tells a new user how to send a message once everything is ready. Empty if there is no command for that. */
+/** Returns a hint on how to send a first message, or an empty string if there is no sample command. */
 export function nextStep(
   env: NodeJS.ProcessEnv,
   { kinds }: Pick<Config, 'kinds'>,

@@ -18,12 +18,12 @@ if (major < 20 || (major === 20 && minor < 19))
 // Warnings are dropped here, because the command loads .env again and reports them.
 const env = { ...readEnvFile(join(root, '.env'), (name) => name !== 'LOCAL_DIR').values, ...process.env };
 
-// Commands that only query a running system must not replace its packages. They run with the installed ones.
+// Commands that only query a running system use the installed packages as is, to avoid replacing them while in use.
 const installed = packagesOf(join('node_modules', '.package-lock.json'));
 const mustBeNew = ['start', 'packages', 'requirements'].includes(command);
 if (!installed || (mustBeNew && !areNew() && !isRunning())) installPackages();
 
-// npm runs this before scripts that need the packages, see package.json.
+// npm runs the `packages` command before any script that needs dependencies. See package.json.
 if (command === 'packages') process.exit(0);
 
 const program = join(root, 'dist', 'cli.js');
@@ -32,13 +32,13 @@ const isBuilt = !mustBeNew && existsSync(program);
 if (isDevelopment || !isBuilt) (await import('tsx/esm/api')).register();
 if (!isBuilt) await (await import('../build/build.ts')).buildPrograms();
 
-// Tells the command line to suggest make targets.
+// Tells the CLI to suggest make targets in its hints.
 process.env.ORDER_INGESTION_BY_MAKE = '1';
 process.argv[1] = program;
 // The command runs in this process, so that signals reach the launcher.
 await import(isDevelopment ? '../demo/commands.ts' : pathToFileURL(program).href);
 
-/** Whether node_modules has the packages and versions of package-lock.json. */
+/** Whether node_modules is in sync with package-lock.json. */
 function areNew() {
   return Object.entries(packagesOf('package-lock.json') ?? {}).every(
     ([path, entry]) => path === '' || entry.optional || entry.peer || installed[path]?.version === entry.version,
@@ -64,7 +64,7 @@ function installPackages() {
   if (status !== 0) fail('npm ci failed, see above.');
 }
 
-/** Whether the system runs from this checkout. Tests and benchmarks refuse to run on outdated packages. */
+/** Whether the system is running from this checkout. If so, `requirements` fails, since tests and benchmarks must not use stale packages. */
 function isRunning() {
   try {
     const file = resolve(root, env.LOCAL_DIR || '.local', 'launcher.json');

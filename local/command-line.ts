@@ -1,4 +1,4 @@
-/** Set by `local/bootstrap.js`, which runs the commands of this repository's Makefile. */
+/** Set by `local/bootstrap.js`, the entry point for this repository's make targets. */
 export const BY_MAKE = 'ORDER_INGESTION_BY_MAKE';
 
 const MAKE = {

@@ -5,7 +5,7 @@ import { withoutRowValues } from './log-files.ts';
 import { ProcessError } from './services/process.ts';
 import { logFolder } from './settings.ts';
 
-/** Known causes of a failed start: a pattern in the output of the server, the cause, and the remedy. */
+/** Known startup failures, matched against the server's output. */
 const CAUSES: [pattern: RegExp, cause: string, remedy: string][] = [
   [
     /address already in use|eaddrinuse|port is already allocated/i,
@@ -27,11 +27,11 @@ const CAUSES: [pattern: RegExp, cause: string, remedy: string][] = [
 
 const REASON = /(?<=(?:FATAL|PANIC|failed to solve|Error response from daemon): +)\S.*|(?<=# )Fatal error .+/;
 
-/** Explains why the system did not start or stop. The full output of a server or process stays in its log file. */
+/** Summarizes why the system failed to start or stop, pointing to the log file for the full output. */
 export function explainFailure(error: unknown, folder: string): string {
   if (!(error instanceof ProcessError)) return reasonOf(error);
   const { process, how, output, details } = error;
-  // Such as `db1: initdb`, which logs to the file of db1.
+  // A subprocess such as `db1: initdb` writes to db1's log file.
   const [name = process] = process.split(':');
   const file = join(logFolder(folder), `${name}.log`);
   const log = `Its full output is in ${file}.`;
@@ -45,13 +45,13 @@ export function explainFailure(error: unknown, folder: string): string {
   return [`${process} ${how}. Its output ends with:`, ...end, log].join('\n');
 }
 
-/** Returns the last lines of an output, indented and shortened. */
+/** Returns the last lines of `output`, indented and truncated. */
 function quoteEnd(output: string): string[] {
   const lines = output.split('\n').filter((line) => line.trim() !== '');
   return lines.slice(-10).map((line) => `  ${withoutRowValues(line).slice(0, 300)}`);
 }
 
-/** Returns the reason that our processes, PostgreSQL, Redis or Docker give for a fatal error. */
+/** Extracts the last fatal error message logged by our processes, PostgreSQL, Redis or Docker. */
 function findReason(output: string): string | undefined {
   const lines = output.split('\n').reverse();
   for (const line of lines) {
@@ -61,7 +61,7 @@ function findReason(output: string): string | undefined {
   return undefined;
 }
 
-/** Returns the message of a JSON log line of level `fatal`. */
+/** Returns a JSON log line's message if its level is `fatal`. */
 function fatalIn(line: string): string | undefined {
   const { level, msg, err } = fieldsOf(parsedOf(line, Infinity));
   return Number(level) >= 60 ? ((fieldsOf(err).message ?? msg) as string | undefined) : undefined;

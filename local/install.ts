@@ -29,7 +29,7 @@ export const missingRequirements = (more: readonly Requirement[], path = process
     (program) => !(program === 'rabbitmq-server' ? findRabbitmq(path) : findOnPath(program, path)),
   );
 
-/** Installs missing servers if root runs this on Debian. Otherwise throws a `UserError` that says what to install. */
+/** Installs missing servers when running as root on Debian. Otherwise throws a `UserError` with installation instructions. */
 async function installRequirements(more: readonly Requirement[], installer: Installer): Promise<void> {
   const missing = missingRequirements(more);
   if (missing.length === 0) return;
@@ -41,8 +41,8 @@ async function installRequirements(more: readonly Requirement[], installer: Inst
 }
 
 /**
- * Like `installRequirements`, but on Debian, a user who is not root gets the programs in the data folder. Resolves with the environment in which
- * they are found.
+ * Like `installRequirements`, but for non-root users on Debian, unpacks the programs into the data folder. Resolves with an environment
+ * that has the programs on its PATH.
  */
 export async function installForProject(
   more: readonly Requirement[],
@@ -57,7 +57,7 @@ export async function installForProject(
     await installRequirements(more, installer);
     return env;
   }
-  // Include the programs that were unpacked earlier, because their folder is replaced.
+  // Include previously unpacked programs, because unpacking replaces the whole folder.
   const missing = missingRequirements(more, env.PATH);
   const packages = [...new Set(missing.map((requirement) => PACKAGES['apt-get'][requirement]))];
   installer.say(`Downloading ${packages.join(', ')} to ${folder} with apt-get, which takes about a minute ...`);
@@ -80,9 +80,7 @@ export function thisMachine(): Machine {
   };
 }
 
-/**
- * Decides which packages to install, or what to tell the user. The launcher installs packages only with apt-get and as root.
- */
+/** Returns either the packages to install or manual instructions. Automatic installation requires apt-get and root. */
 export function planInstallation(missing: readonly Requirement[], { packageManager, isRoot, hasSystemd }: Machine) {
   const heading = `These programs are needed and not installed: ${missing.join(', ')}.`;
   if (packageManager === undefined) {
@@ -110,7 +108,7 @@ export function planInstallation(missing: readonly Requirement[], { packageManag
   return { advice: `${advice}\n  sudo systemctl disable --now ${services.join(' ')}\n\n${about}` };
 }
 
-/** Installs Debian packages. Resolves with an error message, or with undefined if `isThere` confirms them or it was aborted. */
+/** Installs Debian packages and verifies the result with `isThere`. Resolves with an error message, or undefined on success or abort. */
 export async function installByApt(
   packages: readonly string[],
   isThere: () => boolean,
@@ -120,7 +118,7 @@ export async function installByApt(
   const allowServices = keepServicesFromStarting();
   const apt = ['apt-get', '-q', '-o', 'DPkg::Lock::Timeout=300'];
   const commands = [
-    // After an interrupted configuration of a package, every installation would fail.
+    // Finish any interrupted package configuration first, or every install would fail.
     ['dpkg', '--configure', '-a'],
     [...apt, 'update'],
     [...apt, 'install', '-y', '--no-install-recommends', ...packages],
@@ -144,8 +142,8 @@ export async function installByApt(
 }
 
 /**
- * Prevents Debian packages from starting their services until the returned function is called. Package scripts run `policy`, whose exit code 101
- * forbids the start. An administrator's policy is kept. Our own is replaced, because a killed installation may have left it behind.
+ * Prevents Debian packages from starting their services until the returned function is called. Writes a `policy` script that exits with 101, which
+ * denies the start. An administrator's existing script is left alone, but a stale script from our own interrupted install is overwritten.
  */
 export function keepServicesFromStarting(policy = '/usr/sbin/policy-rc.d'): () => void {
   const why = '# Put here by order-ingestion while it installs packages, so that no system service starts.';

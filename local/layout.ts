@@ -5,7 +5,7 @@ import { RELEASED_SERVICES } from '../runtime/released-names.ts';
 import { databaseOf, type LauncherPart, loginOf, type Names, type Service } from './service.ts';
 import { addressOf } from './services/node-program.ts';
 
-/** The part of a config that decides what runs. Without `names`, the default service names apply. */
+/** The subset of the config that determines which services run. If `names` is omitted, the default service names are used. */
 export interface Project extends Pick<Config, 'kinds' | 'programs'> {
   sources: Readonly<Record<string, { port?: number; attached?: object }>>;
   names?: Names;
@@ -66,8 +66,8 @@ export const launcherPartsOf = ({ kinds }: Pick<Project, 'kinds'>): LauncherPart
 const NAMES: Names = { web: 'web', destination: 'destination', database: 'destination' };
 
 /**
- * Returns the names of a project's services. A name is kept if a data folder or a Compose service with that name `exists`, so that a
- * project finds its data after an upgrade, and after it has added or removed a plugin.
+ * Chooses a project's service names. Prefers any name that already has a data folder or Compose service (as reported by `exists`), so that
+ * the project keeps its data across upgrades and plugin changes.
  */
 export function chooseNames(project: Pick<Project, 'kinds'>, exists: (name: string) => boolean = () => false): Names {
   const preferred = launcherPartsOf(project).find(({ names }) => names)?.names ?? NAMES;
@@ -76,7 +76,7 @@ export function chooseNames(project: Pick<Project, 'kinds'>, exists: (name: stri
   return { ...existing('destination'), web: existing('web').web };
 }
 
-/** The name of a process as a service in the Compose file. */
+/** Converts a process name to its Compose service name. */
 const inCompose = (name: string) => name.replaceAll('_', '-');
 
 const apiOf = (system: string, port: number, more: Pick<Service, 'note' | 'links'>): Service =>
@@ -85,7 +85,7 @@ const apiOf = (system: string, port: number, more: Pick<Service, 'note' | 'links
     ...more,
   });
 
-/** Returns everything with an address that runs for a project. Without `hasMongod`, the attempt log is in PostgreSQL. */
+/** Returns all of a project's network services. If `hasMongod` is false, the attempt log falls back to PostgreSQL. */
 export function servicesOf(project: Project, hasMongod = true) {
   const { names = chooseNames(project) } = project;
   const parts = launcherPartsOf(project);
@@ -127,7 +127,7 @@ export function servicesOf(project: Project, hasMongod = true) {
   };
 }
 
-/** The services whose ports a Compose file may publish, in the order of the table of addresses. */
+/** Lists the services whose ports a Compose file may publish, in display order. */
 export function servicesInDocker(project: Project): Service[] {
   const { served, intake, servers } = servicesOf(project);
   return [...served, ...intake, ...servers, ...IN_DOCKER];
@@ -137,11 +137,11 @@ export interface Running {
   service: Service;
   url: string;
   copy?: number;
-  /** The user has set this URL. */
+  /** True if the user supplied this URL. */
   isOwn?: boolean;
 }
 
-/** Returns the settings through which our processes get the URLs of these services. */
+/** Returns the environment variables that pass these services' URLs to our processes. */
 export const settingsOf = (running: readonly Running[]): Record<string, string> =>
   Object.fromEntries(
     running.flatMap(({ service: { settings = [], path = '' }, url }) => settings.map((name) => [name, url + path])),
@@ -151,12 +151,12 @@ export const settingsOf = (running: readonly Running[]): Record<string, string> 
 export const numbered = (name: string, copy: number): string => (copy === 1 ? name : `${name}_${copy}`);
 
 export interface Ports {
-  /** Keyed by the name of each port's setting. */
+  /** Maps setting names to ports. */
   ports: Readonly<Record<string, number>>;
   consumers: readonly number[];
 }
 
-/** Returns the URL of the user's own server that replaces ours, if any. This is possible for the destination and the attempt log. */
+/** Returns the URL of a user-provided replacement for this server, if any. Only the destination and the attempt log can be replaced. */
 export function ownUrlOf({ settings = [] }: Service, env: NodeJS.ProcessEnv): string | undefined {
   const setting = settings.find((name) => ['DESTINATION_DATABASE_URL', 'ATTEMPT_LOG_URL'].includes(name));
   return (setting && env[setting]) || undefined;
@@ -169,7 +169,7 @@ interface Place extends Ports {
   hasMongod?: boolean;
 }
 
-/** Returns the processes to start, and all addresses. `env` may name the user's own servers and further source APIs. */
+/** Returns the processes to start and every service's address. `env` may specify user-provided servers and additional source APIs. */
 export function layOut(
   project: Project,
   { ports, consumers, password, folder, hasMongod }: Place,
@@ -183,7 +183,7 @@ export function layOut(
   const opened = intake
     .filter(({ variable }) => variable in ports)
     .map((service) => at(service, portOf(service), env.INTAKE_HOST || env.HTTP_HOST));
-  // Our processes get the URLs of these services.
+  // The services that our processes connect to.
   const used = [
     ...programs.map(({ service }) => at(service)),
     ...servers.map((service) => {

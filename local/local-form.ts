@@ -22,24 +22,24 @@ import { type Part, supervise, type Supervised } from './supervise.ts';
 import { UserError } from './user-error.ts';
 import { type Description, watchProject } from './watch.ts';
 
-/** A config with its settings. With `--watch`, each change to the project creates a new one. */
+/** A snapshot of the config and its settings. With `--watch`, every project change creates a new snapshot. */
 interface Version {
   project: Project;
   env: NodeJS.ProcessEnv;
   settings: LauncherSettings;
 }
 
-/** Runs the whole system without Docker: first the servers, then our processes. Restarts those that exit unexpectedly. */
+/** Runs the whole system without Docker. Starts the servers, then our processes, and restarts any that exit unexpectedly. */
 export function localForm({ config, savePassword, screen, stop, watch, onReady, ...launch }: Launch) {
   const { folder, SERVERS_PASSWORD: password } = launch.settings;
   const names = chooseNames(config, (name) => existsSync(join(folder, name, 'data')));
   const hasMongod = findOnPath('mongod', launch.env.PATH) !== undefined;
   const servers: Supervised[] = [];
   const processes: Supervised[] = [];
-  /** Keyed by the name of each port's setting. A service keeps its port until the launcher stops. */
+  /** Maps setting names to ports. A service keeps its port until the launcher stops. */
   const ports: Record<string, number> = {};
   let consumers: number[] | undefined;
-  /** The addresses that were shown last. */
+  /** The most recently printed addresses. */
   let shown: string | undefined;
   let apiToken: string | undefined;
 
@@ -67,7 +67,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
     const { servers, served, intake } = servicesOf(project, hasMongod);
     const portRequestOf = (service: Service) => {
       const { title: owner, variable } = service;
-      // A server that the user has replaced does not need its port.
+      // Don't reserve the configured port if the user provides their own server.
       const port = ownUrlOf(service, env) === undefined ? settings.portOf(variable) : 0;
       return { name: variable, owner, variable, port };
     };
@@ -93,7 +93,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
     await assignPorts(first);
     const forServers = { ...sharedOf(first), PATH, LD_LIBRARY_PATH };
     const parts = serverParts({ env: forServers, settings, screen }, project, ports, hasMongod);
-    // All databases are checked before anything is changed, so that a newer release's data stays intact if this one refuses to start.
+    // Check all databases before making any changes, so that data written by a newer release stays intact if we refuse to start.
     await Promise.all(parts.map(async ({ check }) => checkStore((await check?.()) ?? '', env)));
     savePassword();
     await startAll(parts, servers, stop);
@@ -188,7 +188,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
     },
     async stop() {
       await stopProcesses();
-      // RabbitMQ 3.10 with management takes about 6 s.
+      // RabbitMQ 3.10 takes about 6 s to shut down with the management plugin enabled.
       await Promise.all(servers.map((part) => part.stop(6_300)));
       // Kill any processes that were still starting.
       await endProcesses(await findLeftovers(folder));
@@ -197,7 +197,7 @@ export function localForm({ config, savePassword, screen, stop, watch, onReady, 
   };
 }
 
-/** Leaves out each program whose URL the user has set. */
+/** Omits programs that the user has replaced by setting their URL. */
 function withoutReplaced(project: Project, env: NodeJS.ProcessEnv): Project {
   const programs = Object.entries(project.programs).filter(([, { urlVariable = '' }]) => !env[urlVariable]);
   return { ...project, programs: Object.fromEntries(programs) };

@@ -8,15 +8,15 @@ import { STORE_QUERY } from './store-check.ts';
 import type { Part, Runner } from './supervise.ts';
 
 /**
- * Returns `max_connections` for PostgreSQL: a consumer opens 5 connections, and everything else together fewer than 100. It is kept low, because
- * macOS reserves a file descriptor for each allowed connection.
+ * Returns PostgreSQL's `max_connections`. Each consumer opens 5 connections, and everything else needs fewer than 100 in total. Keep the
+ * limit low, because macOS reserves a file descriptor for each allowed connection.
  */
 export const connectionsFor = (consumers: number): number => 100 + 5 * Math.max(consumers - 1, 0);
 
-/** `check` resolves with what a stopped database answers to `STORE_QUERY`. */
+/** `check` runs `STORE_QUERY` against the stopped database and resolves with the output. */
 type ServerPart = Part & { check?: () => Promise<string> };
 
-/** Describes the servers that run for a project without Docker. `ports` has the port of each, by its setting. */
+/** Defines the servers a project needs when running without Docker. `ports` maps setting names to ports. */
 export function serverParts(
   { env, settings, screen }: Pick<Launch, 'env' | 'settings' | 'screen'>,
   project: Project,

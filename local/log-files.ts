@@ -1,10 +1,10 @@
-// Keeps the content of messages out of the log files in the data folder.
+// Keeps message payloads out of the log files in the data folder.
 import { existsSync } from 'node:fs';
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { UUID_TEXT } from '../messages/body.ts';
 
-/** The parts of PostgreSQL's log that quote rows: details, statements, their further lines, and values that do not fit their type. */
+/** Matches PostgreSQL log text that may contain row data: details, statements, continuation lines and invalid input values. */
 const ROW_VALUES = [
   /(?<=\bDETAIL: {2}(?:Failing row|Key|Partition key|Token) ).*/,
   /(?<=\bCONTEXT: {2}(?:COPY|JSON data|unnamed portal|portal)).*/,
@@ -13,16 +13,16 @@ const ROW_VALUES = [
   /(?<=\bERROR: {2}.*(?::|value)) ".*/,
 ];
 
-/** Removes row values from a server's log line. Such a line has no message ID, so it could not be erased later. The desk shows the whole error. */
+/** Redacts row values from a server log line, since lines without a message ID cannot be erased later. The desk still shows the full error. */
 export const withoutRowValues = (line: string): string =>
   ROW_VALUES.reduce((rest, pattern) => rest.replace(pattern, ' …'), line);
 
 const ANY_ID = new RegExp(UUID_TEXT, 'g');
-/** An entry of the pretty format continues on indented lines. */
+/** Matches one log entry, including the pretty format's indented continuation lines. */
 const ENTRY = /^\S.*(?:\n[ \t].*)*/gm;
 const CHUNK_BYTES = 4 * 1024 * 1024;
 
-/** Blanks the entries that name one of these messages, such as those of its handler. Resolves with their number. */
+/** Blanks log entries that contain any of these message IDs, such as handler logs. Resolves with the number of entries blanked. */
 export async function eraseFromLogs(folder: string, messageIds: ReadonlySet<string>): Promise<number> {
   let entries = 0;
   for (const name of existsSync(folder) ? await readdir(folder) : []) {
@@ -33,7 +33,7 @@ export async function eraseFromLogs(folder: string, messageIds: ReadonlySet<stri
   return entries;
 }
 
-/** Overwrites entries in place, so that lines that the launcher appends meanwhile are not lost. In Latin-1, a character is a byte. */
+/** Overwrites entries in place, so that the launcher's concurrent appends are not lost. Latin-1 keeps string offsets equal to byte offsets. */
 async function eraseFromFile(file: FileHandle, messageIds: ReadonlySet<string>): Promise<number> {
   const chunk = Buffer.alloc(CHUNK_BYTES);
   let [entries, start, text] = [0, 0, ''];

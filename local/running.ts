@@ -10,10 +10,10 @@ import { findProcess, stillRuns } from './services/process.ts';
 import type { Screen } from './screen.ts';
 import type { Form, LauncherSettings } from './settings.ts';
 
-/** The options of `dockerForm` and `localForm`. */
+/** Options for `dockerForm` and `localForm`. */
 export interface Launch {
   config: Config;
-  /** The settings of the config and the environment. */
+  /** The environment, merged with the config's settings. */
   env: NodeJS.ProcessEnv;
   settings: LauncherSettings;
   /** Writes a new SERVERS_PASSWORD to `.env`. Called before the first change to a server's data. */
@@ -21,21 +21,21 @@ export interface Launch {
   screen: Screen;
   /** Aborted when the system is asked to stop. */
   stop: AbortSignal;
-  /** Set by `--watch`. `env` is the environment without the settings of the config, which may change. */
+  /** Set by `--watch`. `env` is the raw environment. It excludes the config's settings because those can change on reload. */
   watch: { env: NodeJS.ProcessEnv } | undefined;
-  /** Called when all processes are ready, before the screen says so. With `--watch`, this happens after each restart. */
+  /** Called when all processes are ready, before the ready message is printed. With `--watch`, also called after each restart. */
   onReady: (system: ReadySystem) => void;
 }
 
 export interface ReadySystem {
-  /** The addresses of its servers and processes. */
+  /** The server and process addresses, as environment variables. */
   settings: NodeJS.ProcessEnv;
   screen: Pick<Screen, 'say' | 'progress' | 'hideRoutine'>;
   /** Aborted when the processes stop or restart. */
   stop: AbortSignal;
 }
 
-/** The launcher that holds the lock of a data folder. */
+/** The launcher process that holds a data folder's lock. */
 interface Launcher {
   pid: number;
   started: string;
@@ -51,7 +51,7 @@ export async function findLauncher(folder: string): Promise<Launcher | undefined
 
 /** Locks a data folder for this process. Resolves with `release`, or with `heldBy` if another launcher holds the lock. */
 export async function takeLock(folder: string, form: Form) {
-  // Only the user who starts the system may read logs and data. An existing folder keeps its mode: the user may share it.
+  // Make logs and data private to the current user. An existing folder keeps its mode, because it may be shared on purpose.
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const { started = '' } = (await findProcess(process.pid)) ?? {};
   const heldBy = await findLauncher(folder);
@@ -61,7 +61,7 @@ export async function takeLock(folder: string, form: Form) {
   // Write and then rename, so that other launchers never read an incomplete lock.
   writeFileSync(`${file}.${own.id}`, JSON.stringify(own));
   renameSync(`${file}.${own.id}`, file);
-  // If several launchers start at once, the last one to write gets the lock. After this pause all of them have written.
+  // If several launchers race, the last writer wins. Wait for any competing writes before reading the lock back.
   await sleep(200);
   const last = readLock(file);
   return last && last.id !== own.id ? { heldBy: last } : { release: () => rmSync(file, { force: true }) };
@@ -75,7 +75,10 @@ function readLock(file: string): (Launcher & { id: string }) | undefined {
   }
 }
 
-/** Writes the addresses of the running system to the data folder, as settings for a shell or for `node --env-file`. Returns them. `apiToken` is for the commands. */
+/**
+ * Saves the running system's addresses to an env file in the data folder, for a shell or `node --env-file`. Returns the saved settings. CLI
+ * commands authenticate with `apiToken`.
+ */
 export function writeRunning(
   running: readonly Running[],
   { folder, textOf, SOURCE_API_TOKEN }: LauncherSettings,
@@ -102,7 +105,7 @@ export function writeRunning(
   return settings;
 }
 
-/** The API token in the output of `first-login --token`. If it could not be created, the user is told why. */
+/** Extracts the API token from the output of `first-login --token`. If token creation failed, prints the reason. */
 export function apiTokenIn(answer: string, say: Screen['say']): string | undefined {
   const { token, tokenFault } = (answer.startsWith('{') ? JSON.parse(answer) : {}) as Partial<Record<string, string>>;
   if (tokenFault !== undefined)

@@ -12,7 +12,7 @@ import { UserError } from './user-error.ts';
 
 const COLORS = ['cyan', 'magenta', 'yellow', 'green', 'blue', 'gray'] as const;
 
-/** The beginning of a line that one of our processes logs at level info. */
+/** The prefix of our info-level log lines. */
 const INFO = '{"level":30,';
 
 /** Matches warnings and errors in the logs of PostgreSQL, RabbitMQ, Redis, MongoDB and Docker. */
@@ -20,18 +20,18 @@ const ALARMING =
   /\b(WARNING|ERROR|FATAL|PANIC):|\[(warning|error|critical)\]|^\d+:\w .{20,30} # |"s":"[EF]"|^exited with code/;
 
 /**
- * Harmless warnings: those of starting servers, of the consumer's check for the delayed-message plugin, of processes that wait for the first
- * consumer to declare its queues, and of a `store` that yields to another transaction.
+ * Matches harmless warnings caused by server startup, the consumer's probe for the delayed-message plugin, processes waiting for the first
+ * consumer to declare the queues, or a `store` yielding to another transaction.
  */
 const EXPECTED =
   /the database system is |x-delayed-message|probe for the delayed-message exchange|Channel error on connection|not_found: no (queue|exchange) |due to lock timeout/;
 
-/** The output of the launcher. Every log also goes to a file. `onGone` is called when the output is closed, as by `| head`. */
+/** Manages the launcher's output and copies all logs to files. Calls `onGone` if stdout is closed, for example by `| head`. */
 export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: () => void) {
   const output = process.stdout;
   const isTerminal = output.isTTY && process.env.TERM !== 'dumb';
   const isColored = isTerminal && !process.env.NO_COLOR;
-  // Our processes log JSON, which is formatted here. So containers do not depend on whether a terminal started them.
+  // Our processes log JSON and we pretty-print it here, so containers behave the same whether or not they were started from a terminal.
   const prettify = isTerminal && LOG_FORMAT !== 'json' ? createPrettifier() : (line: string) => [line];
   const logs = logFolder(folder);
   mkdirSync(logs, { recursive: true });
@@ -39,7 +39,7 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
     if (file.endsWith('.log') && statSync(file).size > 50_000_000) renameSync(file, `${file}.1`);
 
   let phase: 'starting' | 'ready' | 'stopping' = 'starting';
-  /** The last 2,000 lines of our processes. They are shown once everything is ready. */
+  /** Buffers the last 2,000 log lines from our processes until everything is ready. */
   let held: { text: string; isRoutine: boolean }[] | undefined = [];
   let hidesRoutine = false;
   output.on('error', onGone);
@@ -83,7 +83,7 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
     say,
     /** A progress line that stays below the log output. */
     progress,
-    /** Keeps log lines of level info off a terminal, where they would push the addresses out of sight. The files still get them. */
+    /** Hides info-level logs on a terminal, so that the addresses do not scroll out of view. Log files are unaffected. */
     hideRoutine: (hides: boolean): void => {
       hidesRoutine = hides && isTerminal;
     },
@@ -107,7 +107,7 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
         else if (held.push(entry) > 2_000) held.shift();
       }
     },
-    /** Receives the log of a server. Shows only warnings and errors, and only while the system is ready. */
+    /** Returns a handler for a server's log lines. Prints only warnings and errors, and nothing during startup or shutdown. */
     server: (name: string) => (line: string) => {
       toFile(name, withoutRowValues(line));
       if (phase === 'ready' && ALARMING.test(line) && !EXPECTED.test(line)) say(`${prefixOf(name)} ${line}`);
@@ -122,10 +122,9 @@ export function createScreen({ folder, LOG_FORMAT }: LauncherSettings, onGone: (
 }
 export type Screen = ReturnType<typeof createScreen>;
 
-/** Shows the end of every log file and follows them until Ctrl-C. Throws a `UserError` if there are none. */
+/** Tails all log files until Ctrl-C. Throws a `UserError` if there are none. */
 export async function followLogs(env: NodeJS.ProcessEnv): Promise<void> {
-  // The `tail` processes stop when this process exits, but not when a signal kills it. So exit on signals and on a closed
-  // output.
+  // Exit explicitly on a signal or a closed stdout. If a signal killed this process instead, the `tail` children would be orphaned.
   const end = () => process.exit(0);
   process.stdout.on('error', end);
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, end);

@@ -21,37 +21,37 @@ export interface ServerOptions {
   name?: string;
   folder: string;
   port: number;
-  /** Password of user `ingestion`. Replaces the one of the previous start. */
+  /** The `ingestion` user's password. Overwrites any password set by a previous start. */
   password: string;
   env?: NodeJS.ProcessEnv;
   onLine?: (line: string) => void;
 }
 
-/** A page of a service, for the table of addresses. */
+/** A link to one of a service's pages, shown in the address table. */
 export type Link = readonly [title: string, path: string, note: string];
 
 /** A server or a process with an address. */
 export interface Service {
   title: string;
-  /** The setting for its port. It identifies the service. */
+  /** The name of the port setting, which doubles as the service's ID. */
   variable: string;
   /** The service and its port in the Compose file, such as `rabbitmq:5672`, or empty if the port is not published. */
   container: string;
   /** `host` is where our processes listen. Servers always listen on 127.0.0.1. */
   url: (port: number, password: string, host?: string) => string;
-  /** The default port, if the config determines it. 0 selects a free port. */
+  /** The default port, if defined by the config. 0 selects a free port. */
   port?: number;
   path?: string;
   note?: string;
   links?: readonly Link[];
   asksForLogin?: true;
-  /** The settings that tell processes its URL. */
+  /** The settings that pass this service's URL to our processes. */
   settings?: readonly string[];
-  /** The name of the source, if this is the API of one. */
+  /** The source's name, if this service is a source API. */
   system?: string;
 }
 
-/** A PostgreSQL server with one database. `name` is that of its data folder, its log file and its Compose service. */
+/** A PostgreSQL server with one database. `name` is used for the data folder, the log file and the Compose service. */
 export interface Database extends Service {
   name: string;
   database: string;
@@ -62,16 +62,16 @@ export const databaseOf = (name: string, database: string, variable: string, set
   url: (port, password) => `postgres://${loginOf(password)}@127.0.0.1:${port}/${database}`,
 });
 
-/** Another server that a plugin needs. */
+/** An additional server required by a plugin. */
 export interface Server extends Service {
   name: string;
   program: Requirement;
   start: (options: ServerOptions) => Promise<Runner>;
-  /** For `init --docker`: its service in the Compose file, and the lines that it adds to the environment of a source. */
+  /** Compose snippets for `init --docker`: the service definition, and extra lines for each source's environment. */
   compose: { service: string; environment: string };
 }
 
-/** The names of the web process, the destination's server and its database. */
+/** The names of the web process, the destination server and the destination database. */
 export interface Names {
   web: string;
   destination: string;
@@ -81,13 +81,13 @@ export interface Names {
 /** The services and links that a plugin adds to `order-ingestion start` and `init --docker`. */
 export interface LauncherPart {
   names?: Names;
-  /** Replaces the note next to the address of the web process. */
+  /** Overrides the note shown next to the web process's address. */
   note?: string;
-  /** Pages of the web process. */
+  /** Links to pages served by the web process. */
   links?: readonly Link[];
-  /** Settings that are saved with the addresses of the running system. */
+  /** Extra settings to save in the running system's address file. */
   saved?: readonly string[];
-  /** The servers for this plugin's sources: a database for each of them, and shared servers. */
+  /** The servers this plugin's sources need: one database per source, plus any shared servers. */
   sources?: {
     databaseOf: (source: string, index: number) => Database;
     servers: readonly Server[];

@@ -14,7 +14,7 @@ import { UserError } from './user-error.ts';
 
 export type Form = 'docker' | 'local';
 
-/** The settings for the ports of the project's own sources and programs. Their defaults are in the config. */
+/** Builds the port setting schemas for the project's sources and programs, with defaults from the config. */
 const portsOf = (project: Project) =>
   Object.fromEntries(
     servicesInDocker(project).flatMap(({ variable, port }) =>
@@ -22,26 +22,26 @@ const portsOf = (project: Project) =>
     ),
   );
 
-/** The settings that the launcher assigns itself, so that the user's values have no effect. */
+/** Lists the settings that the launcher assigns itself. User-supplied values for these are ignored. */
 export const assignedSettings = (project: Project): string[] => [
   ...GIVEN_BY_LAUNCHER,
   ...servicesOf(project).shared.flatMap(({ settings = [] }) => settings),
 ];
 
 /**
- * Releases up to 1.2.0 always ran their own destination, and a project may have its production database under this name. So only the current
- * name of the setting replaces the launcher's destination.
+ * The launcher ignores this legacy setting name. Releases up to 1.2.0 always ran their own destination, so a project may have it set to a
+ * production database. Only the current name overrides the launcher's destination.
  */
 const RELEASED_DESTINATION = RELEASED_NAMES.DESTINATION_DATABASE_URL;
 
-/** The environment of the launcher. It lacks the URLs of the sources in the config, because the launcher assigns them. */
+/** Builds the launcher's environment. Omits the config's source URLs, because the launcher assigns its own. */
 export const launcherEnvironment = (
   { settings }: Pick<Config, 'settings'>,
   given: NodeJS.ProcessEnv,
   SERVERS_PASSWORD: string,
 ): NodeJS.ProcessEnv => ({ ...environmentOf({ settings, sources: {} }, given), SERVERS_PASSWORD });
 
-/** Reads all settings, including those of the processes to start. Throws a `ConfigurationError` that lists every fault. */
+/** Parses the settings for the launcher and its child processes. Throws a `ConfigurationError` that lists every invalid setting. */
 export function readLauncherSettings(env: NodeJS.ProcessEnv, project: Project) {
   const names = [...assignedSettings(project).flatMap(namesOf), RELEASED_DESTINATION];
   const ignored = Object.fromEntries(names.map((name) => [name, undefined]));
@@ -64,8 +64,8 @@ export const logFolder = (folder: string): string => join(folder, 'logs');
 export const newPassword = (): string => randomBytes(12).toString('hex');
 
 /**
- * Returns SERVERS_PASSWORD from the environment or from `.env`, or else a new password. `savePassword` adds a new one to `.env`,
- * which Docker Compose reads too, and makes the file readable by its owner only. It throws a `UserError` if that fails.
+ * Returns SERVERS_PASSWORD from the environment or `.env`, generating a password if neither sets it. `savePassword` appends a generated password to
+ * `.env`, which Docker Compose also reads, and restricts the file to its owner. It throws a `UserError` if the password cannot be saved.
  */
 export function serversPassword(env: NodeJS.ProcessEnv, file = join(ROOT, '.env')) {
   const known = env.SERVERS_PASSWORD || readDotEnv(file).values.SERVERS_PASSWORD;
@@ -84,7 +84,7 @@ export function serversPassword(env: NodeJS.ProcessEnv, file = join(ROOT, '.env'
   return { password, savePassword };
 }
 
-/** Settings that have no effect in Docker or without it, grouped by the reason. */
+/** The settings that each mode (local or Docker) ignores, grouped by reason. */
 const ignoredOf = (assigned: string[]): Record<Form, [reason: string, ...names: string[]][]> => ({
   local: [
     ['the launcher runs its own servers and assigns names and ports to its processes', ...assigned],

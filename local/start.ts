@@ -31,8 +31,8 @@ interface StartOptions extends Partial<Pick<Launch, 'onReady'>> {
 }
 
 /**
- * Runs the whole system on this machine until SIGINT, SIGTERM or SIGHUP. Resolves with the exit code: 0 after it was stopped, or 1 if it
- * could not start. Throws for invalid settings. With `watch`, our processes restart when a file of the project changes.
+ * Runs the whole system on this machine until SIGINT, SIGTERM or SIGHUP. Resolves with the exit code: 0 after a normal shutdown, or 1 if
+ * startup failed. Throws if the settings are invalid. With `watch`, our processes restart whenever a project file changes.
  */
 export async function start(given: NodeJS.ProcessEnv, config: Config, options: StartOptions = {}): Promise<number> {
   const { watch = false, onReady = () => undefined } = options;
@@ -51,7 +51,7 @@ export async function start(given: NodeJS.ProcessEnv, config: Config, options: S
   if (watch && settings.RUN_WITH === 'docker')
     throw new UserError('--watch runs without Docker, but RUN_WITH=docker is set. Remove one of them.');
   if (watch) await requireCompiler('--watch');
-  // RUN_WITH=local does not touch Docker: its engine may hang, or a Compose file may be invalid.
+  // With RUN_WITH=local, never call Docker, because the engine may hang or the Compose file may be invalid.
   const mayUseDocker = config.compose !== undefined && settings.RUN_WITH !== 'local';
   if (watch && mayUseDocker) console.log(`--watch runs without Docker, so it uses the data in ${folder}.`);
   const docker = mayUseDocker && !watch ? await findDocker(env, stop.signal) : undefined;
@@ -83,7 +83,7 @@ export async function start(given: NodeJS.ProcessEnv, config: Config, options: S
   };
   [...ignoredSettings(form, env, config), ...removedSettings(env)].forEach(screen.say);
   const stopped = once(stop.signal, 'abort').then(() => String(stop.signal.reason));
-  // Processes that a killed launcher left behind still use the ports and the data.
+  // First stop any processes orphaned by a killed launcher, because they still hold the ports and the data.
   const run = stopLeftovers(folder, screen.say).then(() => system.run());
   await Promise.race([stopped, run]).then((why) => screen.stopping(`Stopping (${why}) ...`), fail);
   const hasFailedInDocker = form === 'docker' && exitCode !== 0;
@@ -98,7 +98,7 @@ export async function start(given: NodeJS.ProcessEnv, config: Config, options: S
   return exitCode;
 }
 
-/** Decides whether to use Docker, with a note if the user may have expected otherwise. Throws a `UserError` if it is required but unusable. */
+/** Chooses Docker or local mode, with a note explaining any unexpected fallback. Throws a `UserError` if Docker is required but unusable. */
 export function chooseForm(runWith: 'auto' | Form, docker?: Docker): { form: Form; note?: string } {
   if (runWith === 'docker' && !docker)
     throw new UserError(
@@ -109,13 +109,13 @@ export function chooseForm(runWith: 'auto' | Form, docker?: Docker): { form: For
   const { why, remedy } = docker;
   if (runWith === 'docker')
     throw new UserError(`RUN_WITH=docker is set, but ${why}.\n${remedy}, or set RUN_WITH=local to run without Docker.`);
-  // Without Docker on the machine, the user does not expect it to be used.
+  // If Docker is not installed, running without it needs no explanation.
   if (docker.kind === 'absent') return { form: 'local' };
   const note = `Running without Docker, because ${why}. (RUN_WITH=local skips this check.)`;
   return { form: 'local', note };
 }
 
-/** Returns a controller that the first signal aborts, with its name as the reason. Calls `onSecondSignal` at the next signal. */
+/** Returns a controller that aborts on the first signal, with the signal name as the reason. Later signals call `onSecondSignal`. */
 function listenForStop(onSecondSignal: () => void): AbortController {
   const stop = new AbortController();
   let first: number | undefined;
@@ -130,8 +130,8 @@ function listenForStop(onSecondSignal: () => void): AbortController {
 }
 
 /**
- * Stops the system, in Docker or not, and what a killed launcher left behind. Keeps the data. `load` returns the config, which is only
- * needed for Docker: a mistake in it must not keep the system running.
+ * Stops the system in either mode, along with any processes orphaned by a killed launcher. Keeps the data. The config is only needed for
+ * Docker, and is loaded lazily through `load` so that a broken config cannot prevent shutdown.
  */
 export async function stop(env: NodeJS.ProcessEnv, load: () => Promise<Config>): Promise<void> {
   const wasRunning = await stopLauncher(dataFolder(env));
@@ -142,7 +142,7 @@ export async function stop(env: NodeJS.ProcessEnv, load: () => Promise<Config>):
   console.log(hasStopped ? 'Everything has stopped. The data is kept.' : 'Nothing is running.');
 }
 
-/** Matches the entries that the launcher creates in the data folder, except the files of the project's programs. */
+/** Matches the entries that the launcher creates in the data folder. Does not cover files created by the project's programs. */
 const DATA = /^(db\d+|destination|endput|attempt_log|mongodb|redis|rabbitmq|programs(\.unfinished)?|compiled)$/;
 
 /**

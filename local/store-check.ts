@@ -2,7 +2,7 @@ import { requireKnownFormat, type StoreFormat } from '../runtime/format.ts';
 import { commandLine } from './command-line.ts';
 import { UserError } from './user-error.ts';
 
-/** The format record of a database. Versions before 0.1.0 had a table `dead_letters` instead, and 0.1.0 recorded nothing. */
+/** A database's storage format record. Versions before 0.1.0 are detected by their `dead_letters` table, and 0.1.0 itself has no record. */
 type Answer = { name: string } & ({ isTooOld: true } | (StoreFormat & { isTooOld?: never }));
 
 const NAME = '$$name$$, current_database()';
@@ -13,7 +13,7 @@ export const STORE_QUERY =
   `copy (select jsonb_build_object(${NAME}, $$isTooOld$$, true) where to_regclass($$dead_letters$$) is not null) to stdout; ` +
   `copy (select to_jsonb(f) || jsonb_build_object(${NAME}) from store_format f) to stdout`;
 
-/** Throws an error for the user if this release cannot open the database that has printed `output` for `STORE_QUERY`. */
+/** Throws a user-facing error if this release cannot open the database. `output` is the result of running `STORE_QUERY`. */
 export function checkStore(output: string, env: NodeJS.ProcessEnv): void {
   const [record] = /\{.*\}/.exec(output) ?? [];
   if (record === undefined) return;

@@ -9,13 +9,13 @@ export interface Runner {
 
 export interface Part {
   name: string;
-  /** Calls `started` as soon as the part can be stopped. Resolves when it is ready, and rejects if it exits before that. */
+  /** Calls `started` as soon as the part can be stopped. Resolves once the part is ready, and rejects if it exits first. */
   start: (started: (runner: Runner) => void) => Promise<void>;
 }
 
 type Sleep = (milliseconds: number, value: undefined, options: { signal: AbortSignal }) => Promise<unknown>;
 
-/** Starts a part and restarts it whenever it exits, unless it never became ready: then `ready` rejects. */
+/** Starts a part and restarts it whenever it exits. If the first start fails, `ready` rejects and there is no retry. */
 export function supervise(part: Part, say: (text: string) => void, sleep: Sleep = sleepFor) {
   const stopping = new AbortController();
   const isStopping = () => stopping.signal.aborted;
@@ -30,7 +30,7 @@ export function supervise(part: Part, say: (text: string) => void, sleep: Sleep 
     let pause = 1_000;
     let since = Date.now();
     for (let how = await current?.exited; !isStopping();) {
-      // Also stops what it left behind, such as RabbitMQ's epmd.
+      // Clean up any leftover helper processes, such as RabbitMQ's epmd.
       await current?.kill();
       if (Date.now() - since > 60_000) pause = 1_000;
       say(`${part.name} ${how ?? 'ended'}. Restarting it in ${pause / 1000} s.`);

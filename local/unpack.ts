@@ -3,12 +3,12 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promise
 import { delimiter, join } from 'node:path';
 import { runToEnd } from './services/process.ts';
 
-/** The folder with programs that were unpacked for a project, because its user is not root. */
+/** The folder where programs are unpacked for non-root users. */
 const rootOf = (folder: string) => join(folder, 'programs');
 
 /**
- * Downloads Debian packages with everything that they need and this machine lacks, and unpacks them into the data folder. That needs no
- * root and changes nothing else. Rejects if apt-get cannot do it.
+ * Downloads Debian packages and their missing dependencies, and unpacks them into the data folder. Does not require root or modify anything
+ * outside that folder. Rejects if apt-get fails.
  */
 export async function unpackPackages(packages: readonly string[], folder: string, signal?: AbortSignal): Promise<void> {
   const unfinished = `${rootOf(folder)}.unfinished`;
@@ -33,13 +33,13 @@ export async function unpackPackages(packages: readonly string[], folder: string
     const place = join(rootOf(folder), 'usr', 'lib', 'erlang');
     await writeFile(erl, (await readFile(erl, 'utf8')).replaceAll('/usr/lib/erlang', place));
   }
-  // Renamed at the end, so that an interrupted installation is not mistaken for a complete one.
+  // Rename last, so that an interrupted installation is not mistaken for a complete one.
   await rm(rootOf(folder), { recursive: true, force: true });
   await rename(root, rootOf(folder));
   await rm(unfinished, { recursive: true });
 }
 
-/** Returns the environment in which programs of this folder are found, before those of the machine, and find their libraries. */
+/** Returns `env` with the unpacked programs prepended to PATH and their libraries prepended to LD_LIBRARY_PATH. */
 export async function withUnpacked(env: NodeJS.ProcessEnv, folder: string): Promise<NodeJS.ProcessEnv> {
   const usr = join(rootOf(folder), 'usr');
   if (!existsSync(usr)) return env;

@@ -1,6 +1,6 @@
 import { CodedError } from '../runtime/logger.ts';
 
-/** An error whose message tells the user everything. The command line shows it without a stack trace. */
+/** A user-facing error with a self-explanatory message. The CLI prints it without a stack trace. */
 export class UserError extends CodedError {
   override readonly name = 'UserError';
   constructor(message: string) {

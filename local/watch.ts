@@ -1,4 +1,4 @@
-// `order-ingestion start --watch`. A process cannot import a module twice, so a child process reads the config after each change.
+// Implements `order-ingestion start --watch`. Imported modules are cached, so a child process reloads the config after each change.
 import { readdir, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,9 +12,9 @@ import type { Project } from './layout.ts';
 import { startProgram } from './services/node-program.ts';
 import { UserError } from './user-error.ts';
 
-/** The parts of a config that the launcher needs, in a form that can be passed as JSON. */
+/** The JSON-serializable subset of the config that the launcher needs. */
 export interface Description extends Pick<Project, 'sources' | 'programs'>, Pick<Config, 'settings'> {
-  /** The SQL files and folders of the kinds. */
+  /** Paths to the kinds' schema files and migration folders. */
   sql: string[];
 }
 
@@ -27,13 +27,13 @@ function descriptionOf({ kinds, sources, programs, settings }: Config): Descript
   return { sources: Object.fromEntries(described), programs, settings, sql };
 }
 
-/** Marks the output line that has the description, because the config may print other lines. */
+/** A prefix that distinguishes the description from anything else the config prints. */
 const MARK = 'order-ingestion description: ';
 
 /** The output of the hidden command `describe-config`. */
 export const describeConfig = (config: Config): string => `\n${MARK}${JSON.stringify(descriptionOf(config))}\n`;
 
-/** Reads the config as it is now. Rejects with a `UserError` that explains its mistake. */
+/** Loads the current config in a child process. Rejects with a `UserError` if the config is invalid. */
 async function readDescription(env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<Description> {
   let description: Description | undefined;
   const onLine = (line: string) => {
@@ -47,7 +47,7 @@ async function readDescription(env: NodeJS.ProcessEnv, signal: AbortSignal): Pro
   throw new UserError(child.lastLines() || `The process that reads the config ${how}.`);
 }
 
-/** Maps each file to a fingerprint that changes with it, even if an editor replaces the file. A folder stands for its SQL files. */
+/** Maps each file to a fingerprint that changes when the file is modified or replaced. Folders are expanded to the SQL files they contain. */
 async function stampsOf(paths: readonly string[]): Promise<Map<string, string>> {
   const listing = paths.map(async (path) => {
     const names = await readdir(path).catch(() => undefined);
@@ -63,19 +63,19 @@ async function stampsOf(paths: readonly string[]): Promise<Map<string, string>> 
 const changesBetween = (before: Map<string, string>, after: Map<string, string>): string[] =>
   [...new Set([...before.keys(), ...after.keys()])].filter((file) => before.get(file) !== after.get(file));
 
-/** How often to check the files, in milliseconds. Unlike file events, polling also works on network drives and mounted folders. */
+/** The polling interval, in milliseconds. Unlike file events, polling also works on network drives and mounted folders. */
 const INTERVAL = 300;
 
 interface Watch {
-  /** The environment in which the config is read. */
+  /** The environment used to load the config. */
   env: NodeJS.ProcessEnv;
   say: (text: string) => void;
   stop: AbortSignal;
-  /** Called with the config after each change, unless it is invalid. If it rejects, the error is shown. */
+  /** Called after each change if the new config is valid. Errors from this callback are printed. */
   onChange: (description: Description) => Promise<void>;
 }
 
-/** Watches the config, the programs, everything that they import from the project, and the SQL of the kinds. Resolves when `stop` is aborted. */
+/** Watches the config, the programs, their local imports and the kinds' SQL files. Resolves when `stop` is aborted. */
 export async function watchProject(config: Config, { env, say, stop, onChange }: Watch): Promise<void> {
   let description = descriptionOf(config);
   const findSources = () =>
@@ -85,7 +85,7 @@ export async function watchProject(config: Config, { env, say, stop, onChange }:
   const pause = () => sleep(INTERVAL, true, { signal: stop }).catch(() => false);
   let known = await readStamps();
   while (await pause()) {
-    // An import that cannot be resolved may be a file that is about to be created.
+    // Keep rescanning while an import is unresolved, because the file may be about to be created.
     if (!sources.isComplete) sources = await findSources();
     const changed = changesBetween(known, await readStamps());
     // The second pause lets an editor finish saving.
@@ -96,7 +96,7 @@ export async function watchProject(config: Config, { env, say, stop, onChange }:
     try {
       description = await readDescription(env, stop);
       sources = await findSources();
-      // New files count as seen. The others keep their stamps, so that a change during the restart causes another one.
+      // Record stamps for new files only. Known files keep their old stamps, so that an edit during this restart triggers another restart.
       known = new Map([...(await readStamps())].map(([file, stamp]) => [file, known.get(file) ?? stamp]));
       forgetCompiled();
       await onChange(description);

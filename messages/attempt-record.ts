@@ -1,7 +1,7 @@
 import Type, { type Static } from 'typebox';
 import { UUID_TEXT } from './body.ts';
 
-/** `advanced`: a step has finished, or is waiting for an outside system, and the message continues. */
+/** `advanced` means the message is still in progress: a step has either finished or is waiting for an external system. */
 export const AttemptOutcome = Type.Enum(['succeeded', 'advanced', 'retrying', 'dead']);
 export type AttemptOutcome = Static<typeof AttemptOutcome>;
 
@@ -22,10 +22,10 @@ export const StepRecord = Type.Object({
 });
 export type StepRecord = Static<typeof StepRecord>;
 
-/** An entry of the attempt log. The first entry for a key wins (see `attemptKey`), so writing one twice is harmless. */
+/** An attempt log entry. Writes are idempotent, because the first entry for each `attemptKey` wins. */
 export const AttemptRecord = Type.Object({
   message_id: Type.String({ pattern: `^${UUID_TEXT}$` }),
-  /** Missing in the records of releases before 1.3.0. */
+  /** Absent from records written before release 1.3.0. */
   kind: Type.Optional(Type.String()),
   cycle: Type.Integer({ minimum: 0, maximum: 2 ** 31 - 1 }),
   processing: Type.Object({
@@ -33,19 +33,19 @@ export const AttemptRecord = Type.Object({
     processing_info: Type.String(),
     processing_times: Type.Optional(Type.Integer()),
   }),
-  /** Missing, like `order` and `title`, if the message is unreadable. */
+  /** `origin`, `order` and `title` are all absent if the message is unreadable. */
   origin: Type.Optional(Type.Object({})),
   order: Type.Optional(Type.Object({})),
-  /** The message's display name, unless `order` already contains it. */
+  /** The message's display name. Omitted if `order` already contains it. */
   title: Type.Optional(Type.String()),
   ...StepRecord.properties,
-  /** The version of the source row. Only set if its source numbers versions. */
+  /** The source row's version. Only set if the source assigns versions. */
   version: Type.Optional(Type.Integer()),
   /** The record expires `ATTEMPT_LOG_TTL` after this time. */
   processed_at: IsoTime,
   outcome: AttemptOutcome,
   error: Type.Optional(Type.Object({ kind: Type.String(), message: Type.String() })),
-  /** Only with outcome `retrying`. */
+  /** Only set if the outcome is `retrying`. */
   next_attempt_at: Type.Optional(IsoTime),
   /** `host:pid` of the consumer. */
   consumer: Type.String(),
@@ -67,7 +67,7 @@ export function instantOf(date: string): Date {
 export type RecordedContent = Pick<AttemptRecord, 'origin' | 'order' | 'title'> &
   StepRecord & { processing_times?: number };
 
-/** Returns a record without the fields that its kind took from the message. */
+/** Returns a copy of the record without the fields derived from the message payload. */
 export function withoutContent(record: AttemptRecord): AttemptRecord {
   const bare = { ...record };
   delete bare.origin;
@@ -76,7 +76,7 @@ export function withoutContent(record: AttemptRecord): AttemptRecord {
   return bare;
 }
 
-/** Picks the fields about steps that are set. */
+/** Picks the step-related fields from a record. */
 export const stepRecordOf = (record: StepRecord): StepRecord =>
   Object.fromEntries(Object.entries(record).filter(([name]) => name in StepRecord.properties));
 

@@ -5,17 +5,17 @@ import { DEEPEST_NESTING, noteOnDigits, parseJson } from './json.ts';
 
 export { DEEPEST_NESTING };
 
-/** Larger bodies are refused: a message above the broker's own limit (16 MiB on 4.3) would block its publisher forever. */
+/** We reject larger bodies, because a message over the broker's own limit (16 MiB on RabbitMQ 4.3) would block its publisher forever. */
 export const MAX_BODY_BYTES = 256 * 1024;
-/** The limit for the payload of a received message, such as a webhook. Such bodies do not pass through our queues. */
+/** The maximum payload size for received messages, such as webhooks. These payloads bypass our queues. */
 export const MAX_PAYLOAD_BYTES = 32 * 1024 * 1024;
-/** The limit for the stored body of a received message, which may contain the payload a second time, in Base64. */
+/** The maximum size of a received message's stored body, which may include a second, Base64-encoded copy of the payload. */
 export const MAX_KEPT_BYTES = 3 * MAX_PAYLOAD_BYTES;
-/** The limit for the `text` and `bytea` columns of a source row. It allows a file of 8 MiB plus some smaller columns. */
+/** The size limit for a source row's `text` and `bytea` columns. Leaves room for an 8 MiB file plus a few smaller columns. */
 export const MAX_ROW_BYTES = 8 * 1024 * 1024 + MAX_BODY_BYTES;
-/** The limit for a row as JSON, which takes six bytes for a control character. */
+/** The size limit for a JSON-encoded row. Allows for escaping, which expands a control character to six bytes. */
 export const MAX_ROW_JSON = 50 * 1024 * 1024;
-/** The largest number of messages that a source may publish in one body. */
+/** The maximum number of messages a source may batch into one body. */
 export const MAX_IN_LIST = 50;
 
 export const UUID_TEXT = '[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}';
@@ -35,8 +35,8 @@ export const isBodyError = (thrown: unknown): thrown is BodyError =>
   thrown instanceof Error && 'code' in thrown && thrown.code === 'BODY_INVALID';
 
 /**
- * Numbers that JavaScript would round become strings. Throws a `BodyError` if the body is too large, not UTF-8, not JSON or nested too deeply. If
- * `body` is a string, `limit` counts its characters, which equal its bytes only in ASCII.
+ * Parses a JSON body, returning numbers as strings if they would lose precision. Throws a `BodyError` if the body is too large, too deeply
+ * nested, or not valid UTF-8 or JSON. For a string body, `limit` counts characters, which only matches the byte count for ASCII.
  */
 export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES): unknown {
   if (body.length > limit) throw new BodyTooLargeError(`the body has ${body.length} bytes, the limit is ${limit}`);
@@ -46,7 +46,7 @@ export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES): unknow
   } catch (error) {
     throw new BodyError(`the body is not JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
-  // Each level takes at least two bytes, so most bodies need no check.
+  // Each nesting level takes at least two bytes, so short bodies can skip the depth check.
   if (body.length > 2 * DEEPEST_NESTING && isDeeperThan(parsed, DEEPEST_NESTING)) {
     throw new BodyError(`the body is nested deeper than ${DEEPEST_NESTING} levels`);
   }
@@ -54,8 +54,8 @@ export function parseBody(body: Buffer | string, limit = MAX_BODY_BYTES): unknow
 }
 
 /**
- * The size limit for a stored body. Only received messages and rows may be large, and their bodies begin with their message ID. An oversized
- * delivery cannot pass this test: its ID is the hash of its bytes, so the body cannot contain it.
+ * Returns the size limit for a stored body. Only received messages and source rows get the higher limit, and are recognized by starting
+ * with their own message ID. An oversized delivery cannot fake this, because its ID is a hash of the body itself.
  */
 export function limitOfKept(messageId: string, body: Buffer | string): number {
   if (body.length <= MAX_BODY_BYTES) return MAX_BODY_BYTES;
@@ -64,13 +64,13 @@ export function limitOfKept(messageId: string, body: Buffer | string): number {
   return isOwn ? MAX_KEPT_BYTES : MAX_BODY_BYTES;
 }
 
-/** The part of TypeBox's compiled schemas that is used here. */
+/** The subset of TypeBox's compiled validator API that we use. */
 export interface Validator<Message> {
   Check(value: unknown): value is Message;
   Errors(value: unknown): { instancePath: string; message: string }[];
 }
 
-/** Throws a `BodyError` that names the first invalid field. */
+/** Validates a body. On failure, throws a `BodyError` naming the first invalid field. */
 export function checkBody<Message>(validator: Validator<Message>, body: unknown): Message {
   if (validator.Check(body)) return body;
   if (typeof body !== 'object' || body === null || Array.isArray(body))
@@ -82,7 +82,7 @@ export function checkBody<Message>(validator: Validator<Message>, body: unknown)
   );
 }
 
-/** The value that the `instancePath` of a validation error refers to. */
+/** Looks up the value at a validation error's `instancePath`. */
 export const valueAt = (body: unknown, path = ''): unknown =>
   path
     .split('/')
@@ -92,14 +92,14 @@ export const valueAt = (body: unknown, path = ''): unknown =>
 export function isDeeperThan(value: unknown, levels: number): boolean {
   if (typeof value !== 'object' || value === null) return false;
   if (levels === 0) return true;
-  // `Object.values` would make this three times as slow, and every list of messages passes through here.
+  // This is a hot path that runs for every message list, and `Object.values` would be three times slower.
   for (const key in value) {
     if (isDeeperThan((value as Record<string, unknown>)[key], levels - 1)) return true;
   }
   return false;
 }
 
-/** Undefined if the body is unreadable. */
+/** Like `parseBody`, but returns undefined instead of throwing. */
 export function parsedOf(body: Buffer | string, limit?: number): unknown {
   try {
     return parseBody(body, limit);
@@ -108,29 +108,29 @@ export function parsedOf(body: Buffer | string, limit?: number): unknown {
   }
 }
 
-/** Like `parsedOf`, for a body that the destination has stored. */
+/** Like `parsedOf`, but uses the size limit for bodies stored in the destination. */
 export const parsedOfKept = (messageId: string, body: Buffer | string): unknown =>
   parsedOf(body, limitOfKept(messageId, body));
 
-/** The `message_id` of an unchecked body, if it is a UUID in canonical lower-case form. */
+/** Returns an unvalidated body's `message_id` if it is a canonical lowercase UUID. */
 export function claimedMessageId(body: unknown): string | undefined {
   const id = fieldsOf(body).message_id;
   return typeof id === 'string' && UUID.test(id) ? id : undefined;
 }
 
-/** The source system named in an unchecked body, without characters that the destination cannot store. */
+/** Returns an unvalidated body's source system name, sanitized for storage in the destination. */
 export function claimedSource(body: unknown): string | undefined {
   const { system } = fieldsOf(fieldsOf(body).origin);
   return typeof system === 'string' ? storableText(system.slice(0, MAX_SYSTEM_LENGTH)) || undefined : undefined;
 }
 
-/** The fields of untrusted JSON. Empty unless the value is an object. */
+/** Allows safe property access on untrusted JSON. Returns an empty object for non-objects. */
 export const fieldsOf = (value: unknown): Record<string, unknown> =>
   typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
 
 /**
- * A UUIDv8 (RFC 9562) made of `time` (milliseconds since 1970, 48 bits) and the SHA-256 of `name` (74 bits). Such IDs are
- * appended at the end of an index, which costs a fifth of inserting random ones.
+ * Builds a UUIDv8 (RFC 9562) from `time` (Unix milliseconds, 48 bits) and the SHA-256 of `name` (74 bits). Time-ordered IDs land at the end
+ * of an index, which makes inserts five times cheaper than with random IDs.
  */
 export const timeOrderedId = (time: number, name: string): string =>
   uuidOf(hexOf(Math.max(0, time)) + hash('sha256', name, 'hex'));
@@ -141,7 +141,7 @@ const hexOf = (number: number): string =>
     .toString(16)
     .padStart(6, '0') + (number & 0xffffff).toString(16).padStart(6, '0');
 
-/** A UUIDv8 of the SHA-512 of `name`, for messages without a timestamp. It can never equal an `idOfBytes`, which uses SHA-256. */
+/** Derives a UUIDv8 from `name`, for messages without a timestamp. Uses SHA-512 so that it cannot collide with `idOfBytes` (SHA-256). */
 export const idOfName = (name: string): string => uuidOf(hash('sha512', name, 'hex'));
 
 /** Hashes a string into a UUID, which PostgreSQL stores in 16 bytes. */
@@ -150,7 +150,7 @@ export function hashOf(text: string): string {
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
 }
 
-/** The ID under which an unreadable message is stored: a UUIDv8 of the SHA-256 of its bytes. */
+/** Derives an unreadable message's ID, a UUIDv8, from the SHA-256 of its body. */
 export const idOfBytes = (body: Buffer): string => uuidOf(hash('sha256', body, 'hex'));
 
 function uuidOf(hex: string): string {

@@ -3,11 +3,11 @@ import { hashOf } from './body.ts';
 import { CAUSED_BY, LONGEST_MESSAGE, OMISSION, storableError } from './failure.ts';
 import { withoutIds } from './ids.ts';
 
-/** In characters. */
+/** The maximum length of a cause, in characters. */
 const LONGEST = 300;
 
 const QUOTES = /["'`“„«‘]/;
-/** Quoted text, even if the closing quote was cut off, and the excerpt of the body in errors of `JSON.parse`. */
+/** Matches quoted text, even if the closing quote was cut off. Also matches the input excerpt in `JSON.parse` errors. */
 const QUOTED =
   /Unexpected token .*(?= is not valid JSON)|"(?:[^"\\]|\\.)*"|(?<![\p{L}\p{N}])"[^"\s][^"]*$|`[^`]*`|“[^”]*”|„[^“”]*[“”]|«[^»]*»|‘[^’]*’/gsu;
 const SINGLE_QUOTED = /(?<![\p{L}\p{N}])'(?:[^']|'(?=[\p{L}\p{N}]))*'(?![\p{L}\p{N}])/gu;
@@ -27,7 +27,7 @@ const NUMBER = /(?<![\p{L}\p{N}])[-+]?\d+(?:[.,:]\d+)*(?:[eE][-+]?\d+)?/gu;
 
 const NAME = String.raw`[\p{L}_$][\p{L}\p{N}_$.-]{0,126}`;
 const QUOTED_NAME = `(?:"${NAME}"|'${NAME}'|\`${NAME}\`)`;
-/** Quoted text is a value, unless the words around it say that it is a name. */
+/** Matches quoted identifiers, recognized by the surrounding words. All other quoted text is treated as a value. */
 const NAMES = new RegExp(
   [
     // PostgreSQL.
@@ -37,7 +37,7 @@ const NAMES = new RegExp(
       String.raw`parameter|format|module|package|Unrecognized keys?:|Unrecognized key\(s\) in object:|Invalid key: Expected) )${QUOTED_NAME}`,
     String.raw`(?<=\((?:reading|setting) |destructure property '[^']{1,127}' of )${QUOTED_NAME}`,
     `${QUOTED_NAME}(?= (?:argument|property|field) (?:must|is)\\b| is required)`,
-    // Errors in JSON, such as those of Zod.
+    // JSON-formatted errors, such as Zod's.
     String.raw`"(?:code|error|expected|format|validation)": ?"[a-z_]{1,64}"`,
     String.raw`"path": ?\[(?:\s*(?:"${NAME}"|\d+),?)*\s*\]`,
   ].join('|'),
@@ -47,7 +47,7 @@ const HTTP_STATUS = new RegExp(
   [
     String.raw`(?<=(?:\bHTTP(?:/[\d.]+)?(?: error)?|\b(?:http_?)?status(?:[ _]?code)?|\bresponse code)[ :=(]{1,2})[1-5]\d\d(?![.,]?\w)`,
     String.raw`"status(?:_?code)?": ?[1-5]\d\d\b`,
-    // In these positions, a number that is followed by a unit is a quantity, not a status.
+    // Exclude numbers followed by a unit, which are quantities rather than status codes.
     String.raw`(?<=^|\b(?:answered|answers|respond(?:ed|s)|returned|replied|failed|error)(?: with)?[ :]{1,2})[45]\d\d` +
       String.raw`(?![.,]?\w| ?(?:ms|s|bytes|rows|items|results|times)\b)`,
     String.raw`(?<![\w.,])[45]\d\d(?= \(?(?:Bad (?:Request|Gateway)|Unauthorized|Forbidden|Not Found|Conflict|Unprocessable|Too Many Requests|` +
@@ -55,18 +55,18 @@ const HTTP_STATUS = new RegExp(
   ].join('|'),
   'gi',
 );
-/** PostgreSQL does not quote the values in the details of an error. */
+/** Matches row values in PostgreSQL error details, where they appear unquoted. */
 const VALUES_OF_ROW =
   /(?<=\)(?:=| = )\(|Failing row contains \().*(?=\)(?:\.?$| already| is | conflicts))|(?<=\)=\(|Failing row contains \().*/gs;
-/** A part of a name that is a year or an ID, as in the name of a partition. */
+/** Matches a year or ID embedded in an identifier, such as a partition name. */
 const ID_IN_NAME =
   /(?<![\p{L}\p{N}])(?:\d{3,}|(?<=\s)\d+|(?=(?:\p{L}*\d){2})(?!\p{L}+\d{1,3}(?![\p{L}\p{N}]))[\p{L}\p{N}]{7,})(?![\p{L}\p{N}])/gu;
-/** Unicode reserves these 32 code points for internal use. Each one stands in for a name while values are removed. */
+/** These 32 code points, which Unicode reserves for internal use, temporarily replace identifiers while values are stripped. */
 const PLACEHOLDERS = /[\ufdd0-\ufdef]/g;
 const FIRST_PLACEHOLDER = 0xfdd0;
 const MAX_NAMES = 32;
 
-/** The names in the errors of Prisma, MySQL, Python and Java. */
+/** Patterns for identifiers in Prisma, MySQL, Python and Java errors. */
 const LIBRARY_NAMES = [
   String.raw`(?<=Invalid )\x60[\w.$]+\(\)\x60|(?<=fields: )\([\w\x60", ]+\)`,
   String.raw`(?<=\b(?:[Aa]rgument:?|constraint:|field:|for key|attribute|KeyError:|module named) |KeyError\()${QUOTED_NAME}`,
@@ -81,9 +81,9 @@ const applied = (rules: readonly Rule[], text: string): string =>
 /** Strips stack frames and other noise around an error, and unquotes nested error messages. */
 const UNWRAPPING: Rule[] = [
   [/\n[ \t]+(?:at [\w$<].*[\d)\]]|\.\.\. \d+ (?:more|common frames omitted))(?=\r?\n|$)/g, ''],
-  // Prisma quotes the source code and the arguments before its reason.
+  // Prisma prints a source excerpt and the call's arguments before the actual error.
   [/(?<=\(\)` invocation)(?::| in)\n(?:.*\n(?=\S))?/s, ': '],
-  // The statement in an error of Drizzle varies with the rows and their columns.
+  // Drizzle errors include the SQL, which varies with the rows and columns. Keep only the verb and the table.
   [/(?<=Failed query: )(?=(\w+)).{0,250}?\b(?:into|from|update) (?:"\w+"\.)?["`]?(\w+).*?(?=\nparams: |$)/is, '$1 $2'],
   [/(?<=Failed query: \w+) .{250}.*?(?=\nparams: |$)/s, ''],
   [/\nparams: .*?(?=: \p{L}|$)/su, ''],
@@ -106,7 +106,7 @@ const PARAMETERS: Rule[] = [
     /(?<![^\s(=])(?!data\.)[\p{L}\p{N}_#…][\p{L}\p{N}_#….%/-]*\.(?:pdf|csv|xlsx?|docx?|txt|png|jpe?g|gif|webp|mp[34]|tmp)\b(?![.(]\w| must| is not a function)/giu,
     '#',
   ],
-  // The beginning of an address such as o'brien@example.com.
+  // Remove the leftover prefix of an email address such as o'brien@example.com.
   [/\b[\w.]+'…/g, '…'],
 ];
 /** Collapses lists and objects that contain only placeholders, so that their size does not affect the cause. */
@@ -115,13 +115,13 @@ const LISTS: Rule[] = [
   [/(\([^()]*\))(?:, ?\1)+/g, '$1'],
   [/\{ ?…(?:[\s#…:,[\]{}]|true|false|null|none)*\}/gi, '{…}'],
 ];
-/** The path of a URL, a request or a file. Other paths, such as `/address/zip`, may name a field. */
+/** Matches URL, request and file paths. Skips other paths, such as `/address/zip`, which may identify a field. */
 const PATH =
   /(?:(?<=:\/\/[^\s/]*|\b(?:GET|POST|PUT|PATCH|DELETE|HEAD|url:) )\/|(?<![\w/:])\/(?=(?:tmp|var|home|mnt|srv|Users|uploads)\/|\S*\/[^\s/]*\.\w{2,4}\b)|(?<=\b[A-Z]:)\\)[^\s,;:)\]>?]*/g;
 
-/** Keeps the first resource of a path, and an action that follows its ID, as in `/v1/orders/#/refund`. */
+/** Reduces a path to its first resource, plus any action after the resource ID, as in `/v1/orders/#/refund`. */
 function routeOf(path: string): string {
-  // The location of an error in the source code is not a parameter.
+  // Keep source file paths, which show where the error occurred.
   if (/\.(?:[cm]?[jt]s|py|php|rb|go)$/.test(path)) return path;
   if (/^\/[^/]*\.\w{2,4}…?$/.test(path)) return '/#';
   const [, resource = '', rest = ''] = /^((?:\/(?:api|rest|v\d+)(?=\/))*.[^/\\]*)(.*)/.exec(path) ?? [];
@@ -129,8 +129,8 @@ function routeOf(path: string): string {
 }
 
 /**
- * Replaces values, times, IDs and numbers in an error message, so that occurrences of the same error have the same text. It keeps the names of
- * tables, columns, constraints, types and fields, and HTTP statuses. For a chain of errors, it keeps the outermost and the innermost error.
+ * Normalizes an error message by replacing values, times, IDs and numbers, so that repeats of the same error produce the same string. Preserves HTTP
+ * statuses and table, column, constraint, type and field names. In a cause chain, only the outermost and innermost errors are kept.
  */
 export function causeOf(errorMessage: string): string {
   const text = errorMessage.length < LONGEST_MESSAGE ? errorMessage : withoutCutItem(errorMessage);
@@ -157,7 +157,7 @@ function causeOfOne(error: string): string {
   return applied(LISTS, causes.join(': ').replace(/\s+/g, ' ').trim());
 }
 
-/** An error without its quotations and numbers. Release 1.3.0 derived its keys from this text, so it must not change. */
+/** Strips quoted values and numbers from an error. The output must not change, because release 1.3.0 derived its cause keys from it. */
 export const outlineOf = (errorMessage: string): string => tidied(keepingNames(errorMessage, NAMES));
 
 function keepingNames(errorMessage: string, names: RegExp, withoutParameters = (text: string) => text): string {
@@ -176,13 +176,13 @@ function keepingNames(errorMessage: string, names: RegExp, withoutParameters = (
 }
 
 /**
- * The cause under which a stored dead letter is counted. For a key from an earlier release, it returns that release's wording, which all dead
- * letters with the key share.
+ * Returns the cause text for a stored dead letter. If an older release computed `key`, uses that release's normalization, so that all dead
+ * letters with the same key get the same text.
  */
 export function causeUnder(key: string, death: { reason: string; errorKind: string; errorMessage: string }): string {
   const { reason, errorKind, errorMessage } = death;
   const causes = [causeOf(errorMessage), outlineOf(errorMessage)];
-  // Releases before 1.3.0 removed names and statuses, too.
+  // Fall back to the pre-1.3.0 normalization, which also stripped identifiers and HTTP statuses.
   return (
     causes.find((cause) => key === hashOf(`${reason}\n${errorKind}\n${cause}`)) ?? tidied(withoutValues(errorMessage))
   );
@@ -203,7 +203,7 @@ function withoutValues(errorMessage: string, withoutParameters = (text: string) 
   return rest.replace(LONG_ID, '#').replace(NUMBER, '#');
 }
 
-/** A UUID that all dead letters with the same cause share. */
+/** Returns the UUID used to group dead letters by cause. */
 export const causeKey = (reason: string, errorKind: string, errorMessage: string): string =>
   latestHashOf(`${reason}\n${errorKind}\n${latestCauseOf(errorMessage)}`);
 const latestHashOf = rememberingLast(hashOf);

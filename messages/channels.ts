@@ -1,4 +1,4 @@
-// The channels in the option `notify`. The web process sends to them (apis/web/notifications/).
+// Notification channels for the `notify` option. The web process does the sending (apis/web/notifications/).
 import { faultOfLogin } from '../runtime/url-login.ts';
 import { fieldsOf } from './body.ts';
 import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
@@ -6,28 +6,28 @@ import { faultOfOptions, optionsOf } from '../runtime/options.ts';
 import { isSecret, isStandardSecret } from '../runtime/signatures.ts';
 
 export interface ChannelOptions {
-  /** The shortest time between two digests of the same cause, from `10s` to `24h`. By default `15m`. */
+  /** The minimum interval between digests for the same cause, from `10s` to `24h`. Defaults to `15m`. */
   every?: string;
-  /** Reports only what concerns these kinds, given as names or as kinds. By default, all kinds. */
+  /** Limits notifications to these kinds, given as names or kind objects. Defaults to all kinds. */
   kinds?: readonly (string | { readonly name: string })[];
-  /** Identifies the channel in logs, in metrics and in the destination. By default `slack` or `webhook`, then `slack-2` and so on. */
+  /** Identifies the channel in logs, metrics and the destination. Defaults to `slack` or `webhook`, then `slack-2` and so on. */
   name?: string;
 }
 
 export interface WebhookChannelOptions extends ChannelOptions {
-  /** `whsec_` followed by base64. During a rotation, a list such as `[current, previous]` signs with each of them. */
+  /** The signing secret: `whsec_` followed by base64. To rotate secrets, pass `[current, previous]`, and requests are signed with both. */
   secret: string | undefined | readonly (string | undefined)[];
 }
 
-/** A receiver of notifications, as `slack` and `webhook` return it. */
+/** A notification channel, created by `slack` or `webhook`. */
 export interface Channel {
   readonly type: 'slack' | 'webhook';
   readonly options: ChannelOptions;
-  /** This is a function, so that a config that is logged or printed does not reveal the credentials. */
+  /** Wrapped in a function so that logging the config does not leak the credentials. */
   readonly credentials: () => { url: string | undefined; secrets: readonly (string | undefined)[] };
 }
 
-/** A channel of a checked config. */
+/** A validated channel with defaults applied. */
 export interface ConfiguredChannel extends Omit<Channel, 'options'> {
   readonly name: string;
   /** In milliseconds. */
@@ -35,14 +35,14 @@ export interface ConfiguredChannel extends Omit<Channel, 'options'> {
   readonly kinds: readonly string[] | undefined;
 }
 
-/** Posts notifications to an incoming webhook of Slack. If `url` is undefined, the web process does not start. */
+/** Posts notifications to a Slack incoming webhook. If `url` is undefined, the web process refuses to start. */
 export const slack = (url: string | undefined, options: ChannelOptions = {}): Channel => ({
   type: 'slack',
   options,
   credentials: () => ({ url, secrets: [] }),
 });
 
-/** Posts notifications as JSON, signed as Standard Webhooks. If `url` or `secret` is undefined, the web process does not start. */
+/** Posts JSON notifications, signed per the Standard Webhooks spec. If `url` or `secret` is undefined, the web process refuses to start. */
 export function webhook(url: string | undefined, options: WebhookChannelOptions): Channel {
   const { secret, ...others } = { ...options };
   return { type: 'webhook', options: others, credentials: () => ({ url, secrets: [secret].flat() }) };
@@ -50,7 +50,7 @@ export function webhook(url: string | undefined, options: WebhookChannelOptions)
 
 const OPTIONS = optionsOf<ChannelOptions>({ every: 1, kinds: 1, name: 1 });
 
-/** Finds the mistakes that do not depend on the environment. `isKind` says whether the project can have a kind of that name. */
+/** Validates `notify`, except for values that come from the environment. `isKind` tests whether a kind name is valid for this project. */
 export function faultsOfChannels(notify: unknown, isKind: (name: string) => boolean): string[] {
   if (!Array.isArray(notify)) return ['notify must be a list, such as [slack(process.env.SLACK_URL)]'];
   const faults = notify.flatMap((channel: unknown, n) => {
@@ -93,8 +93,8 @@ export const configureChannels = (channels: readonly Channel[]): ConfiguredChann
   });
 
 /**
- * Finds the mistakes in the URL and the secrets of a channel, and never quotes them. These values come from the environment, so only processes
- * that send check them.
+ * Validates a channel's URL and secrets without including them in the errors. These values come from the environment, so they are only
+ * checked by processes that send notifications.
  */
 export function faultsOfCredentials({ type, name, credentials }: ConfiguredChannel): string[] {
   const { url, secrets } = credentials();

@@ -36,7 +36,7 @@ export function readContent(name: string, parsed: unknown, kinds: Kinds, isVersi
 function readFields(name: string, parsed: unknown, kinds: Kinds, isVersion: boolean): Content {
   const fields = fieldsOf(parsed);
   const { origin, deleted, key, key_data: keyData, successor, refused, send_at: sendAt } = fields;
-  // The source refused this outbox entry. It may not even have a kind, so this check comes first.
+  // The source rejected this outbox entry. Check this first, because the entry may not even have a kind.
   if (typeof fields.refused_by_source === 'string') return { unreadable: fields.refused_by_source };
   const kind = kindOfBody(name, fieldsOf(origin), kinds, isVersion);
   if (typeof kind === 'string') return { unreadable: kind };
@@ -73,15 +73,15 @@ function descriptionFor(kind: AnyKind, origin: unknown): string | undefined {
   return typeof needed === 'string' ? needed : undefined;
 }
 
-/** The part of a row's content that follows from its `origin` alone. */
+/** Returns the parts of a row's content that can be derived from `origin` alone. */
 export function contentOfOrigin(name: string, origin: unknown, kinds: Kinds) {
   const kind = kindOfBody(name, fieldsOf(origin), kinds, true);
   return typeof kind === 'string' ? undefined : { kind, description: descriptionFor(kind, origin) };
 }
 
 /**
- * Returns the kind of a message, or why it has none. The first row of a table that a pattern matches adds its kind. Later rows must come from
- * the same table, or two tables would overwrite each other.
+ * Returns a message's kind, or an error string. For tables matched by a pattern, the first row registers the kind. Later rows of that kind
+ * must come from the same table, or two tables would overwrite each other.
  */
 function kindOfBody(
   name: string,
@@ -98,11 +98,11 @@ function kindOfBody(
   return typeof target === 'object' ? target.kind : (target ?? unknown);
 }
 
-/** Whether a consumer with more kinds might be able to read a message that this one cannot. No consumer accepts a copy from an untrusted sender. */
+/** Whether a consumer with more kinds might be able to read this unreadable message. False for untrusted copies, which all consumers reject. */
 export const mayNeedOtherKind = (content: Content): boolean =>
   'unreadable' in content && content.unreadable !== UNTRUSTED;
 
-/** Parses the body of a message once, and returns its content. Never throws. */
+/** Parses a message's body and caches the result on the message. Never throws. */
 export const contentOf = (message: Message, kinds: Kinds): Content => (message.content ??= readKept(message, kinds));
 
 function readKept({ messageId, kind, body, asciiBody, largeBytes = 0, version }: Message, kinds: Kinds): Content {
@@ -116,14 +116,14 @@ function readKept({ messageId, kind, body, asciiBody, largeBytes = 0, version }:
     if (claimed === undefined) return { unreadable: 'message_id is missing or not a UUID in lower case' };
     const content = readContent(kind, parsed, kinds, version !== undefined);
     if (claimed === messageId || 'unreadable' in content) return content;
-    // The message was unreadable when it arrived, so its ID is the hash of its bytes. Storing it under that ID could store the message twice.
+    // The message was unreadable on arrival and got a hash as its ID. Storing it under that ID could create a duplicate.
     return { unreadable: `its message_id is ${claimed}: edit it, or have its source publish it again` };
   } catch (error) {
     return { unreadable: textOf(error) };
   }
 }
 
-/** Returns the mask for texts about a message, such as its errors. Undefined if its kind hides nothing. */
+/** Returns a mask that redacts this message's hidden values from text such as errors, or undefined if the kind has no `hide` option. */
 export function maskOfMessage(message: Message, kinds: Kinds): Mask | undefined {
   const hide = kinds.get(message.kind)?.hide;
   if (!hide) return undefined;
@@ -134,9 +134,8 @@ export function maskOfMessage(message: Message, kinds: Kinds): Mask | undefined 
 }
 
 /**
- * A message that was unreadable when it arrived has the hash of its bytes as its ID. This finds such messages that have become readable, for
- * example through `upgrade`, and maps them to the IDs that their senders gave them. Kinds with `identify` are left out, because their row may be
- * stored under a third ID, which only an edit checks.
+ * Messages that were unreadable on arrival use a hash of their body as their ID. For any that are now readable, for example through `upgrade`, this maps the
+ * hash ID to the sender's original ID. Skips kinds with `identify`, because their row may be stored under yet another ID, and only edits check for that.
  */
 export function ownIdsOf(messages: readonly Message[], kinds: Kinds): Map<string, string> {
   const ownIds = new Map<string, string>();
@@ -152,20 +151,20 @@ export function ownIdsOf(messages: readonly Message[], kinds: Kinds): Map<string
 /** The digest excludes these envelope fields, because they can change while the row stays the same, for example after a restore. */
 const ENVELOPE_FIELDS = new Set(['schema_version', 'message_id', 'origin', 'processing']);
 
-/** A hash of the content of a source row's message, as 32 hexadecimal digits. Destinations store it, so it must never change. */
+/** Hashes a source row message's content to 32 hex digits. The algorithm must never change, because destinations store the digests. */
 export function digestOf(fields: Record<string, unknown>): string {
   let text = '';
   for (const name in fields) if (!ENVELOPE_FIELDS.has(name)) text += `${name}:${JSON.stringify(fields[name])}\n`;
   return hash('md5', text, 'hex');
 }
 
-/** The digest of a row that is outside the filter of its kind. It is treated as deleted, but it still counts in the balance of its source. */
+/** The sentinel digest for a row excluded by its kind's filter. The row is treated as deleted, but still counts in the source's balance. */
 export const FILTERED = 'f'.repeat(32);
 
 /** In characters. */
 export const LONGEST_TITLE = 256;
 
-/** Undefined if the title cannot be read. Never throws. */
+/** Returns undefined if the title cannot be read. Never throws. */
 export function titleOf(kind: string, body: unknown, kinds: Kinds): string | undefined {
   try {
     const { deleted, key, origin } = fieldsOf(body);
@@ -179,7 +178,7 @@ export function titleOf(kind: string, body: unknown, kinds: Kinds): string | und
   }
 }
 
-/** Serializes a message. Throws a `BodyError` if a consumer would refuse it. */
+/** Serializes a message. Throws a `BodyError` if a consumer would reject the message. */
 export function writeBody(kind: Pick<AnyKind, 'read' | 'check' | 'group'>, given: object): Buffer {
   try {
     const text = writeJson(given, (name, value) => {
@@ -194,9 +193,9 @@ export function writeBody(kind: Pick<AnyKind, 'read' | 'check' | 'group'>, given
   } catch (error) {
     if (error instanceof BodyError) throw error;
     if (error instanceof UnrepresentableError) throw new BodyError(error.message);
-    // The kind may come from another copy of this package, with its own error classes.
+    // `instanceof` is not enough, because the kind may come from another copy of this package with its own error classes.
     if (isInvalidMessage(error) || isBodyError(error)) throw new BodyError(error.message);
-    // `JSON.stringify` cannot write everything that `JSON.parse` can read.
+    // `JSON.stringify` can overflow the stack on deep nesting that `JSON.parse` accepts.
     if (error instanceof RangeError) throw new BodyError('the body is nested too deeply');
     throw error;
   }

@@ -1,5 +1,5 @@
-// Reads the `data` of a message with the schema of its kind. Bodies are stored and published as their senders wrote them, so defaults,
-// transformations and upgrades apply on every read, and never change the body.
+// Parses a message's `data` with its kind's schema. Bodies are stored and published exactly as sent, so defaults, transforms and upgrades
+// are applied on every read and never modify the body.
 import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/spec';
 import Type, { type Static, type TObject } from 'typebox';
 import { Compile } from 'typebox/compile';
@@ -11,10 +11,10 @@ import { noteOnDigits, type Path } from './json.ts';
 import type { Checker, Refusal } from './numbers.ts';
 import { hasDefaults } from './schema-check.ts';
 
-/** A schema of TypeBox, or of any library that implements Standard Schema, such as Zod, Valibot or ArkType. */
+/** A TypeBox schema, or a schema from any Standard Schema library, such as Zod, Valibot or ArkType. */
 export type DataSchema = TObject | StandardSchemaV1;
 
-/** The schema of a kind that leaves out `data`. It allows every value. */
+/** The default schema for kinds that omit `data`. Accepts any value. */
 export const ANY_DATA: StandardSchemaV1 = {
   '~standard': { version: 1, vendor: 'order-ingestion', validate: (value) => ({ value }) },
 };
@@ -22,21 +22,21 @@ export const ANY_DATA: StandardSchemaV1 = {
 /** The data that a sender provides. */
 export type InputOf<Schema> = Schema extends StandardSchemaV1 ? StandardSchemaV1.InferInput<Schema> : OutputOf<Schema>;
 
-/** The data that a handler gets. */
+/** The data that a handler receives. */
 export type OutputOf<Schema> = Schema extends StandardSchemaV1
   ? StandardSchemaV1.InferOutput<Schema>
   : Schema extends TObject
     ? Static<Schema>
     : never;
 
-/** Returns what the handler gets. Throws a `BodyError` that names the first invalid field. */
+/** Parses raw data into the handler's input. On failure, throws a `BodyError` naming the first invalid field. */
 type Read = (data: unknown) => unknown;
 
-/** Whether a schema implements Standard Schema. It need not be an object: those of ArkType are functions. */
+/** Whether a schema implements Standard Schema. Does not require an object, because ArkType schemas are functions. */
 export const isStandard = (schema: unknown): schema is StandardSchemaV1 =>
   typeof (schema as Partial<StandardSchemaV1> | undefined)?.['~standard']?.validate === 'function';
 
-/** Returns undefined if valid data reaches the handler as it is, so that a compiled schema is all that the kind needs. */
+/** Builds a function that applies defaults, transforms and upgrades. Returns undefined if there are none and a compiled validator is enough. */
 export function converterOf(schema: DataSchema, upgrade: Read | undefined): Read | undefined {
   if (!upgrade && !isStandard(schema) && !hasDefaults(schema)) return undefined;
   const read = isStandard(schema) ? (data: unknown) => readStandard(schema, data) : readerOfTypeBox(schema);
@@ -47,13 +47,13 @@ function readerOfTypeBox(schema: TObject): Read {
   const validator = Compile(Type.Object({ data: schema })) as Validator<{ data: unknown }>;
   return (data) => {
     const filled: object = { data: Value.Default(schema, structuredClone(data)) };
-    // A default may contradict its own schema, such as null for an optional string. That must not make valid data invalid.
+    // A default may violate its own schema, such as null for an optional string. If defaults make valid data invalid, use the original data.
     const isSpoiled = !validator.Check(filled) && validator.Check({ data });
     return isSpoiled ? data : checkBody(validator, filled).data;
   };
 }
 
-/** In characters. Some libraries quote the whole value in their message. */
+/** The maximum length of a validation message, in characters. Some libraries include the entire value in the message. */
 const LONGEST_ISSUE = 300;
 
 function readStandard(schema: StandardSchemaV1, data: unknown): unknown {
@@ -81,7 +81,7 @@ function readStandard(schema: StandardSchemaV1, data: unknown): unknown {
 const keysOf = (path: StandardSchemaV1.Issue['path'] = []): string[] =>
   Array.from(path, (part) => String(typeof part === 'object' ? part.key : part));
 
-/** `convert` is the converter of a kind that has `upgrade`. */
+/** If the kind defines `upgrade`, pass its converter as `convert`. */
 export function checkerOf(schema: DataSchema, convert?: Read): Checker {
   const checker = isStandard(schema) ? checkerOfStandard(schema) : checkerOfTypeBox(schema);
   return {
@@ -91,7 +91,7 @@ export function checkerOf(schema: DataSchema, convert?: Read): Checker {
   };
 }
 
-/** A function in a schema may throw. The error is ignored here, because reading the message reports it. */
+/** Returns `fallback` if a schema callback throws. The error is safe to ignore here, because it is reported when the message is read. */
 const orElse =
   <Result>(check: (data: unknown) => Result, fallback: Result) =>
   (data: unknown): Result => {
@@ -110,7 +110,7 @@ function checkerOfTypeBox(schema: TObject): Checker {
     accepts: (data) =>
       validator().Check(data) || (isFilled && validator().Check(Value.Default(schema, structuredClone(data)))),
     refusalsOf(data) {
-      // TypeBox stops after a few errors, and only has a global setting for that.
+      // TypeBox stops after a few errors. The limit is a global setting, so lift it temporarily.
       const { maxErrors } = Settings.Get();
       Settings.Set({ maxErrors: Infinity });
       try {
@@ -128,7 +128,7 @@ function checkerOfTypeBox(schema: TObject): Checker {
   };
 }
 
-/** Zod lists the issues of a union's alternatives in `errors`, and Valibot in `issues`. */
+/** For unions, Zod nests each branch's issues under `errors`, while Valibot uses `issues`. */
 type Issue = StandardSchemaV1.Issue & { expected?: unknown; errors?: Issue[][]; issues?: Issue[] };
 
 function checkerOfStandard(schema: StandardSchemaV1): Checker {
@@ -147,7 +147,7 @@ function checkerOfStandard(schema: StandardSchemaV1): Checker {
   return { accepts: (data) => !issuesOf(data), refusalsOf: (data) => flatten(issuesOf(data) ?? [], []) };
 }
 
-/** Only data that the schema refuses is upgraded, so `upgrade` never converts a current body a second time. */
+/** Calls `upgrade` only if validation fails, so data that is already in the current format is never upgraded again. */
 const upgrading =
   (read: Read, upgrade: Read): Read =>
   (data) => {
@@ -169,12 +169,12 @@ const upgrading =
     }
   };
 
-/** The JSON schema of what senders provide. It allows any object if the schema cannot describe itself. */
+/** Returns the JSON Schema for the sender's input. Falls back to allowing any object if the schema cannot be converted. */
 export function jsonSchemaOf(schema: DataSchema): TObject {
   if (!isStandard(schema)) return schema;
   try {
     const { jsonSchema } = schema['~standard'] as unknown as StandardJSONSchemaV1.Props;
-    // Without this option, Zod refuses to describe a whole schema because of a single date.
+    // Without this option, a single date field makes Zod fail to convert the whole schema.
     const described = jsonSchema.input({ target: 'draft-2020-12', libraryOptions: { unrepresentable: 'any' } });
     return withoutReferences(described, described, ['#']) as TObject;
   } catch {
@@ -182,7 +182,7 @@ export function jsonSchemaOf(schema: DataSchema): TObject {
   }
 }
 
-/** References would point to the wrong place inside an OpenAPI document, so they are expanded. A recursive one allows any value. */
+/** Inlines `$ref`s, which would resolve incorrectly inside an OpenAPI document. A recursive reference becomes a schema that allows any value. */
 function withoutReferences(part: unknown, root: object, open: readonly string[]): unknown {
   if (Array.isArray(part)) return part.map((item) => withoutReferences(item, root, open));
   if (typeof part !== 'object' || part === null) return part;

@@ -40,7 +40,7 @@ export interface DataMessage<Data, Input = Data> {
   message_id: string;
   origin?: { system: string };
   data: Data;
-  /** Exists only as a type, for functions that send such a message. */
+  /** A type-only marker that lets send functions infer the input type. Not present at runtime. */
   readonly '~input'?: Input;
 }
 
@@ -65,10 +65,10 @@ type RowWith<Column extends string> = Pick<Row, NoInfer<Column>>;
 /** Declared as a method, whose parameters are bivariant, so that a handler may narrow `data` to its event type. */
 type TypeHandler<Data, Result> = { handle(data: Data, context: HandlerContext): Result }['handle'];
 
-/** The result of whichever handler a kind has. `Results` maps each event type in `on` to the result of its handler. */
+/** The awaited result type of a kind's handler. `Results` maps each event type in `on` to that handler's return type. */
 type ResultOf<Result, Results> = Awaited<[keyof Results] extends [never] ? Result : Results[keyof Results]>;
 
-/** The options of `defineKind`. A kind needs `handle`, `on`, `steps` or `store`. */
+/** Options for `defineKind`. A kind must define `handle`, `on`, `steps` or `store`. */
 export interface KindDefinition<
   Schema,
   Column extends string,
@@ -78,34 +78,34 @@ export interface KindDefinition<
 > extends Pick<KindOptions, Passed> {
   name: string;
   /**
-   * Validates the data of each message, and applies its defaults and transformations. It has to be synchronous. A kind that
-   * receives webhooks or reads a queue may leave it out, and then accepts any JSON.
+   * The schema that validates each message's data and applies defaults and transforms. Must be synchronous. Kinds that receive webhooks or
+   * read from a queue may omit the schema to accept any JSON.
    */
   data?: Schema;
   /**
-   * Converts data from before a change of the schema. It is only called with data that the schema refuses, and its result is validated
-   * again. Return undefined if the data is not an older version.
+   * Migrates data written for an older schema. Only called when validation fails, and the result is validated again. Return undefined if
+   * the data is not in an older format.
    */
   upgrade?(old: Record<string, unknown>): unknown;
-  /** The display name of a message. It is visible to everyone who can open the live page. By default, the name of the kind, and the type. */
+  /** Returns a message's display name, which is visible to anyone who can open the live page. Defaults to the kind name plus any event type. */
   title?: (data: OutputOf<Schema>) => string;
-  /** Throws an `InvalidMessageError` for data that can never be processed. Requests with such data are refused. */
+  /** Extra validation. Throw an `InvalidMessageError` if the data can never be processed. Requests containing such data are rejected. */
   check?: (data: OutputOf<Schema>) => void;
   /**
-   * Names the group of a message, such as its account or tenant. Groups take turns, and can have an order and limits. Null means that the
-   * message has none. `metadata` describes a webhook or a delivery from a queue.
+   * Returns a message's group key, such as its account or tenant, or null for no group. Groups take turns, and can be ordered or have their
+   * own limits. `metadata` describes the webhook or queue delivery, if any.
    */
   group?: (data: OutputOf<Schema>, metadata: Metadata) => GroupKey;
-  /** Schedules a webhook or a message from a queue, whose senders cannot name a time. Undefined means at once. */
+  /** Schedules webhooks and queue messages, since their senders cannot specify a time. Return undefined to process the message immediately. */
   later?: (data: OutputOf<Schema>, metadata: Metadata) => When | undefined;
-  /** Processes a message. If the kind has a table, it returns a row with all `columns`. */
+  /** Processes a message. If the kind has a table, the handler must return a row containing all `columns`. */
   handle?: (
     data: OutputOf<Schema>,
     context: HandlerContext,
   ) => [Column] extends [never] ? Result : Promise<RowWith<Column>> | RowWith<Column>;
   /**
-   * Replaces `handle` by a handler for each type of event, such as `invoice.paid`. Messages of other types are counted and ignored, unless
-   * there is a handler for `*`.
+   * An alternative to `handle` that maps event types, such as `invoice.paid`, to handlers. Other event types are counted and ignored unless
+   * there is a `*` handler.
    */
   on?: {
     [Name in keyof Results]: TypeHandler<
@@ -113,24 +113,24 @@ export interface KindDefinition<
       [Column] extends [never] ? Results[Name] : Promise<RowWith<Column>> | RowWith<Column>
     >;
   };
-  /** Replaces `handle` by several steps, which run in this order. The last one returns the result. */
+  /** An alternative to `handle` that runs several steps in declaration order. The last step returns the result. */
   steps?: Readonly<Record<StepName, Step<OutputOf<Schema>, HandlerContext>>>;
-  /** Writes the result of the handler, or the data if there is no handler, in the transaction that settles the message. */
+  /** Writes the handler's result in the transaction that settles the message. If there is no handler, receives the message data instead. */
   store?: Store<ResultOf<Result, Results>>;
   /**
-   * Runs instead of `handle` when a row of a source table is deleted. `key` has the columns of the row's key, as the handler sees them, and
-   * reading another field throws an error. If this is set, a late attempt for an older version makes the current version run again.
+   * Runs instead of `handle` when a source row is deleted. `key` contains only the row's key columns, in the same form the handler receives. Reading
+   * any other field throws. If `onDelete` is set, a late attempt for a stale version causes the current version to be reprocessed.
    */
   onDelete?: (key: Readonly<OutputOf<Schema>>, context: HandlerContext) => unknown;
-  /** Runs instead of `store` when a row of a source table is deleted, in the transaction that settles the message. `key` is the same as in `onDelete`. */
+  /** Runs instead of `store` when a source row is deleted, in the transaction that settles the message. See `onDelete` for `key`. */
   storeDeletion?: (key: Readonly<OutputOf<Schema>>, context: StoreContext) => unknown;
-  /** The columns of `table` that the handler returns, without `message_id`. */
+  /** The `table` columns that the handler returns, excluding `message_id`. */
   columns?: readonly Column[];
-  /** Columns that identify a row. If such a row exists, it is replaced. By default, each message has its own row. */
+  /** The columns that identify a row. An existing row with the same key is replaced. By default, each message gets its own row. */
   key?: readonly NoInfer<Column>[];
   /** Makes consumers fetch the kind's messages from another program's queue. */
   from?: From<InputOf<Schema>>;
-  /** Accepts messages of this kind with `POST` requests. */
+  /** Exposes an HTTP `POST` route for sending messages of this kind. */
   http?: Omit<HttpRoute, 'data' | 'isValidatedByKind'>;
 }
 
@@ -149,8 +149,8 @@ const ENVELOPE = {
   origin: Type.Optional(Type.Object({ system: Type.String({ minLength: 1, maxLength: MAX_SYSTEM_LENGTH }) })),
 };
 
-// There is only one signature, because the compiler explains a mistake in overloads poorly.
-/** Creates a kind of message. The result of its handler goes to `store`, becomes a row of `table`, or is ignored. */
+// Use a single signature, because overloads produce confusing compiler errors.
+/** Defines a message kind. The handler's result is passed to `store` or written to `table`, and ignored if neither is set. */
 export function defineKind<
   Schema extends DataSchema = StandardSchemaV1,
   const Column extends string = never,
@@ -221,13 +221,13 @@ export function defineKind(given: object): AnyKind {
       try {
         return titleOf(convert(unchecked), body);
       } catch {
-        // Only a TypeBox schema leaves the shape of the data unchanged, so only then can `title` read unvalidated data.
+        // Only pass unvalidated data to `title` for TypeBox schemas. Other schemas may transform the data into a different shape.
         return isStandard(data) ? defaultTitle(receivedOf(body)) : titleOf(unchecked, body);
       }
     },
     record(message) {
       const whole: unknown = titleOf(message.data, message);
-      // Truncate the title: records pass through the broker, and it could be as large as a received payload or a row.
+      // Truncate the title, which could be as large as a whole payload or row, because records pass through the broker.
       const text =
         typeof whole === 'string' && (receivedOf(message) || 'key' in message)
           ? storableText(whole, LONGEST_TITLE)
@@ -250,11 +250,11 @@ export function defineKind(given: object): AnyKind {
   return kind;
 }
 
-/** Applies the default of `http.answer`, except for a webhook, which writes its own response. */
+/** Applies the default `http.answer`, except for webhooks, which write their own response. */
 const answerOf = (http: Pick<HttpRoute, 'answer'>) =>
   fieldsOf(http).webhook === undefined && { answer: http.answer ?? DEFAULT_ANSWER };
 
-/** Adapts a function of the data to take the whole message. Anything but a synchronous function is kept, so that the config check reports it. */
+/** Wraps a data callback to accept a whole message. Async functions and non-functions are returned as is, for config validation to report. */
 const onMessage = <Result>(given: (data: unknown, metadata: Metadata) => Result) =>
   isSynchronous(given)
     ? (message: DataMessage<unknown>): Result => given(message.data, metadataOf(receivedOf(message) ?? {}))
@@ -276,7 +276,7 @@ function deletersOf(definition: AnyDefinition, data: DataSchema): Pick<AnyKind, 
   };
 }
 
-/** Rejects a missing schema, and a bare object of fields, which TypeBox would treat as a schema that allows everything. */
+/** Throws if the schema is missing or is a plain object of fields, which TypeBox would treat as a schema that accepts anything. */
 function requireSchema(name: string, data: DataSchema | undefined): asserts data is DataSchema {
   if (data === undefined) throw new TypeError(`kind "${name}" needs data: the schema of its messages`);
   if (!isStandard(data) && Object.values(fieldsOf(data)).some(isStandard))

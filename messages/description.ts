@@ -1,15 +1,15 @@
-// The description of a copied table, which a source sends to the consumers. It contains names and numbers, and never SQL.
+// Describes a copied table's structure, as sent from a source to the consumers. Contains only names and numbers, never SQL.
 import { BodyError, fieldsOf } from './body.ts';
 
-/** The name of an object in a schema. Like all names in a description, both parts have no quotes. */
+/** A schema-qualified name. Both parts are unquoted, like all names in a description. */
 export interface Named {
   schema: string;
   name: string;
 }
 
-/** A type, with all the types that it is made of. */
+/** A recursive description of a PostgreSQL type. */
 export type DataType =
-  /** A type of PostgreSQL or of an extension. `numeric(10, 2)` has the modifiers `10` and `2`. */
+  /** A built-in or extension type. For `numeric(10, 2)`, the modifiers are `10` and `2`. */
   | (Named & { is: 'base'; modifiers: readonly string[]; extension?: string })
   | { is: 'array'; of: DataType }
   | (Named & { is: 'enum'; labels: readonly string[] })
@@ -22,7 +22,7 @@ export interface Field {
 }
 
 export interface Collation extends Named {
-  /** Missing if the collation comes with PostgreSQL. */
+  /** Omitted for collations that ship with PostgreSQL. */
   definition?: { provider: 'icu' | 'libc' | 'builtin'; locale: string; isDeterministic: boolean };
 }
 
@@ -31,22 +31,22 @@ export interface DescribedColumn extends Field {
   collation?: Collation;
 }
 
-/** The structure of a table. Its JSON text changes only when the table does. */
+/** A table's structure. The serialized JSON is stable as long as the table does not change. */
 export interface Description {
-  /** The published columns, including those of the key, in the order of the table. */
+  /** The published columns, including key columns, in table order. */
   columns: readonly DescribedColumn[];
   /** The names of the columns that identify a row. */
   key: readonly string[];
-  /** Identifies the table and these columns in the source. It stays the same if they are renamed, but not if they are replaced. */
+  /** Identifies the source table and its key columns. Survives renames, but changes if the table or a key column is replaced. */
   keyId: string;
   /** The version at which the key was last replaced. Messages with lower versions belong to an earlier key. */
   keySince?: number;
   hasRowSecurity?: boolean;
-  /** The names of the other columns that the config does not exclude with `except`. Missing if there are none. */
+  /** The columns that are neither published nor explicitly excluded with `except`. Omitted if there are none. */
   unlisted?: readonly string[];
 }
 
-/** Returns its argument if that is a description. Otherwise, it throws a `BodyError`. */
+/** Validates a description and returns it. Throws a `BodyError` if it is invalid. */
 export function checkDescription(given: unknown): Description {
   const { columns, key, keyId, keySince = 0, unlisted = [] } = fieldsOf(given);
   if (!isListOf(columns, isColumn) || !isListOf(unlisted, isName))
@@ -67,7 +67,7 @@ const isName = (name: unknown): name is string => isText(name) && name !== '';
 const isNamed = (given: unknown): boolean => isName(fieldsOf(given).schema) && isName(fieldsOf(given).name);
 const isField = (given: unknown): boolean => isName(fieldsOf(given).name) && isType(fieldsOf(given).type);
 
-/** Modifiers are the only part of a description that statements contain without quotes. */
+/** Validate modifiers strictly, because they are the only part of a description that is interpolated into SQL unquoted. */
 const isModifier = (given: unknown): boolean => typeof given === 'string' && /^(-?\d+|[a-z]\w*)$/i.test(given);
 
 function isType(given: unknown): boolean {

@@ -1,11 +1,11 @@
-// What remains of a message and its attempts once their content is gone.
+// Defines which message and attempt data survives erasure.
 import { type AttemptRecord, StepRecord } from './attempt-record.ts';
 import { claimedSource } from './body.ts';
 
-/** Takes the place of an error message, which may quote the data. */
+/** Replaces error messages on erasure, because they may contain message data. */
 export const ERASED_TEXT = 'the error message was erased';
 
-/** The last erased cycle of each message, by its ID. */
+/** Maps each message ID to its last erased cycle. */
 export type ErasedCycles = ReadonlyMap<string, number>;
 
 export const isErasedIn = (erased: ErasedCycles, { message_id, cycle }: { message_id: string; cycle: number }) =>

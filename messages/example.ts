@@ -1,7 +1,7 @@
 import type { TSchema } from 'typebox';
 import { Value } from 'typebox/value';
 
-/** The keywords of a JSON schema that matter here. */
+/** The subset of JSON Schema used to generate examples. */
 interface Schema {
   examples?: readonly unknown[];
   default?: unknown;
@@ -26,13 +26,13 @@ const TEXTS: Record<string, string> = {
   uuid: '01a1fe7f-7e03-8887-9a9f-c31986955353',
 };
 
-/** The first of the schema's `examples`, or made-up data. Undefined if that does not match, for example because of a `pattern`. */
+/** Returns the schema's first example, or generates one. Returns undefined if the example fails validation, such as a `pattern` check. */
 export function exampleOf(schema: TSchema): unknown {
   const example = makeUp(schema, 'text');
   try {
     return Value.Check(schema, example) ? example : undefined;
   } catch {
-    // Other libraries have patterns that TypeBox cannot compile.
+    // Schemas from other libraries may contain patterns that TypeBox cannot compile.
     return undefined;
   }
 }

@@ -7,11 +7,11 @@ export type FailureKind =
 export interface Failure {
   kind: FailureKind;
   message: string;
-  /** Where a handler's error and its causes were thrown. Only set by the process that ran the handler. */
+  /** The stack traces of the handler's error and its causes. Only set in the process that ran the handler. */
   stack?: string;
 }
 
-/** An error without a stack trace. Collecting one would be the most expensive part of a failed attempt, and it is never read. */
+/** An error that skips stack trace capture. The trace is never used, and capturing it would be the most expensive part of a failed attempt. */
 class StacklessError extends Error {
   constructor(message: string, options?: ErrorOptions) {
     const { stackTraceLimit } = Error;
@@ -21,33 +21,33 @@ class StacklessError extends Error {
   }
 }
 
-/** A handler throws this if the message can never be processed. It becomes a dead letter without further attempts. */
+/** Throw this from a handler if the message can never be processed. The message is dead-lettered without further retries. */
 export class InvalidMessageError extends StacklessError {
   readonly code = 'INVALID_MESSAGE';
   override readonly name = 'InvalidMessageError';
 }
 
-/** A handler throws this if another attempt may succeed. Any other error is treated the same way. */
+/** Throw this from a handler if a retry may succeed. Unrecognized errors are treated the same way. */
 export class TransientError extends StacklessError {
   readonly code = 'TRANSIENT';
   override readonly name = 'TransientError';
 }
 
-/** A handler or step returned something that cannot be stored. Another attempt would only repeat its side effects. */
+/** Thrown when a handler or step returns a value that cannot be stored. Not retried, because a retry would only repeat the side effects. */
 export class InvalidResultError extends StacklessError {
   readonly code = 'INVALID_RESULT';
   override readonly name = 'InvalidResultError';
 }
 
-/** Throws if a user-defined function has returned an error, which would otherwise count as a success. */
+/** Throws if a user callback returned an error instead of throwing it. Otherwise the call would count as a success. */
 export function refuseError(returned: unknown, by: string): void {
   if (returned instanceof Error)
     throw new InvalidResultError(`${by} returned an error instead of throwing it`, { cause: returned });
 }
 
-/** The options of `RetryLater` and `Unavailable`. */
+/** Options for `RetryLater` and `Unavailable`. */
 export interface HoldOptions extends ErrorOptions {
-  /** With `group`, all messages of the same group wait, and no others. It is ignored for a message that has no group. */
+  /** Set to `group` to pause this message's entire group without affecting other groups. Ignored if the message has no group. */
   scope?: 'group' | undefined;
 }
 
@@ -57,10 +57,7 @@ function scopeOf(options: HoldOptions | undefined): HoldOptions['scope'] {
   throw new RangeError(`scope must be 'group' or left out, and not ${inspect(scope)}`);
 }
 
-/**
- * A handler throws this to choose when the next attempt runs, for example after a response with status 429. The attempt counts like any
- * other that fails.
- */
+/** Throw this from a handler to choose when the message is retried, for example after an HTTP 429 response. This still counts as a failed attempt. */
 export class RetryLater extends StacklessError {
   readonly code = 'RETRY_LATER';
   override readonly name = 'RetryLater';
@@ -70,7 +67,7 @@ export class RetryLater extends StacklessError {
 
   /**
    * `delay` is a duration such as `30s`, a number of seconds, or a point in time: a `Date`, an HTTP date, ISO 8601 with a time zone, or a Unix
-   * time. Throws a `RangeError` for any other string. A delay of more than a year is shortened, and the message says so.
+   * timestamp. Throws a `RangeError` for any other string. Delays are capped at a year, with a note in the error message if the cap applies.
    */
   constructor(delay: string | Date, message?: string, options?: HoldOptions);
   constructor(delay: string | Date, options: HoldOptions);
@@ -90,8 +87,8 @@ export class RetryLater extends StacklessError {
 }
 
 /**
- * A handler throws this if a service that its kind of message depends on is unavailable, such as `new Unavailable('the payment provider')`.
- * The attempt does not count. Messages of the same lane wait until one of them, which is tried again at intervals, gets through.
+ * Throw this from a handler when a required service is down, as in `new Unavailable('the payment provider')`. This does not count as an
+ * attempt. The lane pauses and periodically retries a single message, then resumes once a retry gets through.
  */
 export class Unavailable extends StacklessError {
   readonly code = 'UNAVAILABLE';
@@ -106,13 +103,13 @@ export class Unavailable extends StacklessError {
   }
 }
 
-/** In milliseconds, 49 days: the longest delay that the delayed-message exchange of RabbitMQ supports. */
+/** The longest delay that RabbitMQ's delayed-message exchange supports, in milliseconds (about 49 days). */
 export const LONGEST_DELAY = 2 ** 32 - 1;
 
-/** How far ahead a message can be due, in milliseconds: a year, with room for a leap day and for clocks that differ. */
+/** How far ahead a message can be scheduled, in milliseconds: one year, plus a margin for a leap day and clock skew. */
 export const MAX_TIME_AHEAD = parseDuration('367d');
 
-/** Numbers of at least this size are read as Unix times: as a delay, this many seconds would be 31 years, while as a time it is in 2001. */
+/** Numbers at or above this are treated as Unix timestamps. 1e9 seconds is a date in 2001, but would be an implausible 31-year delay. */
 const MIN_UNIX_TIME = 1e9;
 
 /** Converts a duration, a number of seconds or a point in time to milliseconds from `now`. Returns undefined for any other string. */
@@ -121,13 +118,13 @@ export function parseRetryAfter(text: string, now = Date.now()): number | undefi
   let time: number;
   if (/^\s*-?\d+(\.\d+)?\s*$/.test(text)) {
     const count = Number(text);
-    // Some services give their Unix times in milliseconds.
+    // Some services send Unix timestamps in milliseconds.
     time = count >= MIN_UNIX_TIME * 1_000 ? count : count * 1_000 + (count < MIN_UNIX_TIME ? now : 0);
   } else time = /^[A-Z][a-z]{2,8}, /.test(text) ? Date.parse(text) : parseTime(text);
   return Number.isNaN(time) ? undefined : Math.max(0, Math.round(time - now));
 }
 
-/** In characters. */
+/** The maximum lengths of an error message and a stack trace, in characters. */
 export const LONGEST_MESSAGE = 1000;
 export const LONGEST_STACK = 4000;
 const MAX_CAUSES = 10;
@@ -143,16 +140,16 @@ const withCode = <Thrown extends Error & { code: string }>(
 ): Thrown | undefined =>
   thrown instanceof Error && 'code' in thrown && thrown.code === code ? (thrown as Thrown) : undefined;
 
-/** The service that the handler reported as unavailable, in a form that the destination can store. */
+/** Returns the service name from an `Unavailable` error, sanitized for storage. Returns undefined for other errors. */
 export function unavailableService(thrown: unknown): string | undefined {
   const error = withCode<Unavailable>(thrown, 'UNAVAILABLE');
-  // Errors of other libraries can have the same code.
+  // Check for `service` too, because other libraries may use the same error code.
   if (!error || !('service' in error)) return undefined;
   const service: unknown = error.service;
   return (typeof service === 'string' && storableText(service)) || 'a service';
 }
 
-/** The delay in milliseconds that the handler asked for. */
+/** Returns the delay in milliseconds if the handler threw `RetryLater`. */
 export const requestedDelay = (thrown: unknown): number | undefined =>
   withCode<RetryLater>(thrown, 'RETRY_LATER')?.delay;
 
@@ -164,10 +161,10 @@ export function failureOf(thrown: unknown): Failure {
   return stack === undefined ? { kind, message } : { kind, message, stack };
 }
 
-/** The text of an error and its causes, in a form that the destination can store. Never empty. */
+/** Formats an error and its causes as a non-empty string that is safe to store in the destination. */
 export function textOf(thrown: unknown): string {
   try {
-    // After a long text or several lines, a colon would not show where the next error begins.
+    // After a long or multiline message, use "Caused by" as the separator, because a colon would be easy to miss.
     const text = chainOf(thrown)
       .map(messageOf)
       .reduce(
@@ -180,7 +177,7 @@ export function textOf(thrown: unknown): string {
   }
 }
 
-/** A thrown value and its causes. For example, `fetch` reports the real reason in `cause`. */
+/** Returns a thrown value followed by its causes, which often hold the real reason, as with `fetch` errors. */
 function chainOf(thrown: unknown): unknown[] {
   const chain = [thrown];
   while (chain.length <= MAX_CAUSES) {
@@ -192,7 +189,7 @@ function chainOf(thrown: unknown): unknown[] {
   return chain;
 }
 
-/** Many libraries report errors as plain objects, so no class is required. */
+/** Accepts any object, because many libraries throw plain objects instead of `Error` instances. */
 const partsOf = (
   thrown: unknown,
 ): Partial<Record<'name' | 'code' | 'message' | 'stack' | 'cause' | 'errors', unknown>> =>
@@ -202,7 +199,7 @@ function messageOf(thrown: unknown): string {
   if (typeof thrown !== 'object' || thrown === null) return String(thrown);
   const { message, name, code } = partsOf(thrown);
   if (typeof message === 'string' && message !== '') return message;
-  // A refused connection to a host with two addresses is reported with a code and an empty message.
+  // Fall back to the code. When a host with several addresses refuses a connection, Node's error has an empty message.
   if (thrown instanceof Error) return textsAmong(code, name)[0] ?? '';
   return Object.keys(thrown).length === 0 ? '' : inspect(thrown, { depth: 1, breakLength: Infinity });
 }
@@ -212,7 +209,7 @@ const textsAmong = (...values: unknown[]): string[] =>
 
 const FRAME = /^ +at .*/gm;
 
-/** The type, code, message and frames of an error and each of its causes. Undefined if that adds nothing to its text. */
+/** Formats the name, code, message and stack frames of each error in the cause chain. Returns undefined if there are only messages. */
 function stackOf(thrown: unknown): string | undefined {
   if (thrown instanceof StacklessError && thrown.cause === undefined) return undefined;
   try {
@@ -220,7 +217,7 @@ function stackOf(thrown: unknown): string | undefined {
     const described = chain.map((error) => {
       const { name, code, stack } = partsOf(error);
       const type = [...textsAmong(name), ...textsAmong(code).map((text) => `[${text}]`)].join(' ');
-      // A long message must not push the frames out.
+      // Truncate the message to leave room for the stack frames.
       const head = textsAmong(type, messageOf(error).slice(0, 200)).join(': ');
       return [head, ...((typeof stack === 'string' && stack.match(FRAME)) || [])].join('\n');
     });
@@ -231,19 +228,19 @@ function stackOf(thrown: unknown): string | undefined {
   }
 }
 
-/** True if PostgreSQL can store the text unchanged: it has no NUL and no half of a surrogate pair. */
+/** True if PostgreSQL can store the string unchanged, meaning it contains no NULs or lone surrogates. */
 export const isPlain = (text: string): boolean => !text.includes('\0') && text.isWellFormed();
 
-/** Makes a string safe for the destination and for message headers: well-formed, without NUL, at most `longest` characters. */
+/** Sanitizes a string for the destination and message headers: strips NULs, replaces lone surrogates and truncates to `longest` characters. */
 export const storableText = (text: string, longest = LONGEST_MESSAGE): string =>
   text.length <= longest && isPlain(text) ? text : text.replaceAll('\0', '').slice(0, longest).toWellFormed();
 
-/** After its omitted middle, a shortened error resumes only at one of these separators. Masks rely on this to find the tail of a hidden value. */
+/** When an error's middle is cut out, the tail always starts after one of these separators. Masks rely on this to redact partly cut values. */
 export const RESUMES_AFTER = /: |\n| - /;
-/** Stands for the middle of a shortened error. It is ASCII, which a database with any encoding can store. */
+/** Marks where text was cut from an error. Plain ASCII, so that any database encoding can store it. */
 export const OMISSION = '...\n';
 
-/** Like `storableText`, but leaves out the middle, because the innermost error comes last. */
+/** Like `storableText`, but truncates in the middle to preserve the innermost error, which comes last. */
 export function storableError(text: string, longest = LONGEST_MESSAGE): string {
   if (text.length <= longest) return storableText(text, longest);
   const head = Math.floor(longest * 0.4);
@@ -261,6 +258,6 @@ export function storableError(text: string, longest = LONGEST_MESSAGE): string {
   return storableText(start + rest, longest);
 }
 
-/** Writes characters beyond ASCII as in JSON, such as `\u20ac`. A database with any encoding can store the result. */
+/** Replaces non-ASCII characters with JSON-style escapes such as `\u20ac`, so that any database encoding can store the result. */
 export const escapeUnicode = (text: string): string =>
   text.replace(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);

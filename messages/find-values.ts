@@ -1,5 +1,5 @@
-// Finds values in text, however they are encoded. Encodings combine in too many ways to list all forms of a value, so this decodes the text layer
-// by layer, and searches each layer. The number of layers is limited, so the time is proportional to the length of the text.
+// Finds values in text regardless of how they are encoded. Encodings can be nested in too many ways to enumerate, so this decodes the text
+// one layer at a time and searches each layer. The depth is capped, which keeps the running time linear in the text length.
 import { isUtf8 } from 'node:buffer';
 import { decodeHTMLStrict } from 'entities/decode';
 
@@ -8,24 +8,24 @@ export interface Span {
   to: number;
 }
 
-/** A match of a whole value or of its prefix. `length` counts the characters that were compared. */
+/** A full or prefix match of a value. `length` is the number of matching characters after normalization. */
 type Match = Span & { length: number; isWhole: boolean };
 type Rewrite = readonly [pattern: RegExp, convert: (part: string) => string];
 
-/** Values with fewer characters than this only match as whole words. */
+/** Values shorter than this only match as whole words. */
 export const SHORT = 4;
-/** A prefix of this many characters reveals a value, so it matches even if the rest differs. */
+/** A prefix this long is enough to leak a value, so it counts as a match even if the rest differs. */
 const REVEALING_LENGTH = 16;
 const MAX_LAYERS = 5;
 const WORD = /[\p{L}\p{N}]/u;
-/** Errors are shortened, by us and by others, so a value may end early, even inside an escape. */
+/** Matches a truncation point. We and other libraries truncate errors, so a value may be cut off, even in the middle of an escape sequence. */
 const TRUNCATION = /^\ufffd?(?:[%\\&][#\w]{0,6})?(?:$|\n|\.\.\.|…)/;
 
-/** Returns a function that finds the values in a text. The spans may overlap, and have no order. */
+/** Returns a function that locates `values` in a string. The resulting spans are unordered and may overlap. */
 export function createFinder(values: Iterable<string>): (text: string) => Span[] {
   // A value may contain something that looks like an escape, which gets decoded with the surrounding text. So search for its decoded forms, too.
   const exact = [...values].flatMap((value) => layersOf(value).map((layer) => lowered(plainLetters(layer)))).sort();
-  // Without their punctuation, short numbers would match unrelated ones.
+  // Skip short numbers, which would cause false positives once their punctuation is stripped.
   const bare = exact
     .map((value) => value.replace(PUNCTUATION[0], ''))
     .filter((value) => !/^(?:.?|\d{0,5})$/.test(value));
@@ -51,13 +51,13 @@ export function createFinder(values: Iterable<string>): (text: string) => Span[]
       );
     const here = through(LETTER_FORMS, text, (plain) => inFolded(lowered(plain)));
     if (layers === 0) return here;
-    // Short values occur in any bytes by chance.
+    // Ignore short matches in decoded binary data, because they occur by chance.
     return here.concat(below(ESCAPES), isBinary ? [] : below(BINARY).filter(({ length }) => length >= SHORT));
   };
   return (text) => (exact.length === 0 ? [] : find(text, MAX_LAYERS, false));
 }
 
-/** Searches a rewritten text, and returns the positions in the original. */
+/** Rewrites the text, searches the result, and maps the match positions back to the original text. */
 function through([pattern, convert]: Rewrite, text: string, search: (rewritten: string) => Match[]): Match[] {
   const rewritten = text.replace(pattern, convert);
   const matches = search(rewritten);
@@ -79,7 +79,7 @@ function through([pattern, convert]: Rewrite, text: string, search: (rewritten: 
   return matches.map((match) => ({ ...match, from: originOf(match.from).from, to: originOf(match.to - 1).to }));
 }
 
-/** A binary search. The items for which `holds` is true must come first. */
+/** Counts the items that satisfy `holds`, using binary search. All such items must be at the start of the array. */
 function countWhile<Item>(items: readonly Item[], holds: (item: Item) => boolean): number {
   let low = 0;
   for (let high = items.length; low < high;) {
@@ -117,7 +117,7 @@ function sharedLength(text: string, other = ''): number {
   return length;
 }
 
-/** Removes accents, and the differences between Unicode's normal forms. The detour through upper case turns ß into ss. */
+/** Normalizes Unicode and strips accents. Converting to uppercase also folds ß to SS. */
 const plainLetters = (text: string): string =>
   text
     .normalize('NFKD')
@@ -125,17 +125,17 @@ const plainLetters = (text: string): string =>
     .toLowerCase()
     .toUpperCase();
 const LETTER_FORMS: Rewrite = [/\P{M}\p{M}+|\P{ASCII}/gu, plainLetters];
-/** Lowercases without shifting positions. Forms write a space as a plus sign, and the lower case of Σ depends on its neighbors. */
+/** Lowercases without changing offsets. Also maps `+` to a space (form encoding) and ς to σ (the lowercase of Σ depends on its position). */
 const lowered = (text: string): string => text.toLowerCase().replace(/[+ς]/g, (one) => (one === '+' ? ' ' : 'σ'));
 
-/** Quoting for SQL, CSV or a shell, wrapping lines and formatting a phone number only change the punctuation. */
+/** Strips punctuation so that values still match after SQL, CSV or shell quoting, line wrapping or phone number formatting. */
 const PUNCTUATION: Rewrite = [/[^\p{L}\p{N}]+/gu, () => ''];
 
 const CONTROLS: Record<string, string> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
 const ESCAPES: Rewrite = [
   new RegExp(
     [
-      // The bytes of one character: in a URL, a string literal or quoted-printable.
+      // One character's bytes, escaped for a URL, a string literal or quoted-printable.
       String.raw`(?:%|\\x|=)[c-fC-F]\p{AHex}(?:(?:%|\\x|=(?:\r?\n=)?)[89abAB]\p{AHex}){1,3}|(?:%|\\x)\p{AHex}{2}`,
       String.raw`\\3[0-7]{2}(?:\\2[0-7]{2}){0,3}`,
       String.raw`[%\\]u\p{AHex}{4}|\\U000\p{AHex}{5}|\\u\{\p{AHex}{1,5}\}`,
@@ -159,7 +159,7 @@ function layersOf(text: string, layers = MAX_LAYERS): string[] {
   return decoded === text ? [text] : [text, ...layersOf(decoded, layers - 1)];
 }
 
-/** Hexadecimal and Base64. A run may begin with something else, such as a path, so it is read from each possible offset. */
+/** Decodes hex and Base64. A match may start with unrelated text, such as a path, so every possible alignment is tried. */
 const BINARY: Rewrite = [
   /\b[\da-f]{2}(?: [\da-f]{2}\b){3,999}|(?:[\w+/-]{60,76}\r?\n){1,999}[\w+/-]*=*|[\w+/-]{6}[\w+/-]*=*/gi,
   (run) => {
@@ -167,7 +167,7 @@ const BINARY: Rewrite = [
     const digits = run.replace(/\s/g, '');
     const hex = digits.match(/[\da-f]{8}[\da-f]*/gi)?.map((part) => Buffer.from(part.slice(part.length % 2), 'hex'));
     const base64 = [0, 1, 2, 3].map((offset) => Buffer.from(digits.slice(offset), 'base64'));
-    // Bytes that are not text are dropped, so that they need not be searched.
+    // Drop non-text bytes to avoid searching them.
     const texts = [...(hex ?? []), ...base64].join('\0').match(/[^\0\ufffd]{2}[^\0\ufffd]*/g) ?? [];
     return `${texts.filter((text) => Buffer.byteLength(text) >= SHORT).join('\n')}\n`;
   },

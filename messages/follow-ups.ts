@@ -1,4 +1,4 @@
-// The messages that a handler or a `store` sends. They are only collected here, and the transaction that settles the attempt creates them.
+// Collects the messages sent by a handler or `store`. They are inserted later, in the transaction that settles the attempt.
 import type { Logger } from '../runtime/logger.ts';
 import { faultOfOptions } from '../runtime/options.ts';
 import { BodyError, fieldsOf, idOfName, parseBody, traceparentOf } from './body.ts';
@@ -13,22 +13,21 @@ import { envelopeOf, idOfKey } from './outgoing.ts';
 import type { FollowUpOptions, Send } from './send.ts';
 import { keptTitleOfBody } from './title.ts';
 
-/** The source of all follow-ups in the balance. */
+/** The source name that the balance uses for all follow-ups. */
 export const FOLLOW_UP_SOURCE = 'follow-up';
 
-/** A kind, or its name. */
 type Named = Pick<AnyKind, 'name'> | string;
 
 /** The parts of the consumer that `send` depends on. */
 export interface Sending {
-  /** Returns undefined if the config lacks the kind. */
+  /** Returns undefined if the kind is not in the config. */
   kindOf: (given: Named) => AnyKind | undefined;
   laneOf: (kind: string) => string;
   /** Returns the `traceparent` of the message's current attempt. */
   spanOf: (message: Message) => string;
 }
 
-/** A consumer that records no spans passes on the trace that its message belongs to. */
+/** The fallback when the consumer records no spans: propagate the parent message's trace context. */
 const traceOfSender = ({ traceparent, messageId }: Message): string => traceparent ?? traceparentOf(messageId);
 
 export const sendingOf = (kinds: Kinds, laneOf = lanesOf(kinds).of, spanOf = traceOfSender): Sending => ({
@@ -37,7 +36,7 @@ export const sendingOf = (kinds: Kinds, laneOf = lanesOf(kinds).of, spanOf = tra
   spanOf,
 });
 
-/** The limits of one attempt. Its follow-ups stay in memory until the commit, together with those of its whole batch. */
+/** Per-attempt limits on follow-up count and total size. Needed because a whole batch's follow-ups stay in memory until the commit. */
 export const MAX_FOLLOW_UPS = 1_000;
 const MAX_MEBIBYTES = 4;
 
@@ -45,14 +44,14 @@ const NONE: readonly FollowUp[] = [];
 
 export const followUpsOf = ({ outcome }: Attempt): readonly FollowUp[] => outcome.followUps ?? NONE;
 
-/** Adds follow-ups to a success or a finished step. A step that has to run again sends nothing. */
+/** Attaches follow-ups to the outcome if the handler or step completed. If a step has to run again, its follow-ups are dropped. */
 export function withFollowUps(outcome: Outcome, followUps: readonly FollowUp[]): Outcome {
   if (followUps.length === 0 || outcome.error) return outcome;
   const isPostponed = outcome.state === 'waiting' && outcome.progress.results[outcome.progress.step] === undefined;
   return isPostponed ? outcome : { ...outcome, followUps };
 }
 
-/** Collects the follow-ups of one attempt of `parent`. For `store`, `earlier` holds the follow-ups that the handler has already sent. */
+/** Collects the follow-ups that `parent` sends during one attempt. For `store`, `earlier` holds the follow-ups the handler already sent. */
 export function collectFollowUps(parent: Message, sending: Sending, earlier = NONE) {
   const followUps = [...earlier];
   let bytes = earlier.reduce((sum, { body }) => sum + body.length, 0);
@@ -102,7 +101,7 @@ export function collectFollowUps(parent: Message, sending: Sending, earlier = NO
 }
 export type Collector = ReturnType<typeof collectFollowUps>;
 
-/** Refuses a call of `send` after its attempt has ended. It also logs the error, because nothing waits for a handler that has timed out. */
+/** Throws when `send` is called after its attempt has ended. Also logs the error, because nothing awaits a handler that has timed out. */
 export function refuseLateSend(parent: Message, kind: Named, logger: Logger): never {
   const text = `the attempt has already ended, so its message of kind "${nameOf(kind)}" was not sent. Unless it timed out or was interrupted, call send before returning`;
   logger.error({ kind: parent.kind, message_id: parent.messageId }, text);
@@ -121,8 +120,8 @@ function checkOptions(options: unknown): void {
 }
 
 /**
- * With a key, a follow-up gets the ID that a publisher would give it if its system were `FOLLOW_UP_SOURCE`. Without one, the ID includes the
- * version of a source row, because cycles start over if the row returns after retention has deleted its message.
+ * A keyed follow-up gets the same ID as a message published with that key from the `FOLLOW_UP_SOURCE` system. Other IDs are derived from the parent.
+ * They include the source row's version, because cycle numbers restart if a row reappears after retention has deleted its message.
  */
 function idOf(parent: Message, index: number, kind: AnyKind, key: string | undefined): string {
   if (key !== undefined) return idOfKey({ system: FOLLOW_UP_SOURCE, kind: kind.aliases?.[0] ?? kind.name, key });

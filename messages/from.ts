@@ -1,4 +1,4 @@
-// The types of the option `from` and of `deadLettersOf`, which the plugin in `plugins/queues/` implements.
+// Types for the `from` option and `deadLettersOf`. Both are implemented in `plugins/queues/`.
 import type { Bytes } from './bytes.ts';
 import type { Metadata } from './received.ts';
 
@@ -17,7 +17,7 @@ export interface QueueDelivery {
   >;
 }
 
-/** Where the messages of a kind come from: an existing queue, or an exchange to which a queue of ours is bound. */
+/** Where a kind's messages come from: an existing queue, or an exchange that we bind our own queue to. */
 export type From<Data = unknown> = FromOptions<Data> &
   (
     | { queue: string; exchange?: never; routingKey?: never }
@@ -25,24 +25,21 @@ export type From<Data = unknown> = FromOptions<Data> &
   );
 
 export interface FromOptions<Data> {
-  /** The broker and virtual host. By default, `RABBITMQ_URL`. */
+  /** The broker and virtual host. Defaults to `RABBITMQ_URL`. */
   url?: string | undefined;
-  /** The source name in the balance. By default, the name of the queue. */
+  /** The source name shown in the balance. Defaults to the queue name. */
   source?: string;
-  /** Turns the body into data that JSON can represent. It has to be synchronous. By default, the body is parsed as JSON. */
+  /** Decodes the body into JSON-serializable data. Must be synchronous. By default, the body is parsed as JSON. */
   decode?: (body: Bytes, delivery: QueueDelivery) => unknown;
-  /**
-   * Messages with the same key take effect once. By default, it is the source and ID of a CloudEvent, or else the AMQP message ID. `data`
-   * has not been validated yet.
-   */
+  /** Returns the deduplication key. Defaults to the CloudEvent source and ID, falling back to the AMQP message ID. `data` has not been validated yet. */
   key?: (message: QueueDelivery & { data: Data }) => string | number | bigint | null | undefined;
-  /** Selects the handler in `on`. By default, it is the type of a CloudEvent, the AMQP type, or with `exchange` the routing key. */
+  /** Selects the handler in `on`. Defaults to the CloudEvent type, then the AMQP type, then the routing key if `exchange` is set. */
   type?: (message: QueueDelivery & { data: Data }) => string | null | undefined;
 }
 
 export type ReturnTo = string | ((letter: Metadata & { diedIn: string | undefined }) => string | undefined);
 
-/** The options of `deadLettersOf` that apply to each dead letter. */
+/** The `deadLettersOf` options that apply to each dead letter. */
 export interface SendingBack {
   errorHeader?: string;
   returnTo?: ReturnTo;

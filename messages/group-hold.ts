@@ -3,7 +3,7 @@ import { requestedDelay, unavailableService } from './failure.ts';
 /** A handler's request to pause its message's group, either until a service is available again or for a number of milliseconds. */
 export type GroupHold = { service: string; delay?: undefined } | { service?: undefined; delay: number };
 
-/** Returns the hold that a handler asks for by throwing `Unavailable` or `RetryLater` with `scope: 'group'`. */
+/** Returns the requested hold if the handler threw `Unavailable` or `RetryLater` with `scope: 'group'`. */
 export function groupHoldOf(thrown: unknown): GroupHold | undefined {
   if (!(thrown instanceof Error && 'scope' in thrown && thrown.scope === 'group')) return undefined;
   const service = unavailableService(thrown);

@@ -1,4 +1,4 @@
-// The option `hide` of a kind: masks its fields in bodies, and their values in texts.
+// Implements the `hide` option: redacts the listed fields from message bodies, and their values from text such as error messages.
 import { isDeepStrictEqual } from 'node:util';
 import { BodyError, DEEPEST_NESTING, fieldsOf } from './body.ts';
 import { outlineOf } from './cause.ts';
@@ -8,17 +8,17 @@ import { inheritLongNumbers, parseJson, writeJson } from './json.ts';
 
 export const HIDDEN = '[hidden]';
 
-/** Names such as `email` or `card.number`. They match at any depth and in any case, and lists do not count as a level. */
+/** Field names such as `email` or `card.number`, matched case-insensitively at any depth. Arrays add no path segment. */
 export type Hide = readonly string[];
-/** Replaces the hidden values of one message in a text. */
+/** Redacts one message's hidden values from a string. */
 export type Mask = (text: string) => string;
 
 /** These paths belong to the envelope, so they stay visible even if `hide` lists a field with the same name. */
 const ENVELOPE = /^\.(?:message_id|schema_version|origin(?:\..*)?|data|key|key_data|received)$/;
-/** Metadata that can repeat values of the payload, such as a header with an error or with the arguments of a task. */
+/** Metadata that may echo payload values, such as a header containing an error message or task arguments. */
 const REPEATING = /^\.received\.(?!(?:bytes|rawproperties|type|action|queue|exchange)$)/;
 
-/** Validates the option `hide`. */
+/** Validates the `hide` option. */
 export function faultsOfHidden({ hide, verbatim }: { hide?: unknown; verbatim?: true }): string[] {
   if (hide === undefined) return [];
   if (!Array.isArray(hide) || !hide.every((name): name is string => typeof name === 'string' && name !== ''))
@@ -45,13 +45,13 @@ export function jsonIn(text: string): object | undefined {
   }
 }
 
-/** Copies a body, and replaces each hidden field that has a value. Parts that are nested too deeply count as hidden. `mask` is for the metadata. */
+/** Copies a body, replacing every non-null hidden field. Anything nested too deeply is hidden too. `mask` is applied to the metadata. */
 function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => unknown, mask?: Mask): unknown {
   const endings = hide.map((name) => `.${name.toLowerCase()}`);
   const isHidden = (path: string) => endings.some((ending) => path.endsWith(ending)) && !ENVELOPE.test(path);
   const { data, received } = fieldsOf(root);
   const isForeign = hide.length > 0 && fieldsOf(received).death !== undefined;
-  // A value without a name, such as a positional argument of a task, could be any of the hidden ones.
+  // An unnamed value, such as a positional task argument, could be any hidden field, so treat it as hidden.
   const isUnnamed = (path: string) => isForeign && /^\.data(.*\.args)?$/.test(path) && isObject(data);
   // Some frameworks write their errors into the data.
   const mayRepeat = (path: string) => REPEATING.test(path) || (isForeign && path.startsWith('.data'));
@@ -82,10 +82,10 @@ function replaceHidden(hide: Hide, root: unknown, replace: (value: unknown) => u
 export const hideFields = (hide: Hide, data: unknown): unknown =>
   fieldsOf(replaceHidden(hide, { data }, () => HIDDEN)).data;
 
-/** Masks a parsed body. The original payload of a received message is left out, because it has the same data in a format that we cannot read. */
+/** Redacts a parsed body. Drops a received message's raw payload, which holds the same data in a format we cannot redact. */
 export function hideInBody(hide: Hide, body: unknown): unknown {
   if (!isObject(body)) return HIDDEN;
-  // The headers of another program's dead letter quote its payload, even if we cannot read that.
+  // Another program's dead letter may quote its payload in the headers, so mask them even if the payload is unreadable.
   const mask = fieldsOf(body.received).death ? maskOfBody(hide, body) : maskOf(hide, body);
   const shown = fieldsOf(replaceHidden(hide, body, () => HIDDEN, mask));
   if (hide.length > 0 && typeof shown.data === 'string') shown.data = HIDDEN;
@@ -101,8 +101,8 @@ export function hideInBody(hide: Hide, body: unknown): unknown {
 }
 
 /**
- * Puts the values of `original` back where an edit still has the placeholder. Throws a `BodyError` if it is not certain which value is
- * meant, because a guess could give one person the data of another.
+ * Replaces the placeholders left in an edited body with the values from `original`. Throws a `BodyError` if a placeholder is ambiguous,
+ * because guessing could mix up two people's data.
  */
 export function restoreHidden(hide: Hide, edited: unknown, original: unknown): unknown {
   const restore = (now: unknown, before: unknown, shown: unknown, path: string): unknown => {
@@ -126,13 +126,13 @@ export function restoreHidden(hide: Hide, edited: unknown, original: unknown): u
   return restore(edited, original, hideInBody(hide, original), '');
 }
 
-/** Whether an edit may have moved the items of a list. If two of them differ from what was shown, they could have changed places. */
+/** Whether an edit may have reordered an array. If two items differ from what was shown, they could have been swapped. */
 const isRearranged = (now: readonly unknown[], shown: unknown): boolean =>
   !Array.isArray(shown) ||
   shown.length !== now.length ||
   now.filter((item, n) => !isDeepStrictEqual(item, shown[n])).length > 1;
 
-/** Returns the mask for the hidden values in a message, which may be given in several forms. They are collected on first use. */
+/** Returns a mask that redacts a message's hidden values. They are collected lazily from each representation of the message in `forms`. */
 export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
   let mask: Mask | undefined;
   return (text) => {
@@ -149,13 +149,13 @@ export function maskOf(hide: Hide, ...forms: unknown[]): Mask {
   };
 }
 
-/** Splits a plain-text payload into possible values. Its fields are unknown, so anything between the delimiters of forms, XML or CSV counts. */
+/** Splits a plain-text payload into candidate values. The format is unknown, so this splits on form, XML and CSV delimiters. */
 export const valuesOfText = (text: string): string[] =>
   jsonIn(text)
     ? [text]
     : [text, ...text.split(/<\/?[\w:]*|[&=>",;|\p{Cc}]/u).filter((part) => part.trim().length >= SHORT)];
 
-/** Returns the mask for all strings and numbers in `values`, at any depth. */
+/** Returns a mask that redacts every string and number found in `values`, at any depth. */
 export function maskOfValues(values: unknown): Mask {
   const found = new Set<string>();
   collect(values, found);
@@ -164,10 +164,10 @@ export function maskOfValues(values: unknown): Mask {
   return (text) => maskSpans(text, find(text));
 }
 
-/** The mask for a message whose data cannot be read. Its errors may quote any part of it, so all quotations and values are removed. */
+/** The fallback mask for unreadable messages. An error could quote any part of the data, so this strips all quoted text and values. */
 export const maskUnknown: Mask = outlineOf;
 
-/** Returns the mask for texts about a parsed body, which may have no readable data. */
+/** Returns a mask that redacts this body's hidden values from text. Also applies `maskUnknown` if the body has no readable data. */
 export function maskOfBody(hide: Hide, body: unknown): Mask {
   const mask = maskOf(hide, body);
   return fieldsOf(body).data === undefined ? (text) => maskUnknown(mask(text)) : mask;

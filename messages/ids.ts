@@ -1,19 +1,19 @@
 // Distinguishes generated IDs from names. There are too many ID formats to list, so this checks whether a token looks like words.
 
-/** The pairs of letters that are common in English words and identifiers. */
+/** Letter pairs that are common in English words and identifiers. */
 const COMMON_PAIR = new RegExp(
   'a[bcdfgiklmnprstuvwxy]|b[aeijlorsuy]|c[acehiklorstuy]|d[abdeilorsuy]|e[a-gil-y]|f[aefilortuy]|g[aeghilnorsu]|h[aehiort]|i[a-gl-tvxz]|j[eos]|k[eis]|' +
     'l[adeilostuy]|m[abeilmopsu]|n[ac-gik-pr-v]|o[a-dfgik-pr-w]|p[aehiloprstu]|q[lu]|r[ac-gik-pr-vy]|s[acefhik-mo-qstuy]|t[acehilmoprstuy]|' +
     'u[a-gil-nprst]|v[aeio]|w[aehinors]|x[ceipt]|y[einpst]|z[ae]',
 );
 const PIECE = /[A-Z]?[a-z]+|[A-Z]+(?![a-z])|\d+/g;
-/** Words, each of which may end with a number, as in `sha256_digest` or `ERR_HTTP2_STREAM`. */
+/** Matches words with optional trailing digits, as in `sha256_digest` or `ERR_HTTP2_STREAM`. */
 const PLAIN_NAME = /^(?:[A-Z]?[a-z]*\d*(?:[_-][A-Z]?[a-z]*\d*)*|[A-Z]*\d*(?:[_-][A-Z]*\d*)*)$/;
 
 const PADDED_BASE64 = /(?<![\w+/])(?:[a-z\d+/]{4}){4,}[a-z\d+/]{2}[a-z\d+/=]=(?![^\s,;:)])/gi;
 const QUANTITY = /^-?\d+[a-zA-Z]{1,5}$/;
 
-/** Counts what words rarely have: digits, changes of case and unusual pairs of letters. The limit grows with the length. */
+/** Scores features that are rare in words: digits, case changes and unusual letter pairs. The threshold grows with the token's length. */
 function isRandom(token: string, limit = 2 + token.length * 0.15): boolean {
   if (token.length < 6 || QUANTITY.test(token) || ((token.length < 14 || /[_-]/.test(token)) && PLAIN_NAME.test(token)))
     return false;
@@ -32,11 +32,11 @@ function withoutId(token: string): string {
   // A Nano ID has 21 characters, and may contain separators itself.
   const [, prefix = '', rest = ''] =
     /^((?:[a-z]+[_-])*)([\w-]{21})$/.exec(token) ?? /^((?:[a-z]{2,}[_-]|[A-Z]{2,}-)*)(.*)/.exec(token) ?? [];
-  // Few names have the shape of Stripe's IDs, so these need less evidence.
+  // Real names rarely look like Stripe IDs, so use a lower threshold for that shape.
   if (isRandom(rest, /^[a-z]{2,5}_(?=.*[A-Z])[a-zA-Z\d]{14,}$/.test(token) ? 2 : undefined)) return `${prefix}#`;
   if (/^[A-Z]{2,5}-[A-Z\d]{5,}$/.test(token)) return token.replace(/-.*/, '-#');
   return token.replace(/(?<=\p{L})\d{6,}/gu, '#');
 }
 
-/** Replaces IDs with `#`. A prefix such as `cus_` stays. */
+/** Replaces IDs with `#`, keeping prefixes such as `cus_`. */
 export const withoutIds = (text: string): string => text.replace(PADDED_BASE64, '#').replace(/[\w-]{6,}/g, withoutId);

@@ -10,7 +10,7 @@ import { fullTypeOf, type Metadata } from './received.ts';
 export const MAX_IGNORED_TYPES = 100;
 const MAX_TYPE_LENGTH = 100;
 
-/** The type of an event as short ASCII text, which suits any database and terminal. */
+/** Returns the event type as a short ASCII string that is safe for any database or terminal. */
 export function ignoredTypeOf({ hide }: AnyKind, body: { data: unknown; received: Metadata }): string {
   const type = fullTypeOf(body.received) ?? '';
   const shown = (hide ? maskOf(hide, body)(type) : type).slice(0, MAX_TYPE_LENGTH);

@@ -1,4 +1,4 @@
-// Turns what another program has sent into a message that the destination can store, whatever its bytes are.
+// Converts arbitrary bytes from another program into a message that the destination can store.
 import { randomUUID } from 'node:crypto';
 import {
   BodyError,
@@ -24,37 +24,37 @@ import { idOfReceived, writeEnvelope } from './outgoing.ts';
 import type { Metadata, Received } from './received.ts';
 import { keptTitleOfBody } from './title.ts';
 
-/** `json` is embedded in the envelope as it is, so it must come from `decodeJson`. */
+/** `json` is embedded in the envelope verbatim, so it must come from `decodeJson`. */
 export type Payload = { json: string; data: unknown } | { data: unknown } | { error: string };
 
-/** A webhook, or a delivery from the queue of another program. */
+/** A webhook, or a delivery from another program's queue. */
 export interface Incoming {
   kind: AnyKind;
-  /** The source name in the balance, with at most `MAX_SYSTEM_LENGTH` characters. */
+  /** The source name shown in the balance. At most `MAX_SYSTEM_LENGTH` characters. */
   source: string;
-  /** Messages of a kind with the same key are one message. Without a key or an ID, each one is new. */
+  /** The deduplication key, scoped to the kind. A message with neither a key nor an ID is always treated as new. */
   key?: string | undefined;
-  /** A UUID that replaces the one derived from the key. */
+  /** A UUID that overrides the message ID derived from the key. */
   id?: string | undefined;
   payload: Payload;
-  /** The payload as it arrived. It is stored if it could not be decoded, and with `keepsBytes`. */
+  /** The raw payload. Stored only if decoding failed or `keepsBytes` is set. */
   bytes: Buffer;
   keepsBytes?: boolean | undefined;
   metadata: Metadata;
   traceparent?: string | undefined;
-  /** An earlier receiver may have crashed after committing the message, but before publishing its ticket. */
+  /** If true, an earlier receiver may have crashed between committing the message and publishing its ticket. */
   redelivered?: boolean | undefined;
-  /** Stores the message as a dead letter, without an attempt. */
+  /** If set, the message is stored directly as a dead letter and no attempt runs. */
   dead?: (Omit<Dead, 'title'> & Partial<Dead>) | undefined;
 }
 
-/** A message that is ready to be stored. Storing it again, for example after an outage, creates no duplicate. */
+/** A message that is ready to be stored. Storing is idempotent, so it can be retried after an outage. */
 export interface ReceivedMessage extends Arrived {
-  /** The IDs that the same key yields under each alias of the kind. */
+  /** The IDs this message would have under each of the kind's aliases. */
   formerIds: readonly string[];
   /** True if the kind has no handler for this event type, so the message is only counted. */
   isIgnored: boolean;
-  /** The type under which an ignored message is counted. */
+  /** The event type used to count an ignored message. */
   ignoredType: string | undefined;
   redelivered: boolean;
   dead: Dead | undefined;
@@ -62,16 +62,16 @@ export interface ReceivedMessage extends Arrived {
 
 /** This decoder strips a byte order mark. */
 const utf8 = new TextDecoder('utf-8', { fatal: true });
-/** The nesting limit of a payload, which leaves one level for the envelope. */
+/** The maximum payload depth. One level is reserved for the envelope. */
 const DEEPEST_DATA = DEEPEST_NESTING - 1;
 const TOO_DEEP = `the payload is nested deeper than ${DEEPEST_DATA} levels`;
 const tooLarge = (bytes: number) => `the payload has ${bytes} bytes, the limit is ${MAX_PAYLOAD_BYTES}`;
 
-/** Numbers that JavaScript would round are strings in `data`. Never throws. */
+/** Numbers that would lose precision become strings in `data`. Never throws. */
 export function decodeJson(bytes: Buffer | string): { json: string; data: unknown } | { error: string } {
   if (bytes.length > MAX_PAYLOAD_BYTES) return { error: tooLarge(bytes.length) };
   try {
-    // UTF-8 cannot represent half of a surrogate pair, but an escape of JSON can.
+    // UTF-8 cannot encode lone surrogates, so write them as JSON escapes.
     const json =
       typeof bytes === 'string'
         ? bytes.replace(/\p{Surrogate}/gu, (half) => JSON.stringify(half).slice(1, -1))
@@ -89,12 +89,12 @@ export function receivedMessageOf(incoming: Incoming): ReceivedMessage {
   const [messageId = timeOrderedId(Date.now(), randomUUID()), ...formerIds] =
     id !== undefined ? [id] : key === undefined ? [] : namesOf(kind).map((name) => idOfReceived(name, key));
   const described = 'error' in payload ? { ...metadata, error: payload.error } : metadata;
-  // A message without a type becomes a dead letter, because it may be one that the kind wants.
+  // Never ignore an untyped message, because the kind might need it. It becomes a dead letter instead.
   const isIgnored = !dead && metadata.type !== undefined && kind.handles?.(described) === false;
   const body = isIgnored ? undefined : bodyOf(messageId, incoming);
   const isTooLarge = body !== undefined && body.length > MAX_KEPT_BYTES;
   const death = dead ?? (isTooLarge ? invalid(tooLarge(incoming.bytes.length)) : undefined);
-  // A title may need the schema of the kind, so a large payload gets its title from its first attempt.
+  // Computing a title may run the kind's schema, so for large payloads it is deferred to the first attempt.
   const hasTitle = body !== undefined && body.length <= MAX_BODY_BYTES && !death && 'data' in payload;
   return {
     messageId,
@@ -112,8 +112,8 @@ export function receivedMessageOf(incoming: Incoming): ReceivedMessage {
 }
 
 /**
- * Like `receivedMessageOf`, but adds a placement if the kind uses the scheduler. Only then is its data validated here. An invalid message gets no
- * placement, so it blocks nothing.
+ * Like `receivedMessageOf`, but if the kind uses the scheduler, also validates the data and adds a placement. Invalid messages get no
+ * placement, so they cannot block a group.
  */
 export function placedMessageOf(incoming: Incoming, lanes: Lanes): ReceivedMessage {
   const { kind } = incoming;
@@ -133,7 +133,7 @@ function timeByKind(kind: AnyKind, message: unknown): Date | undefined {
   const when: unknown = kind.later?.(message);
   if (when === undefined || when === null) return undefined;
   const time = timeOf(fieldsOf(when));
-  // A misspelled field must not run the message at once.
+  // Throw, or a misspelled field would make the message run immediately.
   if (!time) throw new BodyError('it must return { delay } or { at } with a value, or undefined for at once');
   return time;
 }
@@ -181,8 +181,8 @@ function storableDeath({ reason, error: given, title }: NonNullable<Incoming['de
 }
 
 /**
- * The digits of an integer that serves as a key. Undefined for other numbers, and for those that may have been rounded, which would merge
- * distinct messages. An integer above 2^53 is exact if the payload contains its digits.
+ * Formats an integer key as a string. Returns undefined for non-integers and for possibly rounded values, which could give distinct
+ * messages the same key. An integer above 2^53 counts as exact if its digits appear in the payload.
  */
 export function digitsOf(number: number, payload: Buffer): string | undefined {
   if (!Number.isInteger(number)) return undefined;

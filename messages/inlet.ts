@@ -1,13 +1,13 @@
-/** A place from which we fetch messages. Its reader confirms a batch only after the messages are durable elsewhere. */
+/** A pull-based source of messages. The reader confirms a batch only after its messages are durably stored elsewhere. */
 export interface Inlet<Message> {
-  /** Yields batches, and ends at the latest after `signal` was aborted. A batch that was not confirmed is yielded again by the next call. */
+  /** Yields batches until done or until `signal` is aborted. The next call yields any unconfirmed batch again. */
   read(reading: { signal: AbortSignal }): AsyncGenerator<Batch<Message>, void, undefined>;
 }
 
-/** Messages that are passed on and confirmed together. There is at least one. */
+/** A non-empty set of messages that are forwarded and confirmed together. */
 export interface Batch<Message> {
   size: number;
-  /** Creates the messages. If the batch kept them until it is confirmed, collecting them would cost a quarter of a source's CPU. */
+  /** Builds the messages on demand. Retaining them until confirmation would cost a quarter of the source's CPU in garbage collection. */
   messages: () => Message[];
   /** Removes the messages from the inlet. It is retried during an outage, so it must be idempotent. */
   confirm: () => Promise<void>;

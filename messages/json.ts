@@ -1,7 +1,7 @@
 /** Reads and writes JSON without rounding its numbers. */
 import { randomUUID } from 'node:crypto';
 
-/** Matches every number that a double may not hold: one with 16 digits or more, or with a three-digit exponent. It may also match in a string. */
+/** Matches numbers that may not fit in a double: 16 or more digits, or a three-digit exponent. Can also match inside strings. */
 const LONG_NUMBER = /[:,[]\s*-?\d(?:[\d.]{15}|[\d.]*[eE][+-]?\d{3})/;
 const NUMBER = /^-?(0|[1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/;
 /** Matches long integers of up to 21 digits. JavaScript writes larger ones with an exponent. */
@@ -18,18 +18,18 @@ export interface LongNumber {
 
 const shared = globalThis as Record<symbol, WeakMap<object, Map<string, string>> | undefined>;
 /**
- * Distinguishes long numbers from the strings that a sender has quoted. Each object or array that contains one, at any depth, maps to the digits
- * of its direct children, by key. The map is global, because a kind may come from another copy of this package.
+ * Tracks which strings were originally long numbers. Maps every object or array containing a long number, at any depth, to its direct
+ * children's digits by key. The map is global because a kind may come from another copy of this package.
  */
 const marks = (shared[Symbol.for('order-ingestion: long numbers')] ??= new WeakMap<object, Map<string, string>>());
 const marksOf = (value: unknown) => marks.get(value as object);
 const isMarked = (holder: unknown, key: string, value: unknown): value is string =>
   typeof value === 'string' && marksOf(holder)?.get(key) === value;
 
-/** `JSON.parse` reads bodies that are nested thousands of levels deep, but `JSON.stringify` cannot write them. */
+/** Depth is capped because `JSON.parse` accepts bodies nested thousands of levels deep that `JSON.stringify` cannot serialize. */
 export const DEEPEST_NESTING = 500;
 
-/** Like `JSON.parse`, but a number in an object or array that JavaScript would round becomes a string of its digits. */
+/** Like `JSON.parse`, but inside objects and arrays, numbers that would lose precision are returned as strings. */
 export function parseJson(text: string): unknown {
   const rounded: unknown = JSON.parse(text);
   const quoted = quoteLongNumbers(text);
@@ -41,7 +41,7 @@ export function parseJson(text: string): unknown {
 
 export const quoteLongNumbers = (json: string): string => replaceRounded(json, (number) => `"${number}"`);
 
-/** Records the long numbers of `exact` in `marks`, and returns whether there are any. */
+/** Adds the long numbers found in `exact` to `marks`. Returns true if there were any. */
 function mark(exact: Fields, rounded: Fields, levels: number): boolean {
   let own: Map<string, string> | undefined;
   for (const key in exact) {
@@ -54,7 +54,7 @@ function mark(exact: Fields, rounded: Fields, levels: number): boolean {
   return own !== undefined;
 }
 
-/** Whether a field is or contains a long number. It does not search the value. */
+/** Whether a field is or contains a long number. Uses `marks`, so no traversal is needed. */
 export function hasLongNumbers(holder: unknown, key: string): boolean {
   const value = (holder as Fields | null | undefined)?.[key];
   return marksOf(value) !== undefined || isMarked(holder, key, value);
@@ -62,7 +62,7 @@ export function hasLongNumbers(holder: unknown, key: string): boolean {
 
 const NONE: readonly LongNumber[] = [];
 
-/** Lists the long numbers in a field, with paths that start inside it. */
+/** Lists the long numbers in a field. Paths are relative to that field. */
 export function longNumbersIn(holder: unknown, key: string): readonly LongNumber[] {
   if (!hasLongNumbers(holder, key)) return NONE;
   const found: LongNumber[] = [];
@@ -76,7 +76,7 @@ export function longNumbersIn(holder: unknown, key: string): readonly LongNumber
   return found;
 }
 
-/** Carries the long-number marks of `original` over to its shallow copy, so that they are still written as numbers. Returns the copy. */
+/** Copies the marks from `original` to its shallow copy, so that long numbers still serialize as numbers. Returns the copy. */
 export function inheritLongNumbers<Copy extends object>(
   copy: Copy,
   original: unknown,
@@ -93,8 +93,8 @@ const RAW = randomUUID();
 const RAW_NUMBER = new RegExp(`"${RAW}([^"]+)"`, 'g');
 
 /**
- * Like `JSON.stringify`, but `parseJson` reads the same values again. Large doubles get an exponent for that, and long numbers are written
- * as their sender wrote them. Without a replacer, that requires a value from `parseJson` or `inheritLongNumbers`.
+ * Like `JSON.stringify`, but round-trips through `parseJson`. Large doubles use exponent notation. Long numbers keep their original form,
+ * provided that there is a replacer or `value` came from `parseJson` or `inheritLongNumbers`.
  */
 export function writeJson(value: unknown, replacer?: (name: string, value: unknown) => unknown): string {
   if (!replacer && !marksOf(value)) return replaceRounded(JSON.stringify(value), withExponent);
@@ -110,7 +110,7 @@ export function writeJson(value: unknown, replacer?: (name: string, value: unkno
 
 const withExponent = (number: string): string => Number(number).toExponential();
 
-/** A replacer for `writeJson` that keeps the digits of a bigint. Throws a `TypeError` for a number that JSON would turn into null. */
+/** A `writeJson` replacer that serializes bigints losslessly. Throws a `TypeError` for non-finite numbers, which JSON would turn into null. */
 export function exactNumber(name: string, value: unknown): unknown {
   if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
   if (typeof value === 'number' && !Number.isFinite(value))
@@ -120,13 +120,13 @@ export function exactNumber(name: string, value: unknown): unknown {
 
 export class UnrepresentableError extends TypeError {}
 
-/** Returns a note for a validation error if the value is probably a long number that became a string. Otherwise, it returns ''. */
+/** Returns a hint to append to a validation error if the value looks like a stringified long number, or '' otherwise. */
 export const noteOnDigits = (value: unknown): string =>
   typeof value === 'string' && value.length <= 100 && isRounded(value)
     ? ` (JavaScript would round ${value}, so it arrives as a string: send fewer digits, or allow strings in the schema)`
     : '';
 
-/** Replaces the numbers that a double would round. It skips strings with `endOfString`, because millions of escapes overflow a regular expression. */
+/** Replaces numbers that would lose precision. Strings are skipped with `endOfString`, because a regex overflows on millions of escapes. */
 function replaceRounded(json: string, replace: (number: string) => string): string {
   if (!LONG_NUMBER.test(json)) return json;
   const quoteOrNumber = /"|-?\d[\d.eE+-]*/g;
@@ -143,7 +143,7 @@ function replaceRounded(json: string, replace: (number: string) => string): stri
   return replaced + json.slice(copied);
 }
 
-/** The index after the string that opens at `start` in valid JSON. */
+/** Returns the index just past the string literal that opens at `start`. Assumes valid JSON. */
 function endOfString(json: string, start: number): number {
   for (let quote = json.indexOf('"', start + 1); quote >= 0; quote = json.indexOf('"', quote + 1)) {
     let backslashes = 0;
@@ -153,12 +153,12 @@ function endOfString(json: string, start: number): number {
   return json.length;
 }
 
-/** Whether the text is a number that changes on its way through a double. */
+/** Whether `text` is a number that does not round-trip through a double. */
 function isRounded(text: string): boolean {
   if (!NUMBER.test(text)) return false;
   const number = Number(text);
   if (String(number) !== text && canonical(String(number)) !== canonical(text)) return !isPrintedDouble(text, number);
-  // 750727362669609000 is also how JavaScript writes the double 750727362669608960.
+  // Matching text is not enough: JavaScript prints the double 750727362669608960 as 750727362669609000.
   return LONG_INTEGER.test(text) && BigInt(number) !== BigInt(text);
 }
 
@@ -169,7 +169,7 @@ function isRounded(text: string): boolean {
 const isPrintedDouble = (text: string, number: number): boolean =>
   Math.abs(number) < 1e9 && [16, 17].some((digits) => canonical(number.toPrecision(digits)) === canonical(text));
 
-/** The significant digits and their exponent, so that `1.50` and `15e-1` have the same text. Undefined for `Infinity`. */
+/** Normalizes a number to significant digits and an exponent, so that `1.50` equals `15e-1`. Returns undefined for `Infinity`. */
 function canonical(text: string): string | undefined {
   const [, whole, fraction = '', exponent = '0'] = NUMBER.exec(text) ?? [];
   if (whole === undefined) return undefined;

@@ -1,15 +1,15 @@
-// Reads and checks the options of a kind that concern its lane.
+// Parses and validates a kind's lane options.
 import { isDeepStrictEqual } from 'node:util';
 import { faultOfDuration, isDuration, parseDuration } from '../runtime/configuration.ts';
 import { faultOfOptions, isSynchronous } from '../runtime/options.ts';
 import type { AnyKind, LaneOptions, LimitOptions } from './message-kind.ts';
 
-/** Without a limit, `concurrency` is infinite. */
+/** `concurrency` is `Infinity` if unlimited. */
 export interface Limits {
   concurrency: number;
   rate: Rate | undefined;
 }
-/** At most `starts` in any `milliseconds`. */
+/** Allows up to `starts` attempts to start in any window of `milliseconds`. */
 export interface Rate {
   starts: number;
   milliseconds: number;
@@ -18,13 +18,13 @@ export interface Rate {
 const NAME = /^[\w.-]{1,100}$/;
 const LIMITS = ['concurrency', 'rate'] as const;
 const SHARED = ['total', 'perGroup'] as const;
-/** The destination keeps shared limits as 32-bit integers. */
+/** Shared limits are capped because the destination stores them as 32-bit integers. */
 const MAX_SHARED = 1_000_000;
 
 export const optionsOfLane = ({ lane }: Pick<AnyKind, 'lane'>): LaneOptions =>
   typeof lane === 'string' ? { name: lane } : (lane ?? {});
 
-/** Each limit comes from the first options that set it. */
+/** Merges the options. For each limit, the first defined value wins. */
 export const limitsOf = (all: readonly (LimitOptions | undefined)[]): Limits => ({
   concurrency: all.find((one) => one?.concurrency !== undefined)?.concurrency ?? Infinity,
   rate: rateOf(all.find((one) => one?.rate !== undefined)?.rate),
@@ -37,14 +37,14 @@ function rateOf(text: string | undefined): Rate | undefined {
   return { starts: Number(starts), milliseconds: parseDuration(period) };
 }
 
-/** Writes a rate with the largest unit that fits, such as `1000/d` or `100/10s`. */
+/** Formats a rate using the largest unit that fits, such as `1000/d` or `100/10s`. */
 export function formatRate({ starts, milliseconds }: Rate): string {
   const unit = ['d', 'h', 'm', 's'].find((one) => milliseconds % parseDuration(`1${one}`) === 0) ?? 'ms';
   const count = milliseconds / parseDuration(`1${unit}`);
   return `${starts}/${count === 1 ? '' : count}${unit}`;
 }
 
-/** Returns the first mistake in the options of a single kind. */
+/** Validates a single kind's options and returns the first error. */
 export const faultOfKind = (kind: AnyKind): string | undefined => faultOfLane(kind) ?? faultOfOrder(kind);
 
 function faultOfLane(kind: AnyKind): string | undefined {
@@ -83,7 +83,7 @@ function faultOfOrder({ group, ordered, onDead }: Partial<Record<keyof AnyKind, 
   return undefined;
 }
 
-/** Kinds that share a lane cannot disagree about it. If two do, the later one is reported. `users` lists all kinds of the lane. */
+/** Checks that kinds sharing a lane agree on its options. A conflict is reported for the later kind. `users` lists all the lane's kinds. */
 export function faultOfSharing(kind: AnyKind, lane: string, users: readonly AnyKind[]): string | undefined {
   const options = optionsOfLane(kind);
   const earlier = users.slice(0, users.indexOf(kind)).filter((other) => faultOfKind(other) === undefined);

@@ -7,11 +7,11 @@ export type { Limits, Rate } from './lane-options.ts';
 /** A separate queue for some kinds of messages, so that they do not hold up others. */
 export interface Lane extends Limits {
   name: string;
-  /** Whether the messages of each group take effect in order. */
+  /** Whether messages within a group are processed in order. */
   ordered: boolean;
-  /** Whether a dead letter holds up its ordered group. */
+  /** Whether a dead letter blocks its ordered group. */
   deadBlocks: boolean;
-  /** The limits for all consumers together. The lane's own `concurrency` and `rate` apply to each consumer. */
+  /** Limits across all consumers. The lane's own `concurrency` and `rate` are per consumer. */
   total: Limits;
   perGroup: Limits;
 }
@@ -19,7 +19,7 @@ export interface Lane extends Limits {
 export const hasTotal = ({ total }: Pick<Lane, 'total'>): boolean =>
   total.concurrency !== Infinity || total.rate !== undefined;
 
-/** Combines the options of the kinds that use a lane. They must not contradict each other. */
+/** Merges the options from all kinds that use a lane. The options must not conflict. */
 export function laneOf(name: string, users: readonly AnyKind[] = []): Lane {
   const options = users.map(optionsOfLane);
   return {
@@ -32,27 +32,26 @@ export function laneOf(name: string, users: readonly AnyKind[] = []): Lane {
   };
 }
 
-/** The lane of the primary kind, and of unreadable messages. */
+/** The lane for the primary kind and for unreadable messages. */
 export const PRIMARY_LANE = 'primary';
 
 export interface Lanes {
-  /** By name, with `primary` first. */
+  /** Keyed by lane name, with `primary` first. */
   all: ReadonlyMap<string, Lane>;
-  /** Returns the name of the lane of a kind. */
+  /** Returns the kind's lane name. */
   of: (kind: string) => string;
-  /** Returns the names of the kinds that use a lane. */
   kindsIn: (lane: string) => string[];
   /** Like `kindsIn`, but includes aliases. */
   namesIn: (lane: string) => string[];
-  /** Returns the names and aliases of the ordered kinds of a lane. */
+  /** Like `namesIn`, but only for ordered kinds. */
   orderedIn: (lane: string) => string[];
-  /** Returns undefined if the config lacks the kind. */
+  /** Returns undefined if the kind is not in the config. */
   isOrdered: (kind: string) => boolean | undefined;
-  /** Returns the given kinds that the config lacks. Their lane may belong to consumers with another config. */
+  /** Returns the kinds that are not in the config. Consumers with a different config may serve their lanes. */
   unknownAmong: (kinds: readonly string[]) => string[];
 }
 
-/** Throws a `ConfigurationError` that lists all mistakes. */
+/** If any lane options are invalid, throws a `ConfigurationError` listing all errors. */
 export function lanesOf(kinds: Kinds): Lanes {
   const primary = primaryKindOf(kinds);
   const nameOf = (kind: AnyKind | undefined) => (kind ? laneNameOf(kind, kind === primary) : PRIMARY_LANE);
@@ -63,7 +62,7 @@ export function lanesOf(kinds: Kinds): Lanes {
     return fault === undefined ? [] : `kind "${kind.name}": ${fault}`;
   });
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
-  // Patterns add kinds while a process runs, but never lanes.
+  // Patterns can add kinds at runtime, but never lanes, so this set is fixed.
   const names = new Set([PRIMARY_LANE, ...[...kinds.values()].map(nameOf)]);
   const all = new Map([...names].map((name) => [name, laneOf(name, using(name))]));
   return {
@@ -85,8 +84,8 @@ export const laneNameOf = (kind: AnyKind, isPrimary = kind.primary === true): st
   (typeof kind.lane === 'string' ? kind.lane : kind.lane?.name) ?? (isPrimary ? PRIMARY_LANE : kind.name);
 
 /**
- * Compares the primary kind with the one that consumers used before. Returns a warning if it has changed without `primary: true`, and the
- * name to remember. The earlier name is kept while the config has that kind, so that the warning lasts until one of them is chosen.
+ * Checks whether the primary kind has changed without `primary: true`, and if so returns a warning. `name` is the value to persist. It
+ * remains the previous name while that kind is still configured, so the warning repeats until the user picks a primary kind.
  */
 export function comparePrimary(before: string | undefined, kinds: Kinds): { name: string; warning?: string } {
   const { name = '', primary } = primaryKindOf(kinds) ?? {};

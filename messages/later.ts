@@ -1,17 +1,17 @@
-// The time for which a sender schedules a message.
+// Parses and validates the due time of a scheduled message.
 import { isDuration, parseDuration, parseTime } from '../runtime/configuration.ts';
 import { BodyError } from './body.ts';
 import { MAX_TIME_AHEAD } from './failure.ts';
 
-/** When a message is due. Give at most one of the two. */
+/** When a message is due. Set `delay` or `at`, but not both. */
 export interface When {
   /** A duration such as `30s`, `15m`, `2h` or `3d`. At most a year. */
   delay?: string | undefined;
-  /** At most a year from now. A string needs a time zone, as in `2027-03-01T09:00:00+01:00`. A time in the past means at once. */
+  /** At most a year from now. Strings need a time zone, as in `2027-03-01T09:00:00+01:00`. A past time means immediately. */
   at?: Date | string | undefined;
 }
 
-/** Returns undefined if neither is given. Throws a `BodyError` that names the invalid one. */
+/** Returns the due time, or undefined if neither `delay` nor `at` is set. Throws a `BodyError` if either is invalid. */
 export function timeOf({ delay, at }: When, now = Date.now()): Date | undefined {
   if (delay !== undefined && at !== undefined) throw new BodyError('delay and at are both set. Give only one of them');
   const time = delay !== undefined ? now + millisecondsOf(delay) : at !== undefined ? readTime('at', at) : undefined;
@@ -24,7 +24,7 @@ export const timeIn = (field: string, given: unknown, now = Date.now()): Date =>
 
 function withinAYear(field: string, time: number, now: number): Date {
   if (time - now > MAX_TIME_AHEAD) throw new BodyError(`${field} is more than a year ahead. Choose an earlier time`);
-  // PostgreSQL cannot store the earliest dates of JavaScript.
+  // Clamp to the epoch, because PostgreSQL cannot store JavaScript's earliest dates.
   return new Date(Math.max(0, time));
 }
 

@@ -5,7 +5,7 @@ import { type Hide, hideFields, type Mask, maskFailure } from './hide.ts';
 type Level = 'debug' | 'info' | 'warn' | 'error';
 type Line = [text: string] | [fields: object, text?: string];
 
-/** Writes to the log of the consumer, as pino does: `log.info({ to }, 'sent')`. Each line has the fields `kind` and `message_id`. */
+/** A pino-style logger that writes to the consumer's log: `log.info({ to }, 'sent')`. Every line includes `kind` and `message_id`. */
 export type Log = Record<Level, (...line: Line) => void>;
 
 interface Logged {
@@ -14,7 +14,7 @@ interface Logged {
   content?: { kind: { hide?: Hide }; mask?: Mask } | { unreadable: string } | undefined;
 }
 
-/** Most handlers never log, so the child logger is only created for the first line. */
+/** Most handlers never log, so the child logger is created lazily. */
 export class MessageLog implements Log {
   readonly #parent: Logger;
   readonly #message: Logged;
@@ -48,7 +48,7 @@ export class MessageLog implements Log {
   }
 }
 
-/** Masks an argument of a log call. An error loses its other fields, which often contain a whole request. */
+/** Redacts a log argument. Errors keep only their type, message and stack, because other fields often contain a whole request. */
 function masked(part: unknown, hide: Hide, mask: Mask): unknown {
   const errorOf = (error: Error) => {
     const { message, stack } = maskFailure(failureOf(error), mask);

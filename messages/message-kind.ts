@@ -11,147 +11,137 @@ import type { StoreContext } from './store.ts';
 export type { AttemptContext, Query, Row };
 
 /**
- * Processes one message and returns the row to store in the destination. It may run more than once for the same attempt,
- * because the process can die before the attempt is settled. So its side effects must be idempotent. Throws an
- * `InvalidMessageError` if no attempt can ever succeed. Any other error counts as one failed attempt.
+ * Processes one message and returns the row to store in the destination. Side effects must be idempotent, because the handler runs again if the
+ * process dies before the attempt is settled. Throw an `InvalidMessageError` if retrying cannot help. Any other error counts as one failed attempt.
  */
 export type Handler<Message, Context extends AttemptContext = AttemptContext> = (
   message: Message,
   context: Context,
 ) => Promise<Row | StepDone> | Row | StepDone;
 
-/** A string of up to 255 bytes, or an integer, which names the same group as its digits. */
+/** A string of up to 255 bytes, or an integer. `42` and `'42'` are the same group. */
 export type GroupKey = string | number | bigint | null;
 
 /** A kind of message. The rest of the system uses kinds only through this interface. */
 export interface Kind<Message, Result = Row> extends KindOptions {
-  /** The AMQP property `type` of its messages. */
+  /** Sent as the AMQP `type` property of each message. */
   name: string;
   /** Validates the parsed body of a message. Throws an error that names the first invalid field. */
   read(body: unknown): Message;
-  /** The display name of a message. The body is unchecked, so it may not have one. */
+  /** Returns the message's display name, if any. The body has not been validated. */
   title(body: unknown): string | undefined;
   record(message: Message): RecordedContent;
   handle(message: Message, context: AttemptContext): Promise<Result | StepDone> | Result | StepDone;
-  /** Runs instead of `handle` when a row of a source table is deleted. */
+  /** Runs instead of `handle` when a source row is deleted. */
   onDelete?(key: RowKey, context: AttemptContext): unknown;
   /** See `Store`. */
   store?(result: Result, context: StoreContext): unknown;
-  /** Runs instead of `store` when a row of a source table is deleted. */
+  /** Runs instead of `store` when a source row is deleted. */
   storeDeletion?(key: RowKey, context: StoreContext): unknown;
   /** Throws an `InvalidMessageError` if the message can never be stored. Also validates edits before they are published. */
   check?(message: Message): void;
-  /** Names the group of a message, such as its account or tenant. Groups take turns. Null means that it has none. */
+  /** Returns the message's group, such as its account or tenant, or null for no group. Groups are served round-robin. */
   group?(message: Message): GroupKey;
-  /** Schedules a webhook or a message from a queue, whose senders cannot name a time. Undefined means at once. */
+  /** Sets the due time for webhooks and queue messages, since their senders cannot. Return undefined to run immediately. */
   later?(message: Message): When | undefined;
 }
 
-/** The members of a kind that do not depend on the type of its messages. */
+/** The members of `Kind` that do not depend on the message type. */
 export interface KindOptions {
-  /** The kind's earlier names, oldest first. Messages that still have one of them are processed as messages of this kind. */
+  /** The kind's previous names, oldest first. Messages sent under an old name are still processed by this kind. */
   aliases?: readonly string[];
-  /**
-   * The primary kind uses `primary_queue`, unless it names a lane, and it handles messages without a type. By default, the first kind of a config
-   * is primary.
-   */
+  /** Marks the primary kind, which handles untyped messages and uses `primary_queue` unless it specifies a lane. Defaults to the first kind in the config. */
   primary?: true;
-  /** The sink that gets the results of the handler. By default, it follows from `store` and `table`. */
+  /** The sink that receives the handler's results. Inferred from `store` and `table` by default. */
   sink?: SinkName;
-  /** The names of its steps, in order. */
+  /** The step names, in order. */
   steps?: readonly string[];
-  /** Whether the kind has a handler for this type of received message. If not, the message is counted and ignored. By default, it handles all. */
+  /** Whether the kind has a handler for a received message's type. If not, the message is counted and ignored. Defaults to all types. */
   handles?(metadata: Metadata & { error?: string | undefined }): boolean;
-  /** @internal The names in `on`. */
+  /** @internal The keys of `on`. */
   handledTypes?: readonly string[];
-  /** The lane in which its messages are processed, by name or with its limits. */
+  /** The lane that processes this kind's messages: either a name or an options object with limits. */
   lane?: string | LaneOptions;
-  /** The messages of a group take effect one at a time, in the order in which they were accepted. It needs `group`. */
+  /** Processes each group's messages one at a time, in the order they were accepted. Requires `group`. */
   ordered?: boolean;
-  /** Whether a dead letter holds up the rest of its ordered group until it is redriven or discarded. By default `block`. */
+  /** Whether a dead letter blocks the rest of its ordered group until it is redriven or discarded. Defaults to `block`. */
   onDead?: 'block' | 'pass';
   retries?: RetryOptions;
-  /** How long finished messages are kept. Missing fields come from `keep` of the config. */
+  /** How long finished messages are kept. Omitted fields fall back to the config's `keep`. */
   keep?: KeepOptions | 'forever' | undefined;
-  /** Fields that the desk, the feed, notifications and logs never show, such as `email` or `card.number`. Names match at any depth. */
+  /** Fields to redact from the desk, the feed, notifications and logs, such as `email` or `card.number`. Names match at any depth. */
   hide?: readonly string[];
   /**
-   * The columns that identify the source row of a message. The body is unchecked, so some may be missing. Edits cannot change
-   * them, and only one message with the same values is stored.
+   * Returns the column values that identify a message's source row. The body has not been validated, so some may be missing. Edits cannot
+   * change these values, and only one message is stored per combination.
    */
   identify?(body: unknown): Row;
-  /** The destination table, with its schema unless that is `public`: `clinic.visits`. */
+  /** The destination table, schema-qualified unless it is in `public`. Example: `clinic.visits`. */
   table?: string;
-  /** The columns that the handler returns, without `message_id`. */
+  /** The columns that the handler returns, excluding `message_id`. */
   columns?: readonly string[];
   hasNoMessageId?: true;
-  /**
-   * Columns of the table that identify a row. If such a row exists, it is replaced. By default, each message has its own row, which `message_id`
-   * identifies.
-   */
+  /** The table's key columns. An existing row with the same key is replaced. By default, each message gets its own row, keyed by `message_id`. */
   key?: readonly string[];
-  /**
-   * Set if the messages are rows of source tables with the `columns` of the kind, and all values are text, as PostgreSQL writes them. Only sources
-   * may send them.
-   */
+  /** Set if each message is a source row containing the kind's `columns` in PostgreSQL text format. Only sources may send these messages. */
   verbatim?: true;
   /** An SQL file that creates the table. Undefined if the table already exists. */
   schema?: URL;
   /**
-   * A folder of SQL files that change the table after its release. They run once in each database, sorted by name, and a new table
-   * gets them too. Since all kinds share the list of files that have run, name them like `0002_visits.sql`.
+   * A folder of SQL migrations for the table. Each runs once per database, in name order, even if the table is new. All kinds share one
+   * migration history, so use unique names such as `0002_visits.sql`.
    */
   migrations?: URL;
-  /** A message to fill in, for an operator who has to replace an unreadable one. */
+  /** Returns a template body that an operator can fill in to replace an unreadable message. */
   template?(messageId: string, source: string): Record<string, unknown>;
-  /** A shell command that sends messages for a first try. The live page shows it until the first message arrives. */
+  /** A shell command that sends sample messages. Shown on the live page until the first message arrives. */
   sample?: string;
-  /** Undefined if such messages only arrive through the broker. */
+  /** Undefined if the kind's messages only arrive through the broker. */
   http?: HttpRoute;
-  /** Mistakes in its definition that do not prevent a start. They become warnings of the config. */
+  /** Non-fatal problems in the kind's definition. They are reported as config warnings. */
   warnings?: readonly string[];
-  /** @internal Set if its messages are dead letters of another program, which a redrive sends back unchanged. */
+  /** @internal Set if the kind holds another program's dead letters. A redrive sends them back unchanged. */
   sendsBack?: SendingBack;
-  /** @internal Finds the fields that its schema declares as numbers. */
+  /** @internal Used to find the fields that the kind's schema declares as numbers. */
   schemaChecker?: Checker;
-  /** @internal The options of `copyOf`. */
+  /** @internal The options passed to `copyOf`. */
   copying?: Copying;
-  /** @internal Set if the kind is the placeholder of a pattern. Returns the target that the pattern gives to a table of a source. */
+  /** @internal Set if the kind is a placeholder for a table pattern. Returns the target for a source table that matches the pattern. */
   standsFor?: (source: string, table: string) => AttachedTable | undefined;
   /** @internal Set if a pattern created the kind for this table. */
   matched?: { source: string; table: string };
 }
 
-/** A row of a source table. Its values are strings, as PostgreSQL writes them. */
+/** A source table row, with values in PostgreSQL text format. */
 export type TextRow = Readonly<Record<string, string | null>>;
 
 /** How `copyOf` copies a table. */
 export interface Copying {
-  /** True if `copyOf` was given no list of columns. `columns` of the kind is then empty, and a row has the columns of its message. */
+  /** True if `copyOf` was called without a column list. The kind's `columns` is then empty, and each message supplies its own columns. */
   hasAllColumns: boolean;
-  /** Creates the table in the destination, and keeps it up to date with the migrations of the source. By default false. */
+  /** Creates the destination table and keeps it in sync with source migrations. Defaults to false. */
   create: boolean;
-  /** Which attempts are logged. `failures` records only failed attempts and the ones that follow them. By default `all`. */
+  /** Which attempts to log. `failures` logs only failed attempts and attempts that follow a failure. Defaults to `all`. */
   record: 'all' | 'failures';
   /** Columns that never leave the source. */
   except?: readonly string[] | undefined;
-  /** An SQL condition that the source evaluates. A row that stops meeting it counts as deleted. */
+  /** An SQL condition evaluated in the source. A row that no longer matches is treated as deleted. */
   where?: string | undefined;
-  /** Changes the values of a row before it leaves the source. It must always give the same result, and cannot change the key. */
+  /** Transforms a row before it leaves the source. Must be deterministic and must not change the key. */
   map?: ((row: TextRow) => TextRow) | undefined;
 }
 
-/** A target: a table together with one of its kinds. It includes the options of `copyOf`. */
+/** A target: a table paired with one of its kinds, plus the `copyOf` options. */
 export interface AttachedTable {
   table: string;
   kind: AnyKind;
   deletes: 'keep' | 'follow';
-  /** Undefined means all but those in `except`. */
+  /** Undefined means all columns not listed in `except`. */
   columns: readonly string[] | undefined;
   except?: readonly string[] | undefined;
   where?: string | undefined;
   map?: Copying['map'];
-  /** The pattern that matched the table. Undefined if the config names it. */
+  /** The pattern that matched the table. Undefined if the config lists the table explicitly. */
   pattern?: string | undefined;
 }
 
@@ -161,46 +151,46 @@ export interface TableKind<Message = unknown> extends Kind<Message> {
   columns: readonly string[];
 }
 
-/** A kind with a table whose route has an `answer`, unless it is a webhook. */
+/** A `TableKind` with an `answer` on its HTTP route. Webhook routes are the exception. */
 export type AnsweringKind<Message = unknown> = TableKind<Message> & { http?: { answer: string } };
 
 export const DEFAULT_ANSWER = 'The message was accepted.';
 
 export const hasTable = (kind: AnyKind): kind is TableKind => kind.table !== undefined;
 
-/** Kinds only name their sink, so that a file of kinds loads no database driver. */
+/** Kinds refer to sinks by name, so that importing a kind does not load a database driver. */
 export type SinkName = 'none' | 'row' | 'copy' | 'store';
 
 export const sinkNameOf = (kind: AnyKind): SinkName =>
   kind.sink ?? (kind.store ? 'store' : kind.table === undefined ? 'none' : 'row');
 
-/** How consumers work through the messages of a kind. */
+/** Controls how consumers process a kind's messages. */
 export interface LaneOptions {
-  /** Kinds that name the same lane share it. By default, each kind has its own lane. */
+  /** Kinds with the same lane name share a lane. By default, each kind has its own lane. */
   name?: string;
-  /** The largest number of handlers that a consumer runs at the same time. By default, one for each message in flight. */
+  /** The maximum number of concurrent handlers per consumer. Defaults to one per in-flight message. */
   concurrency?: number;
-  /** The largest number of handlers that a consumer starts in a period, such as `50/s`, `100/10s` or `1000/d`. */
+  /** The per-consumer rate limit for starting handlers, such as `50/s`, `100/10s` or `1000/d`. */
   rate?: string;
-  /** The limits of the lane for all consumers together. */
+  /** Limits for the whole lane, across all consumers. */
   total?: LimitOptions;
-  /** The limits of each group for all consumers together. */
+  /** Limits for each group, across all consumers. */
   perGroup?: LimitOptions;
 }
 
 export type LimitOptions = Pick<LaneOptions, 'concurrency' | 'rate'>;
 
-/** How often and when a kind of messages is retried. Missing fields come from the settings `MAX_ATTEMPTS` and `RETRY_DELAYS`. */
+/** A kind's retry policy. Omitted fields fall back to the `MAX_ATTEMPTS` and `RETRY_DELAYS` settings. */
 export interface RetryOptions {
   /** How many attempts a message gets before it is dead-lettered. */
   attempts?: number;
   /** The delay before each retry, such as `['1s', '10s', '5m']`. The last one repeats. */
   delays?: readonly string[];
-  /** Varies each delay at random by up to this share, such as 0.2 for 20 percent more or less. By default 0. */
+  /** Randomizes each delay by up to this fraction: 0.2 means plus or minus 20%. Defaults to 0. */
   jitter?: number;
 }
 
-/** How long finished messages stay in the destination. Each time is `forever`, or a duration such as `30d`, `12h`, `5m` or `90s`. */
+/** How long finished messages stay in the destination. Each value is `forever` or a duration such as `30d`, `12h`, `5m` or `90s`. */
 export interface KeepOptions {
   /** For messages that have succeeded. */
   stored?: string | undefined;
@@ -209,37 +199,37 @@ export interface KeepOptions {
 }
 
 export interface ProjectKeepOptions extends KeepOptions {
-  /** For the audit log and finished operations. By default, the longer of the other two. */
+  /** For the audit log and finished operations. Defaults to the longer of `stored` and `discarded`. */
   audit?: string | undefined;
 }
 
 export interface HttpRoute {
   path: string;
-  /** The schema of the request body, which becomes `data` of the message. */
+  /** The request body's schema. The body becomes the message's `data`. */
   data: TObject;
   /** @internal `data` only documents the body, because the kind also accepts data that it has to complete or convert. */
   isValidatedByKind?: true;
-  /** With `sender`, a request needs an API token with this role, or an operator. By default, anyone can send. */
+  /** If set, requests must come from an operator or carry an API token with the `sender` role. By default, anyone can send. */
   role?: 'sender';
-  /** The text of the response to an accepted request. By default, it says that the message was accepted. */
+  /** The response text for an accepted request. Defaults to "The message was accepted." */
   answer?: string;
   /**
-   * Fills in the fields that the server sets, such as names and times. The result is stored instead of the request. `acceptLanguage` is the
-   * request's header.
+   * Fills in server-side fields, such as names and timestamps. The result is stored instead of the request body. `acceptLanguage` is the
+   * request's Accept-Language header.
    */
   complete?(data: object, context: { query: Query; acceptLanguage: string | undefined }): Promise<object>;
   /**
-   * Resolves with true if a message has failed for good from its sender's point of view, for example because a payment was declined. The same
-   * request then starts a new message. Without this function, that applies to dead and discarded messages.
+   * Resolves with true if a message has permanently failed from the sender's point of view, for example because a payment was declined.
+   * Repeating the request then creates a new message. By default, dead and discarded messages count as failed.
    */
   hasFailed?: (messageId: string, query: Query) => Promise<boolean>;
 }
 
 export type AnyKind = Kind<unknown, unknown>;
 
-/** The kinds of a config by name. `get` also finds a kind by one of its aliases. */
+/** The configured kinds, keyed by name. `get` also accepts aliases. */
 export type Kinds = ReadonlyMap<string, AnyKind> & {
-  /** The option `keep` of the config. */
+  /** The config's `keep` option. */
   readonly keep?: ProjectKeepOptions | 'forever' | undefined;
 };
 
@@ -262,16 +252,15 @@ export const mapKinds = (kinds: Kinds, change: (kind: AnyKind) => AnyKind): Kind
     kinds.keep,
   );
 
-/** All names that the messages of a kind may have. */
 export const namesOf = ({ name, aliases = [] }: AnyKind): string[] => [name, ...aliases];
 
-/** Like `namesOf`, given a name or an alias. A kind that the config lacks has only the given name. */
+/** Looks up a kind by name or alias and returns all its names. Returns just `name` if the kind is unknown. */
 export function namesFor(name: string, kinds: Kinds): string[] {
   const known = kinds.get(name);
   return known ? namesOf(known) : [name];
 }
 
-/** The kind that handles messages without a type. It never comes from a pattern. */
+/** Returns the kind that handles untyped messages. Kinds created from a pattern never qualify. */
 export function primaryKindOf(kinds: Kinds): AnyKind | undefined {
   const all = [...kinds.values()];
   return all.find(({ primary }) => primary) ?? all.find(({ standsFor, matched }) => !standsFor && !matched);
@@ -280,7 +269,7 @@ export function primaryKindOf(kinds: Kinds): AnyKind | undefined {
 /** Message types that `rabbitmq/tickets.ts` and `rabbitmq/commands.ts` use. */
 const RESERVED = ['ticket', 'ingestion:command'];
 
-/** Throws a `TypeError` for a reserved or duplicate name or alias, and for a second primary kind. */
+/** Throws a `TypeError` if a name or alias is reserved or duplicated, or if more than one kind is primary. */
 export function kindsOf(...kinds: readonly AnyKind[]): Kinds {
   const byName = new KindsByName(kinds.map((kind) => [kind.name, kind]));
   const name = RESERVED.find((reserved) => byName.has(reserved));
@@ -306,6 +295,6 @@ function checkAliases(kind: AnyKind, all: readonly AnyKind[]): void {
   }
 }
 
-/** Whether the table of a kind may be missing at startup, because it only appears once its source has described it. */
+/** Whether the kind's table may be missing at startup, because it only appears after the source sends a description. */
 export const appearsLater = ({ copying, matched }: AnyKind): boolean =>
   copying?.create === true || matched !== undefined;

@@ -8,13 +8,13 @@ import type { RowKey } from './row-key.ts';
 import type { FollowUpOptions } from './send.ts';
 import type { Position, Progress } from './steps.ts';
 
-/** A message with the reason `canceled` or `erased` is discarded for good. A canceled one has never been a dead letter in its cycle. */
+/** `canceled` and `erased` mark permanently discarded messages. A canceled message was never dead-lettered in its current cycle. */
 export type DeadLetterReason =
   'attempts_exhausted' | 'invalid_message' | 'refused_by_endput' | 'consumer_crashed' | 'canceled' | 'erased';
 
 /**
- * A parsed body. A deletion is the last version of a row that was deleted at its source. `description` is the ID of the description
- * that the table of a copy has to fit first. `mask` is only set if the kind hides fields.
+ * A parsed body. A deletion is the final version of a deleted source row. `description` is the ID of the table description that a copy must
+ * match before the row is written. `mask` is only set if the kind hides fields.
  */
 export type Content =
   | {
@@ -23,9 +23,9 @@ export type Content =
       metadata?: Metadata;
       description?: string | undefined;
       group?: string;
-      /** The field `send_at`. It only has an effect when the message is accepted. */
+      /** The `send_at` field. Only used when the message is first accepted. */
       sendAt?: Date;
-      /** @internal The parsed body, if its data has numbers that became strings. */
+      /** @internal The parsed body. Only set if the data contains long numbers that were converted to strings. */
       withLongNumbers?: unknown;
       mask?: Mask;
     }
@@ -35,11 +35,11 @@ export type Content =
 export interface Deletion {
   /** Whether the row in the destination is deleted too. */
   isFollowed: boolean;
-  /** The names and values of the primary key. */
+  /** The primary key's column names and values. */
   key: Readonly<Record<string, string>>;
-  /** Like `key`, but with the values as handlers get them. Only sent for kinds that handle deletions. */
+  /** Like `key`, but with the values in the form that handlers receive. Only sent for kinds that handle deletions. */
   keyData?: RowKey;
-  /** The row that the source has under another spelling of this key. The deletion must not remove it. */
+  /** A source row with an equal key that is spelled differently, such as 1.00 for 1. The deletion must not remove that row. */
   successor?: { messageId: string; key: Deletion['key'] };
 }
 
@@ -49,7 +49,7 @@ export interface Version {
   number: number;
   /** A hash of the content, as 32 hexadecimal digits. Undefined if the row was deleted. */
   digest: string | undefined;
-  /** The names and values of the row's primary key, as JSON text. The sources of plugins may leave it out. */
+  /** The primary key's column names and values, as JSON. Plugin sources may omit this. */
   key: string | undefined;
   /** True if the row comes from a snapshot of the whole table, so it has not necessarily changed. */
   isWalk?: boolean;
@@ -57,7 +57,7 @@ export interface Version {
   rerun?: number;
 }
 
-/** A part of the body of a large row. It begins at the offset `start`, and the whole body has `size` bytes. */
+/** One piece of a large row's body. `start` is its byte offset, and `size` is the total body size. */
 export interface Chunk {
   messageId: string;
   version: number;
@@ -67,29 +67,29 @@ export interface Chunk {
   bytes: Buffer;
 }
 
-/** The lane and group in which a message waits in the scheduler. */
+/** A message's lane and group in the scheduler. */
 export interface Placement {
   lane: string;
   group: string;
   /** When a scheduled message is due. */
   at?: Date | undefined;
-  /** @internal When it was sent, in milliseconds since 1970, if it came through an intake queue. */
+  /** @internal The send time in epoch milliseconds. Only set if the message came through an intake queue. */
   sentAt?: number | undefined;
 }
 
-/** The part of a message that its sender determines. */
+/** The message fields supplied by the sender. */
 export interface Arrived {
   messageId: string;
   kind: string;
-  /** The name of the system that sent it. */
+  /** The name of the sending system. */
   source: string;
   traceparent: string | undefined;
   /**
-   * Returns the raw bytes. Undefined if the destination has deleted them, which it does some time after the message was stored. For a message that
-   * came in a list they are serialized on demand.
+   * Returns the raw bytes, or undefined if the destination has purged them, which happens some time after the message is stored. Messages
+   * that arrived in a list are serialized on demand.
    */
   body: () => Buffer | undefined;
-  /** Undefined if the message cannot change, because its source does not number versions. */
+  /** Undefined if the source does not version its messages, in which case they cannot change. */
   version?: Version | undefined;
   /** Only set if the message uses the scheduler. Once such a message has a row, it only runs under a lease. */
   placement?: Placement | undefined;
@@ -98,26 +98,25 @@ export interface Arrived {
 }
 
 interface MessageBase extends Arrived, Position {
-  /** The body as text, if it is already available and has only ASCII characters. Parsing it saves two copies. */
+  /** The body as a string, if already available and pure ASCII. Parsing this instead of the bytes avoids two copies. */
   asciiBody?: string | undefined;
-  /** The size of a body that was too large to be read with its row. `body` returns undefined until it has been read separately. */
+  /** The body size, if the body was too large to fetch with the row. `body()` returns undefined until the body is loaded separately. */
   largeBytes?: number | undefined;
-  /** The parsed body. Only set once `contentOf` has read it. */
+  /** The parsed body, cached by `contentOf`. */
   content: Content | undefined;
   /** Results of completed steps. Undefined before the first step is done, and for kinds without steps. */
   progress: Progress | undefined;
-  /** True if the attempt before its current cycle failed. */
+  /** True if the last attempt before the current cycle failed. */
   followsFailure?: boolean | undefined;
-  /** True if the content of its current cycle was erased. */
+  /** True if the current cycle's content was erased. */
   isErased?: boolean | undefined;
-  /** Only set on a `new` version of a copy: the older version that the destination still has. Settling the first attempt replaces it. */
+  /** The older version that is still in the destination until the first attempt is settled. Only set on a `new` version of a copied row. */
   replaces?: KeptMessage | undefined;
 }
 
 /**
- * A message, as its row in the destination or its first delivery describes it. It is `new` until it has a row. `settledAt` is the end of its
- * last attempt, and `dueAt` the time of the next one, by the clock of this process. A message that waits without an error has finished a
- * step, or has not been attempted yet.
+ * A message, built from its destination row or its first delivery. The state is `new` until the row exists. `settledAt` is when the last attempt ended and
+ * `dueAt` is when the next is due, on this process's clock. A `waiting` message without an error has either finished a step or not been attempted yet.
  */
 export type Message = MessageBase &
   (
@@ -131,7 +130,7 @@ export type Message = MessageBase &
 export type KeptMessage = Exclude<Message, { state: 'new' }>;
 export type MessageState = KeptMessage['state'];
 
-/** A message that an attempt has sent. It is created when the attempt is settled. */
+/** A message sent during an attempt. It is created when the attempt is settled. */
 export interface FollowUp {
   messageId: string;
   kind: string;
@@ -140,25 +139,25 @@ export interface FollowUp {
   placement: Placement;
   traceparent: string;
   options: FollowUpOptions;
-  /** The value of `performance.now()` at the call. It orders the follow-ups of attempts that share a transaction. */
+  /** `performance.now()` at send time. Used to order follow-ups when several attempts share a transaction. */
   sentAt: number;
 }
 
-/** The state in which an attempt leaves its message, and the messages that it sends. A failure has no follow-ups. */
+/** The message's state after an attempt, plus any follow-ups. Failed attempts have no follow-ups. */
 export type Outcome = NextState & { followUps?: readonly FollowUp[] };
 
 type NextState =
-  /** `row` is empty unless the kind has a table. `result` is what the `store` of the kind gets. */
+  /** `row` is empty unless the kind has a table. `result` is passed to the kind's `store`. */
   | { state: 'stored'; kind: AnyKind; row: Row; result?: unknown; error?: undefined }
-  /** The deletion of the source row took effect. */
+  /** The source row's deletion was applied. */
   | { state: 'deleted'; kind: AnyKind; deletion: Deletion; error?: undefined }
-  /** The next attempt is due after `delay` ms. Without an error, a step is done or postponed, and `progress` says how far the message has come. */
+  /** The next attempt is due after `delay` ms. If there is no error, a step has finished or been postponed, as recorded in `progress`. */
   | { state: 'waiting'; delay: number; error: Failure; progress?: undefined }
   | { state: 'waiting'; delay: number; error?: undefined; progress: Progress }
-  /** `title` is the name under which the dead letter is shown to operators. */
+  /** `title` is the display name shown to operators. */
   | { state: 'dead'; reason: DeadLetterReason; error: Failure; title: string | undefined };
 
-/** Why a message is dead, and its title at the desk. */
+/** A dead letter's reason, error and display title. */
 export type Dead = Omit<Extract<NextState, { state: 'dead' }>, 'state'>;
 
 /** A finished attempt. */
@@ -169,16 +168,16 @@ export interface Attempt {
   endedAt: Date;
   /** Milliseconds spent in the handler. Undefined if no handler ran. */
   durationMs: number | undefined;
-  /** A sequence number that increases with each handler that its lane starts. If several rows have the same key, the highest number wins. */
+  /** The handler's start order within its lane. If several result rows have the same key, the highest number wins. */
   turn?: number | undefined;
-  /** Set if the attempt has failed with an error that makes its whole group wait. */
+  /** Set if the attempt failed with an error that pauses the whole group. */
   hold?: GroupHold | undefined;
 }
 
-/** A message that has no row yet. Every message begins here, however it arrives. */
+/** Creates a message that has no row yet. Every message starts in this state, however it arrives. */
 export const newMessage = (arrived: Arrived, content?: Content): Message => messageFrom(arrived, content) as Message;
 
-/** A newer version of a message, before the first attempt of its cycle. The destination learns of it when that attempt is settled. */
+/** Starts a new cycle for a newer version of a message. Nothing is written to the destination until the first attempt is settled. */
 export function newVersion(arrived: Message, replaces: KeptMessage): Message {
   const message = messageFrom(arrived, arrived.content);
   message.cycle = replaces.cycle + 1;
@@ -215,7 +214,7 @@ const messageFrom = (arrived: Arrived, content: Content | undefined) =>
 
 const dueDate = rememberingLast((time: number) => new Date(time));
 
-/** The message once the attempt is settled. */
+/** Returns the message as it will be once the attempt is settled. */
 export function messageAfter({ message, outcome, endedAt }: Attempt): KeptMessage {
   const after = messageFrom(message, message.content);
   after.cycle = message.cycle;

@@ -1,5 +1,5 @@
-// Decides which numbers may be rounded. `parseJson` turns every number that a double cannot hold into a string. If the schema refuses that
-// string, and the number is a long fraction such as an average, the field gets the nearest double instead.
+// Decides which numbers may be rounded. `parseJson` returns a string for any number that does not fit in a double. If the schema rejects
+// that string and the number is a long fraction, such as an average, the field falls back to the nearest double.
 import { fieldsOf } from './body.ts';
 import { inheritLongNumbers, type LongNumber, longNumbersIn, type Path } from './json.ts';
 
@@ -7,7 +7,7 @@ import { inheritLongNumbers, type LongNumber, longNumbersIn, type Path } from '.
 const LARGEST_FRACTION = 1e13;
 /** Below this limit, doubles are subnormal and lose precision. */
 const SMALLEST_FRACTION = 2 ** -1022;
-/** Separates amounts of money, which have up to six decimal places, from quotients, to which PostgreSQL gives at least eight (below a trillion). */
+/** Tells money from quotients. Money has up to six decimal places, while PostgreSQL gives quotients below a trillion at least eight. */
 const PLACES_OF_AMOUNTS = 6;
 
 export function isLongFraction({ digits }: LongNumber): boolean {
@@ -16,21 +16,21 @@ export function isLongFraction({ digits }: LongNumber): boolean {
   return fraction.length - Number(exponent) > PLACES_OF_AMOUNTS && size >= SMALLEST_FRACTION && size < LARGEST_FRACTION;
 }
 
-/** A value that a schema refuses. `expected` is the type that it should have, or `union` if no alternative fits. */
+/** A schema violation. `expected` is the required type, or `union` if no union member matches. */
 export interface Refusal {
   path: Path;
   expected: unknown;
 }
 
-/** Standard Schema cannot describe a field, so we learn about a schema from what it refuses. These functions never throw. */
+/** Standard Schema has no introspection, so we probe a schema by seeing what it rejects. These functions never throw. */
 export interface Checker {
   accepts: (data: unknown) => boolean;
-  /** Includes the refusals of each alternative of a union. */
+  /** For a union, includes the violations from every member. */
   refusalsOf: (data: unknown) => Refusal[];
   acceptsUpgraded?: (data: unknown) => boolean;
 }
 
-/** Returns the `data` of a parsed body, with its long fractions rounded where the schema needs a number. It never changes the body. */
+/** Returns the body's `data`, with long fractions rounded where the schema requires a number. Does not mutate the body. */
 export function roundFractions(body: unknown, { accepts, refusalsOf, acceptsUpgraded }: Checker): unknown {
   const { data } = fieldsOf(body);
   const numbers = longNumbersIn(body, 'data');
@@ -41,7 +41,7 @@ export function roundFractions(body: unknown, { accepts, refusalsOf, acceptsUpgr
   const rounded = (chosen: readonly LongNumber[]) => replaceNumbers(data, chosen, Number);
   const paths = new Set(refusalsOf(data).map(({ path }) => keyOf(path)));
   const refused = fractions.filter(({ path }) => paths.has(keyOf(path)));
-  // In a union of objects, a refusal may come from an alternative that the sender did not mean.
+  // In a union of objects, a violation may come from a member that the sender did not intend.
   const isInUnion = refused.some(({ path }) => path.some((_, n) => paths.has(keyOf(path.slice(0, n)))));
   const likely = rounded(refused);
   if (!isInUnion && accepts(likely)) return likely;
@@ -49,11 +49,11 @@ export function roundFractions(body: unknown, { accepts, refusalsOf, acceptsUpgr
   const fits = (chosen: readonly LongNumber[]) => accepts(rounded(chosen));
   const needed =
     (isInUnion ? fewestOf(refused, fits) : undefined) ??
-    // A transformation or an upgrade may move a field, and its refusal then has another path.
+    // A transform or upgrade may move a field, so that its violation is reported under a different path. Try all the fractions.
     (refused.length < fractions.length ? fewestOf(fractions, fits) : undefined) ??
     (acceptsUpgraded &&
       (acceptsUpgraded(data) ? [] : fewestOf(fractions, (chosen) => acceptsUpgraded(rounded(chosen)))));
-  // Invalid data is rounded too, so that its error names the real fault.
+  // Round invalid data too, so that the validation error points to the real problem.
   return needed ? rounded(needed) : likely;
 }
 
@@ -63,7 +63,7 @@ const keyOf = (path: Path): string => path.join('/');
 const MAX_COMBINED = 4;
 const MAX_RESTORED = 16;
 
-/** Finds a set of numbers whose rounding makes the data valid, and then minimizes it. The items of a long list are selected together. */
+/** Finds a minimal set of numbers to round to make the data valid. Items in a long array are rounded all together or not at all. */
 function fewestOf(numbers: readonly LongNumber[], fits: (chosen: LongNumber[]) => boolean): LongNumber[] | undefined {
   const byField = new Map<string, LongNumber[]>();
   for (const number of numbers) {
@@ -85,7 +85,7 @@ function fewestOf(numbers: readonly LongNumber[], fits: (chosen: LongNumber[]) =
   return undefined;
 }
 
-/** Copies only the objects and arrays that contain one of the numbers. */
+/** Copy-on-write: only objects and arrays that contain a replaced number are cloned. */
 export function replaceNumbers(
   data: unknown,
   numbers: readonly LongNumber[],
@@ -110,9 +110,9 @@ export function replaceNumbers(
 const NUMERIC = new Set<unknown>(['number', 'integer']);
 const NEUTRAL = new Set<unknown>(['null', 'undefined', 'union']);
 
-/** Whether a field at the top of the data, or each item in it, is declared as a number and cannot be a string. */
+/** Whether the schema requires a number and rejects strings for a top-level field, or for its items if `isList` is set. */
 export function needsNumber({ refusalsOf, acceptsUpgraded }: Checker, field: string, isList: boolean): boolean {
-  // An upgrade may expect the string.
+  // An upgrade function may expect a string here.
   if (acceptsUpgraded) return false;
   const refusals = refusalsOf({ [field]: isList ? ['1'] : '1' });
   if (refusals.some(({ path, expected }) => path.length === 0 && expected === 'union')) return false;

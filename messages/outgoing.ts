@@ -1,4 +1,4 @@
-// The envelope of a message, as every sender writes it. Destinations keep digests of bodies, so its fields and their order must not change.
+// Builds the message envelope for all senders. Destinations store body digests, so the fields and their order must not change.
 import { rememberingLast } from '../runtime/remembering.ts';
 import { idOfName } from './body.ts';
 import type { Received } from './received.ts';
@@ -7,37 +7,37 @@ import type { Received } from './received.ts';
 export interface Outgoing {
   kind: string;
   id: string;
-  /** The name of the system that sends it. */
+  /** The name of the sending system. */
   source: string;
-  /** The source row that the message carries, with the names and values of the primary key, and the ID of the description that it needs. */
+  /** For a source row: its table, its primary key, and the ID of the table description it depends on. */
   row?: { table: string; key: Readonly<Record<string, string | undefined>>; description?: string };
-  /** See `Version`. It is not part of the body. */
+  /** See `Version`. Not included in the body. */
   rerun?: number | undefined;
   data?: unknown;
   /** The data as JSON text. It is not parsed, so numbers keep all their digits. */
   json?: string | undefined;
   notice?: Notice;
-  /** The complete body, for a plugin's kind that has its own format. */
+  /** The complete body, for plugin kinds with a custom format. */
   body?: string;
-  /** Only set if another program has written the message. */
+  /** Only set if the message came from another program. */
   received?: Received | undefined;
-  /** When its first attempt is due. Rows and received messages cannot have it. */
+  /** When the first attempt is due. Not supported for source rows or received messages. */
   sendAt?: Date | undefined;
-  /** When it entered the outbox, in milliseconds since 1970. */
+  /** When the message entered the outbox, in epoch milliseconds. */
   sentAt?: number | undefined;
-  /** Turns this into a command, without data, for the earlier message with the same `id`. */
+  /** If set, this is a command that targets the earlier message with the same `id`. Commands carry no data. */
   command?: 'cancel';
 }
 
-/** Takes the place of the data if a row was deleted, or if a row or an entry of the outbox has to become a dead letter. */
+/** Sent instead of data when a row was deleted, or when a row or outbox entry must be dead-lettered. */
 export type Notice =
-  /** With `filtered`, the row exists, but does not meet the condition `where`. `key_data` is the key as handlers get it. */
+  /** `filtered` means that the row exists but does not match `where`. `key_data` is the key in the form that handlers receive. */
   | { deleted: 'keep' | 'follow'; filtered?: true; key_data?: unknown; successor?: { message_id: string; key: object } }
   | { refused: string }
   | { refused_by_source: string; sent: object }
   | { refused_by_source: string; beginning: object };
 
-/** The ID of the message that a publisher or a handler sends with a key. `kind` is the first name that the kind has had. */
+/** Derives a message ID from a key supplied by a publisher or handler. `kind` must be the kind's original name. */
 export const idOfKey = ({ system, kind, key }: { system: string; kind: string; key: string }): string =>
   idOfName(JSON.stringify({ system, type: kind, key }));
 
@@ -47,20 +47,20 @@ export const idOfReceived = (kind: string, key: string): string => idOfName(JSON
 /** The source name of messages received over HTTP. They exist only in the destination, not in a source database. */
 export const HTTP_SOURCE = 'storefront';
 
-/** The ID of the first message that a user has sent over HTTP with a key or, without one, with a body. */
+/** Derives the ID of a user's first HTTP message from the request's key, or from its body if there is no key. */
 export const idOfRequest = (kind: string, owner: string | undefined, name: object, ...period: number[]): string =>
   idOfName(JSON.stringify([kind, owner ?? null, name, ...period]));
 
-/** 2^48, the first number that does not fit into the beginning of a message ID. */
+/** 2^48, the exclusive upper bound for a message ID's numeric prefix. */
 const TOO_LARGE = 281_474_976_710_656;
 
-/** The number with which the ID of a source row begins. It is 0 unless its key begins with an integer. */
+/** Returns the numeric prefix for a source row's message ID: the first key value if it is an integer in range, otherwise 0. */
 export function numberOfRow(key: readonly string[]): number {
   const number = Number(key[0]);
   return Number.isSafeInteger(number) && number >= 0 && number < TOO_LARGE ? number : 0;
 }
 
-/** The body of a message as an object, for senders that validate it. */
+/** Returns the message body as an object, so that senders can validate it. */
 export function envelopeOf(message: Omit<Outgoing, 'kind' | 'json' | 'body'>): Record<string, unknown> {
   const { id, source, row, data, notice, received, sendAt } = message;
   if (row) {
@@ -72,7 +72,7 @@ export function envelopeOf(message: Omit<Outgoing, 'kind' | 'json' | 'body'>): R
   return sendAt ? { ...envelope, send_at: sendAt.toISOString() } : envelope;
 }
 
-/** The body of a message as JSON text. */
+/** Serializes the message body to JSON. */
 export function writeEnvelope(message: Outgoing): string {
   const { id, source, row, body, json, received } = message;
   if (body !== undefined) return body;

@@ -7,10 +7,10 @@ import type { Content, Placement } from './message.ts';
 
 export const isScheduled = (placement: Placement | undefined): boolean => (placement?.at?.getTime() ?? 0) > Date.now();
 
-/** The key of messages without a group. They have no order, and per-group limits do not apply to them. */
+/** The group key for ungrouped messages. They are unordered and exempt from per-group limits. */
 export const NO_GROUP = '';
 
-/** A placement with this lane only sets the due time of a new row, which stays outside the scheduler. */
+/** A sentinel lane for placements that only set a new row's due time, without adding the message to the scheduler. */
 export const NO_LANE = '';
 
 /** In bytes. */
@@ -43,17 +43,17 @@ function nameOf(key: unknown): string {
   return key instanceof Promise ? 'a promise' : typeof key === 'object' ? 'an object' : textOf(key);
 }
 
-/** The group of deletions whose rows have no known group. Without one, a hold that is meant for a group would stop the whole lane. */
+/** The fallback group for deletions when the row's group is unknown. If they were ungrouped, a group hold would pause the whole lane. */
 const DELETED_ROWS = '(deleted rows)';
 
-/** Returns the group of a message. A deletion or an unreadable version has no data to compute it from, so it keeps `groupOfRow`. */
+/** Returns the message's group. Deletions and unreadable versions have no data to derive a group from, so they inherit `groupOfRow`. */
 export function groupOfContent(content: Content, groupOfRow?: string): string {
   if ('message' in content) return content.group ?? NO_GROUP;
   if ('unreadable' in content) return groupOfRow ?? NO_GROUP;
   return content.kind.group ? (groupOfRow ?? DELETED_ROWS) : NO_GROUP;
 }
 
-/** Places a message in the scheduler, whether or not its kind asks for that. */
+/** Returns a scheduler placement, even if the kind does not normally use the scheduler. */
 export const placeInScheduler = (kind: string, content: Content, lanes: Lanes, at?: Date): Placement => ({
   lane: lanes.of(kind),
   group: groupOfContent(content),

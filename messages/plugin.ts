@@ -10,32 +10,32 @@ declare module './message-kind.ts' {
 }
 
 /**
- * A feature that is not part of the core. A kind brings its plugins, so a copy such as `{ ...kind, handle }` keeps them. Each process adds
- * its members with `declare module`, and loads only its own part. The package does not export this type yet.
+ * A feature outside the core. Plugins are attached to kinds, so they survive a spread such as `{ ...kind, handle }`. Each process augments
+ * this interface with `declare module` and loads only its own part. Not yet exported from the package.
  */
 export interface Plugin {
   name: string;
-  /** The schemas of its settings, which `start` and `doctor` check. */
+  /** Schemas for the plugin's settings, which `start` and `doctor` validate. */
   settings?: TProperties;
-  /** The options that the plugin adds to `http` of its kinds. */
+  /** Extra `http` options that the plugin's kinds accept. */
   routeOptions?: readonly string[];
-  /** Set if the plugin serves `http` of its kinds itself. These routes are public, and are also served on the intake port. */
+  /** Set if the plugin serves its kinds' `http` routes itself. These routes are public and also available on the intake port. */
   servesRoutes?: true;
-  /** Set if the plugin needs the messages of its kinds for as long as their rows exist, so retention deletes only their history. */
+  /** Set if the plugin needs each message for as long as its row exists. Retention then deletes only the message history. */
   keepsMessages?: true;
-  /** Finds mistakes that only keep the web process from starting, such as a missing secret that no other process needs. */
+  /** Returns errors that are fatal only to the web process, such as a missing secret that no other process needs. */
   webFaults?: (kinds: Kinds) => string[];
-  /** Finds names in a config that collide with ours. They prevent startup, because we would otherwise use another program's queues or exchanges. */
+  /** Reports configured queue or exchange names that collide with ours. These abort startup, so that we never use another program's. */
   brokerFaults?: (kinds: Kinds, rabbitmq: OwnBroker) => string[];
-  /** Finds mistakes in a config that concern several of its kinds. */
+  /** Returns config errors that involve more than one kind. */
   faults?: (kinds: Kinds) => string[];
-  /** @internal Prepares the private broker of `startForTest` for one of its kinds. Resolves with a kind that uses no other server. */
+  /** @internal Sets up the `startForTest` broker for a kind. Resolves with a version of the kind that uses only that broker. */
   forTest?: (kind: AnyKind, rabbitmqUrl: string) => Promise<AnyKind>;
-  /** Implements the sources that have no `tables` in the config. It publishes the kind that declares the plugin. */
+  /** Implements sources configured without `tables`. Their messages belong to the kind that declares this plugin. */
   source?: PluginSource;
 }
 
-/** The settings that say which exchanges and queues are ours. */
+/** The settings that identify our own exchanges and queues. */
 export interface OwnBroker {
   url: string;
   prefix: string;
@@ -43,11 +43,11 @@ export interface OwnBroker {
 
 /** A source with its own database, at `SOURCE_DATABASE_URL`. */
 export interface PluginSource {
-  /** The names of its tables, with their schema. */
+  /** Schema-qualified table names. */
   tables: readonly string[];
 }
 
-/** The plugins of all kinds, each of them once. */
+/** Returns the plugins from all kinds, deduplicated by name. */
 export const pluginsOf = (kinds: Kinds): Plugin[] => [
   ...new Map([...kinds.values()].flatMap(({ plugins = [] }) => plugins.map((one) => [one.name, one]))).values(),
 ];
@@ -58,7 +58,7 @@ export const pluginSourceOf = (kinds: Kinds): PluginSource | undefined =>
 export const settingsOfPlugins = (kinds: Kinds): TProperties =>
   Object.fromEntries(pluginsOf(kinds).flatMap(({ settings = {} }) => Object.entries(settings)));
 
-/** The route of a kind, unless a plugin serves it. */
+/** Returns the kind's HTTP route, or undefined if a plugin serves it. */
 export const ordinaryRouteOf = ({ http, plugins = [] }: AnyKind): HttpRoute | undefined =>
   plugins.some(({ servesRoutes }) => servesRoutes) ? undefined : http;
 
@@ -72,6 +72,6 @@ function refuse(faults: readonly string[]): void {
 /** Throws a `ConfigurationError` if a web process cannot start with these kinds. */
 export const checkForWeb = (kinds: Kinds): void => refuse(webFaultsOf(kinds));
 
-/** Throws a `ConfigurationError` if our exchanges and queues must not be declared. Call it before connecting to any server. */
+/** Throws a `ConfigurationError` if it is unsafe to declare our exchanges and queues. Call this before connecting to any server. */
 export const checkForBroker = (kinds: Kinds, rabbitmq: OwnBroker): void =>
   refuse(pluginsOf(kinds).flatMap(({ brokerFaults }) => brokerFaults?.(kinds, rabbitmq) ?? []));

@@ -1,17 +1,17 @@
-// Messages that other programs have written, such as webhooks, carry more than data. The envelope keeps the rest in its field `received`.
+// Messages from other programs, such as webhooks, come with metadata. It is stored in the envelope's `received` field.
 import { BodyError, fieldsOf } from './body.ts';
 
-/** The metadata of a webhook or of a message from a queue. Other messages have none of these fields. */
+/** Metadata for webhooks and queue messages. Other messages have none of these fields. */
 export interface Metadata {
-  /** The type of the event, such as `invoice.paid`. */
+  /** The event type, such as `invoice.paid`. */
   type?: string | undefined;
-  /** Narrows the type. GitHub sends the type `issues` with actions such as `opened`. */
+  /** The event subtype. For example, GitHub sends `issues` events with actions such as `opened`. */
   action?: string | undefined;
-  /** The headers of the HTTP request or of the AMQP message. */
+  /** The HTTP or AMQP headers. */
   headers?: Readonly<Record<string, unknown>> | undefined;
   exchange?: string | undefined;
   routingKey?: string | undefined;
-  /** The queue from which the message was read. */
+  /** The queue the message was read from. */
   queue?: string | undefined;
   /** The AMQP properties other than the headers, such as `messageId` and `correlationId`. */
   properties?: Readonly<Record<string, unknown>> | undefined;
@@ -24,7 +24,6 @@ export interface Received extends Metadata {
   error?: string | undefined;
 }
 
-/** The field `received` of a parsed body. */
 export function receivedOf(body: unknown): Received | undefined {
   const { received } = fieldsOf(body);
   return typeof received === 'object' && received !== null ? received : undefined;
@@ -43,13 +42,13 @@ export function metadataOf(received: Metadata): Metadata {
 export const fullTypeOf = ({ type, action }: Metadata = {}): string | undefined =>
   typeof type !== 'string' ? undefined : typeof action === 'string' ? `${type}.${action}` : type;
 
-/** Throws a `BodyError` if the payload could not be decoded, and no edit has supplied data since. */
+/** Throws a `BodyError` if the payload could not be decoded, unless a later edit supplied the data. */
 export function requireDecoded(body: unknown): void {
   const { error } = receivedOf(body) ?? {};
   if (typeof error === 'string' && fieldsOf(body).data === undefined) throw new BodyError(error);
 }
 
-/** Finds the handlers of the option `on`. Throws a `TypeError` if the option is invalid. */
+/** Builds a router that maps event types to the handlers in `on`. Throws a `TypeError` if `on` is invalid. */
 export function routerOf<Handler>(kind: string, on: Readonly<Record<string, Handler>>) {
   const handlers = new Map<string | undefined, Handler>(Object.entries(fieldsOf(on) as typeof on));
   if (handlers.size === 0 || [...handlers.values()].some((handler) => typeof handler !== 'function'))
@@ -60,9 +59,9 @@ export function routerOf<Handler>(kind: string, on: Readonly<Record<string, Hand
     types: Object.keys(on),
     handles: (received: Received): boolean =>
       find(received) !== undefined ||
-      // The action may be inside the payload that could not be decoded.
+      // The action may be inside the undecodable payload, so accept the message if any action of this type has a handler.
       (received.error !== undefined && Object.keys(on).some((name) => name.startsWith(`${received.type}.`))),
-    /** Throws a `BodyError` if there is no handler. The message was accepted, so it must not be ignored anymore. */
+    /** Throws a `BodyError` if there is no handler. The message has already been accepted, so it is too late to ignore it. */
     handlerOf(metadata: Metadata | undefined): Handler {
       const handler = find(metadata);
       if (handler) return handler;

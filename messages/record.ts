@@ -10,7 +10,7 @@ import type { Attempt, Content, KeptMessage, MessageState } from './message.ts';
 import { titleOfRow } from './source-table.ts';
 import { endingOf, nextAttempt, nextStep, type Position, type Progress } from './steps.ts';
 
-/** The name of this process in records. */
+/** Identifies this process in attempt records. */
 export const CONSUMER = `${hostname()}:${process.pid}`;
 const OUTCOMES = {
   stored: 'succeeded',
@@ -20,13 +20,13 @@ const OUTCOMES = {
   discarded: 'dead',
 } as const;
 
-/** The outcome of a message's last attempt. A message that waits without an error has finished a step. */
+/** Returns the outcome of a message's last attempt. `waiting` without an error means that a step has finished. */
 export const outcomeOf = ({ state, error }: { state: MessageState; error?: Failure | undefined }): AttemptOutcome =>
   state === 'waiting' && !error ? 'advanced' : OUTCOMES[state];
 
 /**
- * The record of a message's last attempt. `content` is what its kind keeps in the log, and `durationMs` the time spent in the handler, if
- * this process ran it.
+ * Builds the record for a message's last attempt. `content` holds the kind-specific fields. `durationMs` is the handler's run time, known
+ * only if this process ran the handler.
  */
 export function recordOf(
   message: KeptMessage,
@@ -37,7 +37,7 @@ export function recordOf(
   const { attempt, settledAt, dueAt, error, version } = message;
   const outcome = outcomeOf(message);
   const delay = dueAt ? Math.max(0, dueAt.getTime() - settledAt.getTime()) : 0;
-  // All fields are set at once, because adding them one by one takes twice as much memory. The stores leave out undefined fields.
+  // Set all fields at once, because adding them one by one doubles the memory use. The log backends omit undefined fields.
   const record = {
     message_id: message.messageId,
     kind: message.kind,
@@ -52,7 +52,7 @@ export function recordOf(
     consumer: CONSUMER,
     origin: content.origin,
     order: content.order,
-    // Records are announced to other programs, so they do not show the stack.
+    // Omit the stack trace, because records are published to other programs.
     error: error?.stack === undefined ? error : { kind: error.kind, message: error.message },
     next_attempt_at: error && dueAt && textOfNextAttempt(settledAt.getTime() + delay),
     version: version?.number,
@@ -88,7 +88,7 @@ function infoOf(outcome: AttemptOutcome, attempt: number, maxAttempts: number, s
   }
 }
 
-/** Whether the attempt log gets the last attempt of a message. Some copies leave out a success, unless it follows a failure. */
+/** Whether a message's last attempt should be logged. Copies with `record: 'failures'` only log a success that follows a failure. */
 export const isRecorded = ({ kind, attempt, error, followsFailure }: Recorded, kinds: Kinds): boolean =>
   error !== undefined || attempt > 1 || followsFailure === true || !recordsOnlyFailures(kinds.get(kind));
 type Recorded = Pick<KeptMessage, 'kind' | 'attempt' | 'error' | 'followsFailure'>;
@@ -103,10 +103,9 @@ export interface RecordContext {
 }
 
 /**
- * Records the last attempt of each message from its row. Await this before changing the row, because the change overwrites the attempt, and its
- * consumer may have crashed before recording it. Attempts that are `maxAge` ms old or older are left out, as are messages without an attempt in
- * their cycle, and attempts that their kind does not record. Canceled messages are skipped because they were recorded before the cancellation, and
- * erased ones because a record would restore their content.
+ * Logs each message's last attempt from its row. Await this before updating the row: the update overwrites the attempt, and the consumer
+ * may have crashed before logging it. Skips attempts that are at least `maxAge` ms old or that the kind does not log, and messages not yet
+ * attempted in this cycle. Also skips canceled messages (already logged) and erased messages (a record would restore the erased content).
  */
 export function recordLastAttempts(
   messages: readonly KeptMessage[],
@@ -121,7 +120,7 @@ export function recordLastAttempts(
   return records.length > 0 ? record(records) : Promise.resolve();
 }
 
-/** Returns the record of an attempt of this process. `after` is its message as the attempt left it. */
+/** Builds the record for an attempt that this process ran. `after` is the message's state after the attempt. */
 export function recordOfAttempt(
   { message, outcome, durationMs }: Attempt,
   after: KeptMessage,
@@ -137,18 +136,18 @@ export function recordOfAttempt(
 }
 
 /**
- * Returns the part of a message that the attempt log keeps, and the step that its last attempt ran. Undefined if the message is unreadable.
- * Never throws, because the attempt is already settled.
+ * Returns the message fields to write to the attempt log, including the last step run, or undefined if the message is unreadable. Never
+ * throws, because the attempt is already settled.
  */
 export function recordedOf(message: KeptMessage, kinds: Kinds): RecordedContent | undefined {
   const { state, error, progress, cycle, attempt } = message;
   const content = contentOf(message, kinds);
-  // The attempt ended a step and updated `progress`, which therefore names that step.
+  // The attempt ended a step, so `progress.step` is the step that ran.
   if (state === 'waiting' && !error && progress) return recordedStep(content, progress.step);
   return recordedAttempt(content, progress, { cycle, attempt: attempt - 1 });
 }
 
-/** Like `recordedOf`, given the progress and the position from before the attempt. */
+/** Like `recordedOf`, but takes the progress and position from before the attempt. */
 export function recordedAttempt(
   content: Content,
   progress: Progress | undefined,

@@ -1,4 +1,4 @@
-// Reads and checks the option `keep` of a project and of its kinds.
+// Parses and validates the `keep` option, at both project and kind level.
 import { ConfigurationError, isDuration, parseDuration, readConfiguration } from '../runtime/configuration.ts';
 import { faultOfOptions } from '../runtime/options.ts';
 import { consumerSettings, webSettings } from '../runtime/settings.ts';
@@ -7,12 +7,12 @@ import type { AnyKind, KeepOptions, Kinds, ProjectKeepOptions } from './message-
 import { ordinaryRouteOf } from './plugin.ts';
 
 const FOREVER = 'forever';
-/** The longest retention period. It becomes the expiration of dead letters in RabbitMQ, which refuses a longer one. */
+/** The maximum retention period. Retention also sets the dead letters' TTL in RabbitMQ, which rejects anything longer. */
 const LONGEST = '3650d';
 const KIND_FIELDS = ['stored', 'discarded'] as const;
 const PROJECT_FIELDS = [...KIND_FIELDS, 'audit'] as const;
 
-/** How long finished messages stay, in milliseconds. `Infinity` means forever. */
+/** How long finished messages are kept, in milliseconds. `Infinity` means forever. */
 export type Retention = Record<keyof KeepOptions, number>;
 
 const textOf = (keep: ProjectKeepOptions | typeof FOREVER | undefined, field: keyof ProjectKeepOptions) =>
@@ -20,19 +20,19 @@ const textOf = (keep: ProjectKeepOptions | typeof FOREVER | undefined, field: ke
 
 const millisecondsOf = (text = FOREVER): number => (text === FOREVER ? Infinity : parseDuration(text));
 
-/** The retention of a kind, or that of the project if no kind is given. */
+/** Returns the kind's retention, or the project default if no kind is given. */
 export function retentionOf({ keep }: Kinds, kind?: AnyKind): Retention {
   const of = (field: keyof KeepOptions) => millisecondsOf(textOf(kind?.keep, field) ?? textOf(keep, field));
   return { stored: of('stored'), discarded: of('discarded') };
 }
 
-/** How long operations and the audit log stay, in milliseconds. */
+/** How long operations and the audit log are kept, in milliseconds. */
 export function auditRetentionOf(kinds: Kinds): number {
   const text = textOf(kinds.keep, 'audit');
   return text === undefined ? Math.max(...Object.values(retentionOf(kinds))) : millisecondsOf(text);
 }
 
-/** The shortest retention period in a config. It is `Infinity` if everything is kept. */
+/** Returns the shortest configured retention period, or `Infinity` if everything is kept forever. */
 export const shortestRetentionOf = (kinds: Kinds): number =>
   Math.min(
     auditRetentionOf(kinds),
@@ -41,24 +41,24 @@ export const shortestRetentionOf = (kinds: Kinds): number =>
 
 export const hasRetention = (kinds: Kinds): boolean => shortestRetentionOf(kinds) < Infinity;
 
-/** How often sources and consumers check what may still be delivered again, in milliseconds. */
+/** How often sources and consumers check which messages could still be redelivered, in milliseconds. */
 export const heartbeatIntervalOf = (kinds: Kinds): number =>
   Math.min(Math.ceil(shortestRetentionOf(kinds) / 10), 10_000);
 
-/** A sentence to append to an error about a message or an operation that does not exist. It is empty if everything is kept. */
+/** Returns a hint to append to "not found" errors for messages and operations, or '' if retention is off. */
 export const retentionHint = (kinds: Kinds, what: 'it' | 'them' = 'it'): string =>
   hasRetention(kinds) ? ` Retention may have deleted ${what}.` : '';
 
 /**
- * Milliseconds after which the broker drops the copy of a dead letter, or undefined if it does not. A copy must not outlast its message, through
- * which `erase` finds it. Messages only expire at the head of a queue, so no kind may keep its copies for longer than the project does.
+ * Returns the TTL in milliseconds for a dead letter's copy in the broker, or undefined for no TTL. The copy must not outlive the message, because
+ * `erase` needs the message to find it. RabbitMQ only expires messages at the head of a queue, so the TTL is capped at the project's retention.
  */
 export function expirationOf(kinds: Kinds, kind: string): number | undefined {
   const time = Math.min(...Object.values(retentionOf(kinds)), ...Object.values(retentionOf(kinds, kinds.get(kind))));
   return time === Infinity ? undefined : time;
 }
 
-/** Finds mistakes in the form of `keep`. A config in JavaScript can have anything in place of a kind. */
+/** Validates the shape of `keep`. The kinds are typed `unknown` because a JavaScript config can contain anything. */
 export const faultsOfKeep = (ofProject: unknown, kinds: readonly unknown[]): string[] => [
   ...faultsOfFields(ofProject, PROJECT_FIELDS),
   ...kinds
@@ -84,7 +84,7 @@ function faultsOfFields(keep: unknown, fields: readonly string[]): string[] {
   });
 }
 
-/** Throws a `ConfigurationError` if messages would be deleted while the settings of a process rely on them to recognize duplicates. */
+/** Throws a `ConfigurationError` if retention would delete messages that this process still needs for deduplication. */
 export function checkRetention(kinds: Kinds, env: NodeJS.ProcessEnv, process: 'web' | 'consumer'): void {
   if (!hasRetention(kinds)) return;
   const faults = [
@@ -94,7 +94,7 @@ export function checkRetention(kinds: Kinds, env: NodeJS.ProcessEnv, process: 'w
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
 }
 
-/** Finds kinds whose messages would be deleted while their HTTP requests still count as repetitions. */
+/** Finds kinds whose retention is shorter than the deduplication window for HTTP requests. */
 function faultsOfRepeatedRequests(kinds: Kinds, env: NodeJS.ProcessEnv): string[] {
   const { IDEMPOTENCY_KEY_TTL, REPEATED_BODY_TTL } = webSettings;
   const settings = readConfiguration({ IDEMPOTENCY_KEY_TTL, REPEATED_BODY_TTL }, env);
@@ -120,7 +120,7 @@ function faultsOfLateAttempts(kinds: Kinds, env: NodeJS.ProcessEnv): string[] {
   );
 }
 
-/** Describes the options that give some of these kinds less than `time` milliseconds. */
+/** Describes each `keep` option that retains a kind in `some` for less than `time` ms. */
 function shorterThan(time: number, kinds: Kinds, some: readonly AnyKind[]): string[] {
   const options = some.flatMap((kind) =>
     KIND_FIELDS.filter((field) => retentionOf(kinds, kind)[field] < time).map((field) => {

@@ -11,17 +11,17 @@ export interface RetryPolicy {
   jitter: number;
 }
 
-/** Creates the policy from the settings `MAX_ATTEMPTS` and `RETRY_DELAYS`. Throws a `RangeError` if a delay is invalid. */
+/** Builds the policy from the `MAX_ATTEMPTS` and `RETRY_DELAYS` settings. Throws a `RangeError` if a delay is invalid. */
 export const retryPolicyOf = (maxAttempts: number, retryDelays: string): RetryPolicy => ({
   maxAttempts,
   delays: parseDurations(retryDelays),
   jitter: 0,
 });
 
-/** Returns the policy of each kind. Throws a `ConfigurationError` that lists all mistakes. */
+/** Returns a lookup from kind name to retry policy. Throws a `ConfigurationError` listing any invalid options. */
 export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) => RetryPolicy {
   const faults: string[] = [];
-  // A kind that a pattern adds later has the options of its placeholder.
+  // Keyed by the options object, because kinds created later from a pattern share their placeholder's options.
   const policies = new Map<RetryOptions | undefined, RetryPolicy>();
   for (const { name, retries } of kinds.values()) {
     if (retries === undefined) continue;
@@ -38,7 +38,7 @@ export function policiesOf(kinds: Kinds, preset: RetryPolicy): (kind: string) =>
   return (kind) => policies.get(kinds.get(kind)?.retries) ?? preset;
 }
 
-/** The number of attempts that a message of a kind gets. `preset` is `MAX_ATTEMPTS`. */
+/** Returns the kind's attempt limit, falling back to `preset` (`MAX_ATTEMPTS`). */
 export const maxAttemptsOf = (kinds: Kinds, kind: string, preset: number): number =>
   kinds.get(kind)?.retries?.attempts ?? preset;
 
@@ -63,7 +63,7 @@ export function delayBefore(next: number, { delays, jitter }: RetryPolicy, rando
   return jitter === 0 ? delay : Math.round(delay * (1 + jitter * (2 * random() - 1)));
 }
 
-/** All delays in milliseconds after which messages of these kinds are retried. */
+/** Returns the distinct retry delays used by these kinds, in milliseconds. */
 export const delaysOf = (kinds: Kinds, policyOf: (kind: string) => RetryPolicy): number[] => [
   ...new Set([...['', ...kinds.keys()].flatMap((kind) => policyOf(kind).delays), NOT_YET_DELAY]),
 ];

@@ -1,4 +1,4 @@
-// Gives `onDelete` the key of a row in the form in which the handler of the same kind sees these columns.
+// Converts a row's key so that `onDelete` sees the same values as the kind's handler would.
 import { fieldsOf } from './body.ts';
 import { type DataSchema, isStandard, jsonSchemaOf } from './data.ts';
 
@@ -6,8 +6,8 @@ import { type DataSchema, isStandard, jsonSchemaOf } from './data.ts';
 export type RowKey = Readonly<Record<string, unknown>>;
 
 /**
- * Returns a function that applies the schema of each column to its value. The type of a key cannot say which fields of the data it has, so
- * reading one of the others throws an error. Otherwise, a service would be asked to delete `undefined`.
+ * Returns a function that parses each key value with its column's schema. The types cannot express which fields belong to the key, so
+ * reading a non-key field throws. Otherwise, `onDelete` might ask a service to delete `undefined`.
  */
 export function keyReaderOf(schema: DataSchema): (given: RowKey) => RowKey {
   const described = fieldsOf(jsonSchemaOf(schema).properties);
@@ -27,7 +27,7 @@ export function keyReaderOf(schema: DataSchema): (given: RowKey) => RowKey {
   };
 }
 
-/** A source that was started before the kind had `onDelete` sends all values of a key as text. */
+/** Coerces a key value to its schema type. A source started before `onDelete` was added sends all key values as strings. */
 function fromText(value: unknown, type: unknown): unknown {
   if (typeof value !== 'string') return value;
   if (type === 'boolean' && (value === 'true' || value === 'false')) return value === 'true';
@@ -45,7 +45,7 @@ function fieldOf(schema: DataSchema, name: string): unknown {
   }
 }
 
-/** A value that its schema refuses stays as it is, so that deleting an invalid row still resolves its dead letter. */
+/** Returns the value unchanged if it fails validation, so that deleting an invalid row still resolves its dead letter. */
 function transformed(field: unknown, value: unknown): unknown {
   if (!isStandard(field)) return value;
   const result = field['~standard'].validate(value);

@@ -4,8 +4,8 @@ import { InvalidResultError, textOf } from './failure.ts';
 import type { Row, TableKind } from './message-kind.ts';
 
 /**
- * Checks what a handler has returned, which in JavaScript can be anything. Returns a row with only primitive values, dates, buffers, arrays and
- * plain objects, so that writing it runs no user code. Throws an `InvalidResultError` that names the column.
+ * Validates a handler's return value, which could be anything in JavaScript. Reduces the row to primitives, dates, buffers, arrays and
+ * plain objects, so that writing it runs no user code. Throws an `InvalidResultError` naming any invalid column.
  */
 export function checkRow(result: unknown, { columns, table }: Pick<TableKind, 'columns' | 'table'>): Row {
   if (typeof result !== 'object' || result === null || Array.isArray(result))
@@ -38,7 +38,7 @@ function valueOf(value: unknown, column: string): unknown {
   }
 }
 
-/** Like `pg`, this calls `toPostgres` of a value and of the elements of an array, and `toJSON` everywhere. */
+/** Like `pg`, calls `toPostgres` on top-level values and array elements, and `toJSON` at any depth. */
 function plainOf(value: unknown, levels: number, isParameter: boolean): unknown {
   if (isPrimitive(value)) return value;
   if (levels === 0) throw new TypeError('it refers to itself or is nested too deeply');

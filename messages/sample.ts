@@ -4,14 +4,14 @@ import type { AnyKind, Kinds } from './message-kind.ts';
 import { envelopeOf } from './outgoing.ts';
 import { ordinaryRouteOf } from './plugin.ts';
 
-/** A command for a first try, in which `{origin}` stands for the address of the web process. Undefined if there is none. */
+/** Returns a command that sends a sample message, if available. `{origin}` is a placeholder for the web process's address. */
 export function sampleOf(kinds: Kinds): string | undefined {
   const all = [...kinds.values()];
   const own = all.find(({ sample }) => sample !== undefined)?.sample;
   return own ?? all.flatMap((kind) => requestTo(kind) ?? [])[0];
 }
 
-/** A command that sends an example to the route of a kind. Undefined if there is no example. */
+/** Returns a curl command that posts an example to the kind's route, or undefined if there is no example. */
 function requestTo(kind: AnyKind): string | undefined {
   const route = ordinaryRouteOf(kind);
   if (!route) return undefined;
@@ -23,7 +23,7 @@ function requestTo(kind: AnyKind): string | undefined {
   return `curl {origin}${path}${token} -H 'content-type: application/json' -d '${body}'`;
 }
 
-/** Checks the example with the kind itself, because its JSON schema may lack some rules of the original schema. */
+/** Validates the example with `kind.read`, because the derived JSON schema may be looser than the original schema. */
 function accepts(kind: AnyKind, data: unknown): boolean {
   try {
     kind.read(envelopeOf({ id: idOfName('example'), source: 'example', data }));

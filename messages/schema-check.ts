@@ -1,13 +1,13 @@
 import { closestMatch } from 'leven';
 import { fieldsOf } from './body.ts';
 
-/** The keywords under which a JSON schema contains other schemas: by name, and singly or as a list. */
+/** JSON Schema keywords that hold subschemas. `NAMED` keywords hold a map, and `NESTED` keywords hold one schema or an array. */
 const NAMED = ['properties', 'patternProperties', '$defs'];
 const NESTED = ['items', 'prefixItems', 'additionalProperties', 'anyOf', 'allOf', 'oneOf'];
 
 /**
- * Warns of each part of a TypeBox schema that validates nothing. TypeBox reads whatever it is given as a JSON schema, and ignores what it
- * does not recognize, such as a part from another library. `place` names the schema in the warnings.
+ * Returns a warning for each part of a TypeBox schema that validates nothing. TypeBox treats any input as JSON Schema and silently ignores
+ * unrecognized parts, such as another library's schemas. `place` is the schema's label in the warnings.
  */
 export function warningsOfSchema(schema: unknown, place: string): string[] {
   if (typeof schema === 'boolean') return [];
@@ -17,7 +17,7 @@ export function warningsOfSchema(schema: unknown, place: string): string[] {
   ];
 }
 
-/** Warns of hidden names that look like misspelled fields of a JSON schema. Other names may be headers, or fields that the schema leaves out. */
+/** Warns about `hide` entries that look like misspelled schema fields. Other unknown names are fine: they may be headers or undeclared fields. */
 export function warningsOfHidden(hide: unknown, schema: unknown): string[] {
   const namesIn = (part: unknown): string[] =>
     isJsonSchema(part)
@@ -36,7 +36,7 @@ export function warningsOfHidden(hide: unknown, schema: unknown): string[] {
 export const hasDefaults = (schema: unknown): boolean =>
   isJsonSchema(schema) && (schema.default !== undefined || partsOf(schema).some(([, part]) => hasDefaults(part)));
 
-/** The schemas that a schema contains, each with what it adds to the path. */
+/** Returns the direct subschemas with their path segments. */
 const partsOf = (schema: Record<string, unknown>): (readonly [path: string, part: unknown])[] => [
   ...NAMED.flatMap((keyword) => Object.entries(fieldsOf(schema[keyword]))).map(
     ([name, part]) => [`.${name}`, part] as const,
@@ -44,15 +44,15 @@ const partsOf = (schema: Record<string, unknown>): (readonly [path: string, part
   ...NESTED.flatMap((keyword) => schema[keyword] ?? []).map((part) => ['', part] as const),
 ];
 
-/** TypeBox also validates plain JSON schemas, and those of its older versions. */
+/** TypeBox also accepts plain JSON schemas and schemas from older TypeBox versions, so both count here. */
 function isJsonSchema(schema: unknown): schema is Record<string, unknown> {
   if (typeof schema !== 'object' || schema === null || Array.isArray(schema)) return false;
   if ('~kind' in schema) return true;
   const prototype: unknown = Object.getPrototypeOf(schema);
   if (prototype !== Object.prototype && prototype !== null) return false;
-  // Other libraries validate with functions.
+  // A function-valued property means that the schema comes from another library.
   if (Object.values(schema).some((value) => typeof value === 'function')) return false;
-  // A list of fields that lacks `Type.Object` has schemas in place of keywords.
+  // Detect a field map that is missing its `Type.Object` wrapper: it has schemas under keys that are not keywords.
   const { type } = fieldsOf(schema);
   const isField = ([name, value]: [string, unknown]) => '~kind' in fieldsOf(value) && !NESTED.includes(name);
   return typeof type === 'string' || !Object.entries(schema).some(isField);

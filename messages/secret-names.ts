@@ -1,9 +1,9 @@
-// Guesses what a column or a table contains from its name.
+// Guesses from its name whether a column or table contains secrets.
 
 const SECRET =
   /(^|_)((passw(or)?d|pwd?|jwt|cvv|cvc|(credit_?)?card_?number|(t?otp|mfa)_?seed|(access|refresh|auth|api|session|client)(token|secret)|passphrase|secret|token|salt|t?otp|credential|(api|private|secret|access|encryption|signing|session)_?key|(backup|recovery)_code)s?)(_?(hash|hashed|digest|encrypted|enc|ciphertext|pem))?$/;
 
-/** Words that migrations add to the name of an old or temporary version of a column or table. */
+/** Prefixes and suffixes that migrations use for old or temporary columns and tables. */
 const VERSION = /^(old|new|tmp|temp|legacy|prev|previous|orig|original|backup|bak|copy|v?\d*)$/;
 
 const wordsOf = (name: string): string[] =>
@@ -17,6 +17,6 @@ export const baseNameOf = (name: string): string =>
     .filter((word) => !VERSION.test(word))
     .join('_') || name;
 
-/** Whether a name suggests a secret, as `passwordHash` does, but not `token_type`. */
+/** Whether a name suggests a secret. True for `passwordHash`, false for `token_type`. */
 export const looksSecret = (name: string): boolean =>
   SECRET.test(wordsOf(name).join('_')) || SECRET.test(baseNameOf(name));

@@ -1,20 +1,20 @@
-// The type of `send` in the context of a handler. `follow-ups.ts` implements it.
+// Types for the handler context's `send`, which is implemented in `follow-ups.ts`.
 import type { When } from './later.ts';
 
 export interface FollowUpOptions extends When {
-  /** A follow-up with the same kind and key is created only once, whichever message sends it. */
+  /** Deduplicates follow-ups: only one is created per kind and key, no matter which message sends it. */
   key?: string | undefined;
 }
 
-/** The members of a kind from which `send` infers the type of its data. */
+/** The subset of a kind that `send` needs to infer the data type. */
 interface KindWith<Input> {
   name: string;
   read(body: unknown): { data: unknown; readonly '~input'?: Input };
 }
 
 /**
- * Sends a follow-up and returns its ID. The message is created together with the result of the attempt, and not at all if the attempt
- * fails. Throws an `InvalidMessageError` if the config lacks the kind, or if the data or the options are invalid.
+ * Sends a follow-up and returns its ID. The message is committed atomically with the attempt's result, and dropped if the attempt fails.
+ * Throws an `InvalidMessageError` if the kind is not in the config, or if the data or options are invalid.
  */
 export type Send = <Input = object>(
   kind: KindWith<Input> | string,

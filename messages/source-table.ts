@@ -14,29 +14,29 @@ import { filledIn, isPattern, plainNameOf } from './table-names.ts';
 
 export type { AttachedTable };
 
-/** What happens to the rows of a table in a source database. */
+/** Configures how a source table's rows are processed. */
 export interface SourceTable<OfKind extends AnyKind = AnyKind> {
-  /** The kind of the messages that carry its rows. `copyOf` stores them as they are. */
+  /** The message kind for the table's rows. Use `copyOf` to store them unchanged. */
   kind: OfKind | ((table: string) => OfKind);
   /**
-   * What happens in the destination when a row is deleted: `keep` leaves it there, and `follow` deletes it too. The default is `keep`, or `follow`
-   * if the kind has `onDelete` or `storeDeletion` and no table. Both functions are called with either value.
+   * What happens to the destination row when the source row is deleted: `keep` leaves it, and `follow` deletes it. Defaults to `keep`, or
+   * to `follow` if the kind has no table and defines `onDelete` or `storeDeletion`. Those callbacks run in either mode.
    */
   deletes?: 'keep' | 'follow';
-  /** The columns that handlers get. By default all. `copyOf` has its own list. */
+  /** The columns passed to handlers. Defaults to all. `copyOf` has its own `columns` option. */
   columns?: readonly string[];
   /** Columns that never leave the source. */
   except?: readonly string[];
-  /** An SQL condition that the source evaluates. A row that stops meeting it counts as deleted. */
+  /** An SQL condition evaluated in the source. A row that no longer matches is treated as deleted. */
   where?: string;
 }
 
-/** The tables of a source by name, or by a pattern such as `public.*`. A list gives a table several kinds, and `[]` leaves it out. */
+/** A source's tables, keyed by name or by a pattern such as `public.*`. Use an array to give a table several kinds, or `[]` to exclude it. */
 export type SourceTables<OfKind extends AnyKind = AnyKind> = Readonly<
   Record<string, SourceTable<OfKind> | (readonly SourceTable<OfKind>[] & NoOptions)>
 >;
 
-/** Lets a program read an option without ruling out a list first. It lacks `kind`, so that `'kind' in table` still narrows the type. */
+/** Lets callers read an option without first checking for an array. Omits `kind`, so that `'kind' in table` still narrows the type. */
 type NoOptions = Partial<Record<Exclude<keyof SourceTable, 'kind'>, undefined>>;
 
 export interface TablePattern {
@@ -44,25 +44,25 @@ export interface TablePattern {
   entries: readonly SourceTable[];
 }
 
-/** The options of a source for the data that migrations add or move. */
+/** Controls whether a source publishes data added or moved by migrations. */
 export interface Decisions {
-  /** With `wait`, a new column or table whose name suggests a secret is only published once the config explicitly allows it. By default `publish`. */
+  /** With `wait`, new columns and tables with secret-looking names are withheld until the config allows them. Defaults to `publish`. */
   newSecrets?: 'wait' | 'publish' | undefined;
-  /** Tables and columns to publish although the source would hold them back, such as `public.users.shareToken`. Each warning names the entry to add. */
+  /** An allowlist of tables and columns that would otherwise be withheld, such as `public.users.shareToken`. Warnings show the entry to add. */
   allow?: readonly string[] | undefined;
 }
 
-/** The tables of a source in the config. `tablesOf` applies the patterns. */
+/** A source's configured tables. `tablesOf` expands the patterns. */
 export interface ConfiguredTables extends Decisions {
-  /** The targets of the tables that the config names explicitly. */
+  /** Targets for the explicitly listed tables. */
   tables: readonly AttachedTable[];
-  /** The first pattern that matches a table applies. */
+  /** The first matching pattern wins. */
   patterns?: readonly TablePattern[];
   /** The tables that the config excludes with an empty list. */
   leftOut?: readonly string[];
 }
 
-/** A source of the config, with defaults applied to its tables. */
+/** A configured source, with defaults applied to its tables. */
 export interface ConfiguredSource {
   port?: number;
   /** Undefined if a plugin provides the source. */
@@ -73,29 +73,29 @@ export interface ConfiguredSource {
 interface RowMessage {
   message_id: string;
   origin: { system: string; table: string };
-  /** The names and values of the primary key. */
+  /** The primary key's column names and values. */
   key: Readonly<Record<string, string>>;
   data: Readonly<Record<string, string | null>>;
 }
 
 interface CopyOptions extends Partial<Omit<Copying, 'hasAllColumns' | 'map'>> {
-  /** Changes the values of a row before it leaves the source. It must always give the same result, and cannot change the key. */
+  /** Transforms a row before it leaves the source. Must be deterministic and must not change the key. */
   map?: ((row: TextRow) => Readonly<Record<string, string | number | bigint | boolean | null>>) | undefined;
-  /** The columns to copy. By default all, including those that are added later. Key columns are always copied. */
+  /** The columns to copy. Defaults to all, including columns added later. Key columns are always copied. */
   columns?: readonly string[];
-  /** The table in the destination. By default, it has the same name. `*` stands for the name of the source table, as in `replica.*`. */
+  /** The destination table. Defaults to the same name as in the source. `*` expands to the source table's name, as in `replica.*`. */
   table?: string;
-  /** The name of the kind. By default, that of the table. `*` stands for that default, as in `billing.*`. */
+  /** The kind's name. Defaults to the table name. `*` expands to that default, as in `billing.*`. */
   name?: string;
-  /** The earlier names of the kind. */
+  /** The kind's previous names. */
   aliases?: readonly string[];
   /** See `Kind`. */
   primary?: true;
-  /** By default, all copies share the lane `copies`. Without handlers, they do not block each other. */
+  /** By default, all copies share the `copies` lane. They run no handlers, so they do not block each other. */
   lane?: string | LaneOptions;
   retries?: RetryOptions;
   keep?: AnyKind['keep'];
-  /** Columns that are copied, but that the desk, the feed, notifications and logs never show. */
+  /** Columns that are copied, but redacted from the desk, the feed, notifications and logs. */
   hide?: readonly string[];
   /** An SQL file that creates the table in the destination if it does not exist. */
   schema?: URL;
@@ -128,7 +128,7 @@ export const copyOf =
   (source: string): TableKind => {
     const { columns, aliases, primary, lane = 'copies', retries, schema, table = source } = options;
     const { create = false, record = 'all', except, where } = options;
-    // `Copying` keeps its released type, and the source converts the values. A wrapper would hide the function's text, which the source hashes.
+    // Cast, because `Copying` is a public type and the source converts the values anyway. Don't wrap `map`: the source hashes its code.
     const map = options.map as Copying['map'];
     const name = (options.name ?? '*').replace('*', () => nameOf(source, columns === undefined));
     const listed = columns ?? [];
@@ -150,7 +150,7 @@ export const copyOf =
       title: (body) => titleOfRow(name, fieldsOf(fieldsOf(body).key)),
       record: ({ origin, key }) => ({ origin, title: titleOfRow(name, key) }),
       handle: ({ key, data }): Row => {
-        // The sink picks the columns, so the data needs no copy if it includes the key.
+        // The sink picks the columns it needs, so avoid cloning `data` if it already includes the key.
         for (const column in key) if (data[column] !== key[column]) return { ...key, ...data };
         return data;
       },
@@ -164,8 +164,8 @@ const warningsOfCopy = ({ deletes, ...options }: Readonly<Record<string, unknown
 ];
 
 /**
- * `public."Line items"` becomes `Line_items`. The name `ticket` is reserved, so such a table keeps its schema. Copies with a list of
- * columns keep their released names, which have only ASCII letters.
+ * Derives a kind name: `public."Line items"` becomes `Line_items`. `ticket` is reserved, so that table keeps its schema prefix. For
+ * backward compatibility, copies with a column list get ASCII-only names.
  */
 function nameOf(table: string, keepsLetters: boolean): string {
   const name = table

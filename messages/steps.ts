@@ -3,50 +3,50 @@ import type { Send } from './send.ts';
 import type { Log } from './log.ts';
 import type { Metadata } from './received.ts';
 
-/** An object can be a `Date`, a `Buffer`, an array, or the value of a JSON column. Pass amounts of money as text, which is exact. */
+/** An object can be a `Date`, a `Buffer`, an array or a JSON column value. Pass money as a string to avoid rounding. */
 type Value = string | number | bigint | boolean | object | null;
 export type Row = Readonly<Record<string, Value>>;
 
 export type Query = <Result extends object>(text: string, values: readonly unknown[]) => Promise<Result[]>;
 
-/** The part of a handler's context that a test has to provide if it calls the handler itself. A consumer passes a `HandlerContext`. */
+/** The minimal context that a test needs to call a handler directly. Consumers pass a full `HandlerContext`. */
 export interface AttemptContext extends Metadata {
-  /** The same at every attempt. Use it as the idempotency key for side effects. */
+  /** Stable across attempts. Use it as the idempotency key for side effects. */
   messageId: string;
-  /** Starts at 1, and again at 1 with each step. */
+  /** Starts at 1 and resets for each step. */
   attempt: number;
   results: Progress['results'];
   /**
-   * The version of the source row, if its source numbers versions. An attempt may still be running when a newer version has already been
-   * stored. The destination ignores its result, and other services can compare this number.
+   * The source row's version, if the source provides one. An attempt may still be running after a newer version has been stored. The
+   * destination ignores the stale result, and other services can use this number to do the same.
    */
   version?: number;
   /**
-   * Runs a statement in the destination and resolves with its rows. It is committed at once, unless the handler has sent `begin`, and
-   * separately from the row that the handler returns. The statement may run twice. If the destination becomes unavailable, the attempt
-   * does not count. Transactions, settings and locks end with the attempt.
+   * Runs a statement in the destination and resolves with its rows. It autocommits unless the handler has sent `begin`. It always commits
+   * separately from the handler's result, so it may run twice. If the destination becomes unavailable, the attempt does not count.
+   * Transactions, settings and locks last only until the attempt ends.
    */
   query: Query;
-  /** Aborted at the deadline and when the process stops. The handler's result is then ignored. */
+  /** Aborted on timeout or shutdown. The handler's result is then ignored. */
   signal: AbortSignal;
-  /** Declare the context as a `HandlerContext`, which always has `log` and `send`. */
+  /** `log` and `send` are optional here. Type the context as `HandlerContext` if you need them. */
   log?: Log;
   send?: Send;
 }
 
-/** The context of a handler, a step and `onDelete`. */
+/** The context passed to handlers, steps and `onDelete`. */
 export interface HandlerContext extends AttemptContext {
   log: Log;
   send: Send;
 }
 
-/** The last finished attempt. Each redrive starts a new `cycle`, in which `attempt` starts at 0. */
+/** Identifies the last finished attempt. Each redrive starts a new `cycle` and resets `attempt` to 0. */
 export interface Position {
   cycle: number;
   attempt: number;
 }
 
-/** The progress of a message with several steps. It is stored before the next step begins, so a crash repeats at most one step. */
+/** A multi-step message's progress. It is saved before the next step begins, so a crash repeats at most one step. */
 export interface Progress {
   /** The results of the finished steps, by name. */
   results: Readonly<Record<string, unknown>>;
@@ -60,13 +60,13 @@ export interface Progress {
 const STEP_DONE = Symbol.for('order-ingestion: step done');
 
 /**
- * Returned by a handler instead of a row if the message continues: with the next step, or with the same one after `delay` ms.
- * Recognize it by `isStepDone`, because a kind may come from another copy of this package.
+ * Returned by a handler instead of a row, to advance to the next step or to rerun the current step after `delay` ms. Use `isStepDone`
+ * rather than `instanceof`, because a kind may come from another copy of this package.
  */
 export class StepDone {
   readonly [STEP_DONE] = true;
   readonly step: string;
-  /** Undefined if the step runs again. */
+  /** Undefined if the step needs to run again. */
   readonly result: unknown;
   readonly delay: number;
   constructor(step: string, result: unknown, delay = 0) {
@@ -82,7 +82,7 @@ export const isStepDone = (result: unknown): result is StepDone =>
 /** Milliseconds until a step that returned `notYet` runs again. */
 export const NOT_YET_DELAY = 2_000;
 
-/** A step returns this if it has to wait for an outside system. The attempt does not count. */
+/** Return this from a step that has to wait for an external system. The attempt does not count. */
 export const notYet = Symbol('not yet');
 
 /** A step returns this to complete the message early, with the row to store. */
@@ -93,7 +93,7 @@ export class Ended {
   }
 }
 
-/** A message that ends early can say why in the column `status` of its row. The record of its last attempt then shows that text. */
+/** Returns the reason a message ended early, taken from its row's `status` column. The reason appears in the last attempt record. */
 export const endingOf = ({ status }: Row): string | undefined => (typeof status === 'string' ? status : undefined);
 
 /** One step. It may run more than once, so use `messageId` and the step's name as the idempotency key for side effects. */

@@ -1,6 +1,6 @@
-// The names of source tables as a config writes them, which is as in SQL. Outside of double quotes, `*` stands for any characters.
+// Parses source table names in the config. They use SQL syntax, and `*` outside double quotes is a wildcard.
 
-/** The schema and the table, without quotes. Each is a list of the strings between its asterisks. */
+/** The unquoted schema and table names, each split at its wildcards. */
 type Parts = [schema: string[], table: string[]];
 
 function partsOf(name: string): Parts {
@@ -9,7 +9,7 @@ function partsOf(name: string): Parts {
     const part = parts.at(-1) ?? [];
     if (token === '.') parts.push(['']);
     else if (token === '*') part.push('');
-    // PostgreSQL folds only ASCII letters.
+    // PostgreSQL case-folds only ASCII letters.
     else part.push(`${part.pop() ?? ''}${quoted?.replaceAll('""', '"') ?? token.replaceAll(/[A-Z]/g, lowerCase)}`);
   }
   return [parts.at(-2) ?? ['public'], parts.at(-1) ?? []];
@@ -19,10 +19,10 @@ const lowerCase = (text: string): string => text.toLowerCase();
 
 export const isPattern = (name: string): boolean => partsOf(name).some(({ length }) => length > 1);
 
-/** Returns a canonical form that is the same for all spellings of a name or a pattern, such as `users` and `public."users"`. */
+/** Normalizes a name or pattern, so that `users` and `public."users"` compare equal. */
 export const identityOf = (name: string): string => JSON.stringify(partsOf(name));
 
-/** The number of characters other than `*`. If several patterns match a table, the one with the most applies. */
+/** Counts the non-wildcard characters. If several patterns match a table, the highest count wins. */
 export const specificityOf = (pattern: string): number => partsOf(pattern).flat().join('').length;
 
 const escaped = (text: string): string => text.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&');
@@ -36,7 +36,7 @@ export function matches(pattern: string, name: string): boolean {
 
 const quoted = (name: string): string => (/^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`);
 
-/** The name of a table without its schema and without quotes. */
+/** Returns the unqualified, unquoted table name. */
 export const plainNameOf = (name: string): string => partsOf(name)[1].join('');
 
 /** Replaces each `*` with `text`. For example, `replica.*` and `Line items` result in `replica."Line items"`. */

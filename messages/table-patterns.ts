@@ -1,4 +1,4 @@
-// Turns the `tables` of a source in the config into targets: pairs of a table and a kind.
+// Expands a source's `tables` config into targets, which are (table, kind) pairs.
 import { BodyError, fieldsOf } from './body.ts';
 import { type Hide, hideFields } from './hide.ts';
 import type { AnyKind, Kinds } from './message-kind.ts';
@@ -7,7 +7,7 @@ import { filledIn, identityOf, isPattern, matches, specificityOf } from './table
 
 export const entriesOf = (given: SourceTables[string]): readonly SourceTable[] => [given].flat();
 
-/** Applies the defaults to an entry of the config. A config in JavaScript may lack the kind, which `checkConfig` reports. */
+/** Applies defaults to a config entry. Tolerates a missing kind in a JavaScript config, because `checkConfig` reports that. */
 export function targetOf(table: string, { kind: given, deletes, ...entry }: SourceTable): AttachedTable {
   const kind = typeof given === 'function' ? given(table) : given;
   const { copying, verbatim, columns, table: destination } = fieldsOf(kind) as Partial<AnyKind>;
@@ -35,7 +35,7 @@ export function configuredTablesOf(given: SourceTables): ConfiguredTables {
   };
 }
 
-/** The pattern that applies to a table. An exact name wins over any pattern. */
+/** Returns the pattern that applies to a table, if any. Explicitly listed tables never use a pattern. */
 export function patternOf(
   { tables, patterns = [], leftOut = [] }: ConfiguredTables,
   name: string,
@@ -46,10 +46,7 @@ export function patternOf(
   return found && !tables.some(({ table }) => isNamed(table)) && !leftOut.some(isNamed) ? found : undefined;
 }
 
-/**
- * All targets of a source: first the explicitly named tables, and then the given tables that a pattern matches. `names` are the tables of the
- * database as in SQL, with their schemas.
- */
+/** Returns a source's targets: explicitly listed tables first, then pattern matches. `names` lists the database's tables as schema-qualified SQL names. */
 export const tablesOf = (configured: ConfiguredTables, names: readonly string[]): AttachedTable[] => [
   ...configured.tables,
   ...names.flatMap((name) => {
@@ -59,8 +56,8 @@ export const tablesOf = (configured: ConfiguredTables, names: readonly string[])
 ];
 
 /**
- * The kinds that the patterns of a source need at startup. A copy has one kind for each table, so a placeholder stands in for them. It
- * has their lane and their retries, which lets every process declare its queues before it knows any table.
+ * Returns the kinds to register at startup for a source's patterns. `copyOf` creates one kind per table, so a placeholder kind stands in
+ * for them. It carries the lane and retry options, so that processes can declare queues before any table is known.
  */
 export const kindsOfPatterns = (source: string, configured: ConfiguredTables): AnyKind[] =>
   (configured.patterns ?? []).flatMap((found) =>
@@ -83,8 +80,8 @@ export const kindsOfPatterns = (source: string, configured: ConfiguredTables): A
   );
 
 /**
- * Adds the kind of a table that a pattern matches to `kinds`. Returns the target, or why the table cannot be copied, or undefined if no
- * pattern gives the table a kind of this name.
+ * Registers a pattern-matched table's kind in `kinds` and returns the target. Returns an error message if the table cannot be copied, or
+ * undefined if no pattern maps the table to this kind name.
  */
 export function learnKind(
   kinds: Kinds,
@@ -110,14 +107,14 @@ export function learnKind(
       keep,
       matched: { source, table },
     };
-    // This is the only place where the kinds of a running process change.
+    // This is the only place that mutates `kinds` at runtime.
     (kinds as Map<string, AnyKind>).set(name, kind);
     return { ...target, kind };
   }
   return undefined;
 }
 
-/** The fields that a kind hides. `origin` names the source and the table, because this process may not have learned the kind of a pattern yet. */
+/** Returns a kind's hidden fields. A pattern's kind may not be registered yet, so this falls back to matching the source and table in `origin`. */
 export function hideOf(kinds: Kinds, name: string, origin: unknown): Hide | undefined {
   const known = kinds.get(name);
   const { system, table } = fieldsOf(origin);
@@ -126,13 +123,13 @@ export function hideOf(kinds: Kinds, name: string, origin: unknown): Hide | unde
   return matching.find((kind) => kind?.name === name)?.hide;
 }
 
-/** Whether `hideOf` can return fields for this kind, whatever the origin. */
+/** Whether `hideOf` could return any fields for this kind, given some origin. */
 export function mayHide(kinds: Kinds, name: string): boolean {
   const known = kinds.get(name);
   return known ? known.hide !== undefined : [...kinds.values()].some(({ standsFor }) => standsFor);
 }
 
-/** Masks the hidden columns in the key of a source row. */
+/** Redacts hidden columns from a source row's key. */
 export function shownKeyOf<Key>(kinds: Kinds, row: { source: string; table?: string; kind?: string }, key: Key): Key {
   const hide = hideOf(kinds, row.kind ?? '', { system: row.source, table: row.table });
   return hide ? (hideFields(hide, key) as Key) : key;

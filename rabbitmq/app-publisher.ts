@@ -22,14 +22,11 @@ import { laneKey, laneQueue, ORDER_ROUTING_KEY, ORDERS_EXCHANGE } from './topolo
 import { isProgrammingError } from '../runtime/programming-errors.ts';
 
 export interface PublisherOptions {
-  /**
-   * The name of your application. The desk and the balance show it as the source of the messages, and each application has its own keys.
-   * By default `application`.
-   */
+  /** Your application's name, shown as the message source in the desk and the balance. Keys are scoped to this name. Defaults to `application`. */
   system?: string;
-  /** The timeout of each call, in milliseconds. The default is 30,000. */
+  /** The timeout for each call, in milliseconds. Defaults to 30,000. */
   timeout?: number;
-  /** The `RABBITMQ_PREFIX` of the consumers. By default, that variable of this process's environment, or else no prefix. */
+  /** Must match the consumers' `RABBITMQ_PREFIX`. Defaults to `process.env.RABBITMQ_PREFIX`, or no prefix if that is unset. */
   prefix?: string;
 }
 
@@ -57,15 +54,14 @@ export interface Publisher {
     options: { key: string; traceparent?: string } & When,
   ): Promise<string>;
   /**
-   * Cancels the waiting message that this `system` has sent with a key. After `canceled`, no attempt of it starts, and the key is free for
-   * another message. `too_late`: it may be running, or it has ended. `unknown`: the destination database has no such message.
-   *
-   * Rejects with a `TransientError` if no consumer has answered within the timeout. Repeat the call before you use the key again.
+   * Cancels the waiting message that this `system` sent with the given key. `canceled` means that no further attempt will start and the key can be
+   * reused. `too_late` means that the message may be running or has finished. `unknown` means that the destination database has no such message.
+   * Rejects with a `TransientError` if no consumer replies within the timeout. In that case, retry the call before reusing the key.
    */
   cancel(kind: AnyKind | string, options: { key: string }): Promise<'canceled' | 'too_late' | 'unknown'>;
-  /** Like `cancel`, but makes the message `due` at once. It does not overtake others in an ordered group. `too_late`: it has ended. */
+  /** Like `cancel`, but makes the message `due` immediately. Ordered groups keep their order. `too_late` means that the message has finished. */
   runNow(kind: AnyKind | string, options: { key: string }): Promise<'due' | 'too_late' | 'unknown'>;
-  /** Waits for calls that are in progress, and closes the connection. An open connection keeps the process running. */
+  /** Waits for pending calls, then closes the connection. An open connection keeps the process alive. */
   close(): Promise<void>;
 }
 
@@ -74,7 +70,7 @@ const BACKOFF = { shortest: 100, longest: 2_000 };
 const MAX_UNCONFIRMED = 500;
 const SHARED_WITH_FOLLOW_UPS = `publisher.send: the system "${FOLLOW_UP_SOURCE}" shares its keys and its balance with follow-ups. Use another name, unless you are rescheduling one`;
 
-/** Publishes messages of your application. Connects when the first one is sent. `url` can list the nodes of a cluster, separated by commas. */
+/** Creates a publisher for your application. It connects on first use. `url` can be a comma-separated list of cluster nodes. */
 export function createPublisher(
   url: string,
   { system = 'application', timeout = 30_000, prefix = process.env.RABBITMQ_PREFIX ?? '' }: PublisherOptions = {},
@@ -88,7 +84,7 @@ export function createPublisher(
   const wrong = faultOfPrefix(prefix);
   if (wrong !== undefined) throw new ConfigurationError(`createPublisher: the prefix ${wrong}`);
   let broker: ReturnType<typeof connect> | undefined;
-  /** The last call in progress for each message. */
+  /** Maps each message ID to its latest pending call. */
   const latest = new Map<string, Promise<unknown>>();
   const limiter = pLimit(MAX_UNCONFIRMED);
   let isClosed = false;
@@ -98,7 +94,7 @@ export function createPublisher(
     process.emitWarning(`publisher.send: ${warning}`),
   );
 
-  /** Resolves when the broker has confirmed. The reply to a command is undefined if the connection closes or the call times out first. */
+  /** Resolves once the broker confirms. For a command, `reply` resolves with undefined if the connection closes or the call times out first. */
   async function publish(publication: Omit<Publication, 'routingKey'>, route: Route, stop: AbortSignal) {
     const { use } = await (broker ??= connect(url, { name: system, prefix, timeout }));
     const { correlationId } = publication;
@@ -114,7 +110,7 @@ export function createPublisher(
           return { reply };
         });
       });
-      // Connecting may take longer than the time that is left.
+      // Race against the signal, because connecting may outlast the timeout.
       return unlessAborted(sending, stop);
     };
     const onFailure = (error: unknown) => {
@@ -133,7 +129,7 @@ export function createPublisher(
     });
   }
 
-  /** Calls for the same message run one after the other, even if the application does not wait for them. */
+  /** Serializes calls for the same message, even if the application does not await them. */
   function inOrder<T>(
     messageId: string,
     call: (headers: Publication['headers'], stop: AbortSignal) => Promise<T>,
@@ -199,7 +195,7 @@ export function createPublisher(
 const firstNameOf = (kind: AnyKind | string): string =>
   typeof kind === 'string' ? kind : (kind.aliases?.[0] ?? kind.name);
 
-/** The facts that decide the routing key of a message. If the caller gave only the name of the kind, `lane` is a guess. */
+/** The inputs for choosing a message's routing key. If the caller passed only a kind name, `lane` is a guess. */
 type Route = Sending & { lane: string };
 
 const routeOf = (kind: AnyKind | string, needsIntake: boolean): Route =>
@@ -225,7 +221,7 @@ async function connect(url: string, { name, prefix, timeout }: { name: string; p
     const publisher = await confirming.createPublisher(connection);
     const intakeKeyOf = createIntakeKeys((probes) => publisher.publishAll(probes, timeout));
     const known = new Map<string, { key: Promise<string>; until: number }>();
-    /** Falls back to `primary_queue` if the lane has no queue, because the kind is the primary one or no consumer has started yet. */
+    /** Falls back to `primary_queue` if the lane has no queue. That happens for the primary kind, or before any consumer has started. */
     const laneKeyOf = (lane: string): Promise<string> => {
       const found = known.get(lane);
       if (found && performance.now() < found.until) return found.key;
@@ -236,7 +232,7 @@ async function connect(url: string, { name, prefix, timeout }: { name: string; p
       return key;
     };
     let latest = Promise.resolve('');
-    /** Resolves in the order of the calls, although some keys take a request to the broker. */
+    /** Resolves in call order, even though some lookups need a round trip to the broker. */
     const keyFor = (route: Route): Promise<string> =>
       (latest = latest.then(async () => (await intakeKeyOf(route)) ?? laneKeyOf(route.lane)));
     return { connection, publisher, keyFor };

@@ -11,13 +11,13 @@ const MAX_BATCH_BYTES = 256 * 1024;
 
 const validator = Compile(Type.Array(AttemptRecord));
 
-/** Attempt records with the JSON text of each. */
+/** Attempt records and their serialized JSON. */
 export interface WrittenRecords {
   records: readonly AttemptRecord[];
   texts: readonly string[];
 }
 
-/** How many records to serialize at once. A longer string would be a large object, for which V8 maps new memory each time. */
+/** How many records to serialize at once. Longer strings would go in V8's large object space, which maps new memory for each allocation. */
 const WRITTEN_AT_ONCE = 100;
 const MARK = '\0';
 const SEPARATOR = `,${JSON.stringify(MARK)},`;
@@ -28,13 +28,13 @@ export function written(records: readonly AttemptRecord[]): WrittenRecords {
   return { records, texts };
 }
 
-/** Serializes one array and splits it at markers between the records. That allocates half as much memory as serializing them separately. */
+/** Serializes all records as one array, then splits the JSON on markers. This allocates half as much as serializing each record separately. */
 function textsOf(records: readonly AttemptRecord[]): string[] {
   const marked: unknown[] = [];
   for (const record of records) marked.push(record, MARK);
   marked.pop();
   const texts = JSON.stringify(marked).slice(1, -1).split(SEPARATOR);
-  // There are more parts if a record contains the separator.
+  // If a record contains the separator, the split yields too many parts. Fall back to serializing each record.
   return texts.length === records.length ? texts : records.map((record) => JSON.stringify(record));
 }
 
@@ -47,11 +47,11 @@ export function textsByOutcome({ records, texts }: WrittenRecords): Map<AttemptO
   return byOutcome;
 }
 
-/** Messages for the listeners on the exchange `attempts`. The broker returns them if no queue is bound for their outcome. */
+/** Builds the messages for subscribers to the `attempts` exchange. The broker returns a message if no queue is bound to its outcome. */
 export const announcements = (outcome: AttemptOutcome, texts: readonly string[]): Publication[] =>
   texts.length === 0 ? [] : messagesOf(texts, { exchange: ATTEMPTS_EXCHANGE, routingKey: outcome });
 
-/** A count of one source's successful attempts that are not recorded. `first` counts the first attempts of new messages among them. */
+/** Counts a source's successful attempts that were not recorded. `first` is how many of them were a new message's first attempt. */
 const Tally = Type.Object({
   attempts: Type.Integer({ minimum: 1 }),
   first: Type.Integer({ minimum: 0 }),
@@ -61,7 +61,7 @@ const Tally = Type.Object({
 export type Tally = Static<typeof Tally>;
 const tallyValidator = Compile(Tally);
 
-/** A tally with more characters loses its title. Headers have to fit into one frame, and the title of a row contains its whole key. */
+/** A tally longer than this is sent without its title. Headers must fit in one frame, and a row's title contains its whole key. */
 const LONGEST_TALLY = 2_000;
 
 /** Announces a tally in a header. The body is an empty list of records, so subscribers that only read records are not affected. */
@@ -75,7 +75,7 @@ export function tallyAnnouncement(tally: Tally): Publication {
   return { ...route, headers: { [HEADERS.tally]: text }, type: 'attempts', body: Buffer.from('[]') };
 }
 
-/** Undefined if a message has no tally. Throws if it is invalid. */
+/** Returns undefined if the message has no tally. Throws if the tally is invalid. */
 export function readTally(headers: Record<string, unknown> | undefined): Tally | undefined {
   const text = headers?.[HEADERS.tally];
   if (typeof text !== 'string') return undefined;
@@ -84,11 +84,11 @@ export function readTally(headers: Record<string, unknown> | undefined): Tally |
   return tally;
 }
 
-/** Messages that keep records while the attempt log is unavailable. They expire after `ttl` ms, as they would in the log. */
+/** Builds messages that buffer records while the attempt log is unavailable. Like log entries, they expire after `ttl` ms. */
 export const logPublications = ({ texts }: WrittenRecords, ttl: number): Publication[] =>
   messagesOf(texts, { exchange: '', routingKey: ATTEMPT_LOG_QUEUE, expiration: ttl });
 
-/** Returns a function that makes records durable in the queue `attempt_log`. A consumer writes them to the log. */
+/** Returns a function that persists records to the `attempt_log` queue. A consumer later writes them to the log. */
 export const recordInQueue =
   (publish: Publish, ttl: number) =>
   (records: readonly AttemptRecord[]): Promise<void> =>

@@ -1,4 +1,4 @@
-// A row that does not fit into a delivery travels in chunks, so that no broker needs a higher `max_message_size`.
+// A row too large for one delivery is sent in chunks, so brokers do not need a higher `max_message_size`.
 import { claimedMessageId, fieldsOf, MAX_KEPT_BYTES, MAX_IN_LIST, parsedOf } from '../messages/body.ts';
 import type { Chunk } from '../messages/message.ts';
 import { HEADERS } from './headers.ts';
@@ -7,10 +7,10 @@ import type { Publication } from './publisher.ts';
 export const CHUNK_TYPE = 'ingestion:chunk';
 const CHUNK_BYTES = 250_000;
 
-/** Splits the publication of one row version into chunks. Each body is a line of JSON, followed by the bytes of the chunk. */
+/** Splits a row version's publication into chunks. Each body is a JSON header line followed by the chunk's bytes. */
 export function inChunks(whole: Publication): Publication[] {
   const { messageId, type: kind, body } = whole;
-  // A chunk takes as much of a consumer's prefetch limit as a list of the same size.
+  // Count each chunk against the consumer's prefetch limit as if it were a list of the same size.
   const headers = { ...whole.headers, [HEADERS.members]: MAX_IN_LIST };
   return Array.from({ length: Math.ceil(body.length / CHUNK_BYTES) }, (_, n) => {
     const start = n * CHUNK_BYTES;

@@ -8,7 +8,7 @@ import { ORDERS_EXCHANGE } from './topology.ts';
 /** The AMQP `type` property of a command. */
 export const COMMAND_TYPE = 'ingestion:command';
 
-// There is no field `origin`, so that a command that becomes a dead letter does not count in the balance of its source.
+// Commands have no `origin` field, so a dead-lettered command does not count toward its source's balance.
 const COMMON = {
   command: Type.Enum(['cancel', 'run_now']),
   system: Type.String({ minLength: 1, maxLength: MAX_SYSTEM_LENGTH }),

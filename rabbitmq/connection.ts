@@ -8,26 +8,26 @@ import { responseTimeout } from '../runtime/response-timeout.ts';
 import { loginIn } from '../runtime/url-login.ts';
 import { ORDER_ROUTING_KEY, ORDERS_EXCHANGE, PRIMARY_QUEUE, realName } from './topology.ts';
 
-/** The broker does not respond, or closed a connection or channel. A later attempt may succeed. */
+/** The broker is not responding, or has closed a connection or channel. A retry may succeed. */
 export class BrokerUnavailableError extends Error {
   readonly code = 'BROKER_UNAVAILABLE';
   override readonly name: string = 'BrokerUnavailableError';
 }
 
-/** Wraps an error of the AMQP library, such as a connection that closes during a request. */
+/** Wraps an amqplib error, such as the connection closing mid-request. */
 export const asUnavailable = (error: unknown): Error =>
   error instanceof BrokerUnavailableError || isProgrammingError(error)
     ? (error as Error)
     : new BrokerUnavailableError(`the broker did not respond: ${reasonOf(error)}`, { cause: error });
 
-/** The high-water mark, in bytes, lets a page of messages be written in a few system calls instead of one per 16 KiB. */
+/** A larger high-water mark (in bytes) writes a page of messages in a few system calls instead of one per 16 KiB. */
 const SOCKET = { noDelay: true, writableHighWaterMark: 256 * 1024 };
-/** Milliseconds for TCP, TLS and the AMQP handshake together. Shorter if there is another node to try. */
+/** The combined timeout for the TCP, TLS and AMQP handshakes, in milliseconds. The shorter value applies when there are several nodes to try. */
 const CONNECT_TIMEOUT = 10_000;
 const CONNECT_TIMEOUT_OF_SEVERAL = 4_000;
 /** Milliseconds between reads from a paused connection. Must be less than the shortest heartbeat. */
 const PAUSED_READ = 400;
-/** Milliseconds after a pause during which answers may still be queued behind unread deliveries. */
+/** A grace period after a pause, in milliseconds. Replies may still be queued behind unread deliveries. */
 const CATCH_UP = 10_000;
 
 export interface BrokerConnection {
@@ -35,42 +35,40 @@ export interface BrokerConnection {
   url: string;
   version: string;
   major: number;
-  /** The prefix of our exchanges and queues, see `realName`. */
+  /** The name prefix for our exchanges and queues. See `realName`. */
   prefix: string;
-  /** The last error that the library reported for this connection. */
   lastError: () => Error | undefined;
   /** True while a memory or disk alarm blocks publishing. */
   isBlocked: () => boolean;
-  /** Stops reading, so that the broker stops sending. Call the returned function to resume. */
+  /** Stops reading from the socket to apply backpressure to the broker. Call the returned function to resume. */
   pause: () => () => void;
   /** Never rejects, even if the connection is already closed. */
   close: () => Promise<void>;
 }
 
-/** Returns the decoded user name of the first URL in a list. */
+/** Returns the decoded username from the first URL in the list. */
 export const userOf = (urls: string): string => loginIn(new URL(splitUrls(urls)[0] ?? ''))?.[0] || 'guest';
 
-/** The settings that all connections of a process share. */
+/** Settings shared by all connections in a process. */
 export interface BrokerAccess {
   url: string;
-  /** Seconds. */
+  /** In seconds. */
   heartbeat: number;
   prefix: string;
 }
 
 interface ConnectionOptions extends Omit<BrokerAccess, 'url'> {
   name: string;
-  /** True if the virtual host is not ours. The health check of the node is skipped then, because it uses our queue. */
+  /** True if the virtual host is not ours. This disables the node health check, which relies on our queue. */
   isForeign?: boolean;
-  /** Called with the reason when the broker blocks publishing, and with undefined when it unblocks it. */
+  /** Called with the reason when the broker blocks publishing, and with undefined when the block is lifted. */
   onBlocked?: (reason: string | undefined) => void;
 }
 
 /**
- * Opens one connection. `urls` has one or more URLs, separated by commas, for the nodes of a cluster. They are tried in
- * random order, so that the clients of a failed node spread over the others. A broken connection is not restored: its
- * channels close, and the caller has to start over with everything that was in flight. Rejects with a
- * `BrokerUnavailableError` if no node is available.
+ * Opens a connection. `urls` is a comma-separated list of cluster nodes. They are tried in random order, so that a failed node's clients
+ * spread across the cluster. There is no automatic reconnect: if the connection breaks, its channels close and the caller must retry any
+ * work in flight. Rejects with a `BrokerUnavailableError` if no node is available.
  */
 export async function openConnection(urls: string, options: ConnectionOptions): Promise<BrokerConnection> {
   const nodes = shuffled(splitUrls(urls));
@@ -92,7 +90,7 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
   target.searchParams.set('heartbeat', String(options.heartbeat));
   const login = loginIn(target);
   const model = await connect(target.toString(), {
-    // amqplib would decode the login as Latin-1.
+    // Pass the credentials explicitly, because amqplib would decode them from the URL as Latin-1.
     ...(login && { credentials: credentials.plain(...login) }),
     timeout,
     ...SOCKET,
@@ -112,7 +110,7 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
   });
   const close = async () => {
     await closeQuietly(model);
-    // Closes the socket if the broker did not respond.
+    // Destroy the socket in case the broker did not respond.
     socketOf(model).destroy(new Error('closed'));
   };
   const { prefix, isForeign } = options;
@@ -122,7 +120,7 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
       throw lastError ?? error;
     });
   let pausedUntil = 0;
-  // We do not repeat a check that the user has no permission for: it says nothing about the cluster, and the broker logs each refusal as an error.
+  // Skip the periodic checks if the user lacks permission. They would reveal nothing about the cluster, and the broker would log an error each time.
   if (!isForeign && (await check()) === 'answered')
     void watchNode({ model, prefix }, () => blocked || performance.now() < pausedUntil);
   const { version = '0' } = model.connection.serverProperties as unknown as { version?: string };
@@ -147,8 +145,8 @@ async function openNode(url: string, timeout: number, options: ConnectionOptions
 }
 
 /**
- * Removes the library's listener from the socket, so that its buffers fill up. It still reads a few kilobytes at intervals,
- * because the library closes a connection from which it receives nothing.
+ * Detaches amqplib's socket listener so that the socket buffers fill up. Still reads a few kilobytes periodically, because amqplib closes a
+ * connection that goes silent.
  */
 function stopReading(model: ChannelModel): () => void {
   const stream = socketOf(model);
@@ -169,9 +167,9 @@ const shuffled = <T>(list: readonly T[]): T[] =>
     .sort((a, b) => a.place - b.place)
     .map(({ item }) => item);
 
-/** Milliseconds between health checks of a node. */
+/** The interval between node health checks, in milliseconds. */
 const INTERVAL = 5_000;
-/** The timeouts of health checks, in milliseconds. The first check fails sooner, because we can still try another node. */
+/** Health check timeouts, in milliseconds. The first check times out sooner, because we can still try another node. */
 const FIRST_TIMEOUT = 5_000;
 const CHECK_TIMEOUT = 10_000;
 
@@ -179,13 +177,12 @@ type Answer = 'answered' | 'forbidden';
 type Node = Pick<BrokerConnection, 'model' | 'prefix'>;
 
 /**
- * Checks that a node belongs to the majority of its cluster. A node that is partitioned from the others still answers
- * heartbeats and read requests, but it delivers and confirms nothing, so its clients would wait until the partition ends.
- * Resolves with any answer. Rejects if there is none within `limit` ms or the connection closes.
+ * Checks that a node is part of the cluster majority. A partitioned node still responds to heartbeats and reads, but stops delivering and confirming,
+ * so its clients would hang until the partition heals. Resolves on any reply. Rejects if no reply arrives within `limit` ms or the connection closes.
  */
 async function checkNode(node: Node, limit: number): Promise<Answer> {
   const asking = askForMajority(node);
-  // Waits in two halves: after a suspended process resumes, the first timeout is already over, although the answer may have arrived.
+  // Split the timeout in two. When a suspended process resumes, the first timer fires immediately, even if the reply has already arrived.
   const answer = (await inTime(asking, limit / 2)) ?? (await inTime(asking, limit / 2));
   if (answer) return answer;
   throw new Error(
@@ -193,7 +190,7 @@ async function checkNode(node: Node, limit: number): Promise<Answer> {
   );
 }
 
-/** Checks a node at intervals until the connection closes. Drops the connection if the node does not respond. */
+/** Checks a node periodically until the connection closes. Drops the connection if the node does not respond. */
 async function watchNode(node: Node, isBlocked: () => boolean): Promise<void> {
   const { model } = node;
   const closed = new AbortController();
@@ -201,13 +198,13 @@ async function watchNode(node: Node, isBlocked: () => boolean): Promise<void> {
   while (!closed.signal.aborted) {
     await pause(INTERVAL, closed.signal);
     await checkNode(node, responseTimeout(CHECK_TIMEOUT)).catch((error: unknown) => {
-      // During an alarm the broker reads nothing from connections that publish, so a timeout is expected.
+      // During an alarm, the broker stops reading from publishing connections, so a timeout is expected.
       if (!closed.signal.aborted && !isBlocked()) socketOf(model).destroy(error as Error);
     });
   }
 }
 
-/** amqplib writes each message with a separate system call. This joins the writes of one turn of the event loop. */
+/** Coalesces all writes made in the same tick. amqplib would otherwise make one system call per message. */
 function joinWrites(stream: Duplex): void {
   const write = stream.write.bind(stream) as (...args: unknown[]) => boolean;
   stream.write = (...args: unknown[]) => {
@@ -221,24 +218,21 @@ function joinWrites(stream: Duplex): void {
 
 const socketOf = (model: ChannelModel): Duplex => (model.connection as unknown as { stream: Duplex }).stream;
 
-/** Declares the existing binding of `primary_queue` again, which needs a majority of the cluster. */
+/** Redeclares the existing `primary_queue` binding. This operation requires a cluster majority. */
 async function askForMajority(node: Node): Promise<Answer> {
   try {
     await onChannel(node, (channel) =>
       channel.bindQueue(realName(node, PRIMARY_QUEUE), realName(node, ORDERS_EXCHANGE), ORDER_ROUTING_KEY),
     );
   } catch (error) {
-    // An error reply is an answer too, such as 404 before the queue has been declared.
+    // An error reply, such as a 404 before the queue is declared, still shows that the node is responding.
     if (replyCodeOf(error) === undefined) throw error;
     if (replyCodeOf(error) === 403) return 'forbidden';
   }
   return 'answered';
 }
 
-/**
- * Runs `use` on a separate channel, because any error closes the channel. Rejects with the broker's error, which has a reply
- * code, or with a `BrokerUnavailableError`.
- */
+/** Runs `use` on a temporary channel, because any error closes the channel. Rejects with either a broker error (with a reply code) or a `BrokerUnavailableError`. */
 export async function onChannel<T>(
   { model }: Pick<BrokerConnection, 'model'>,
   use: (channel: Channel) => Promise<T>,
@@ -247,7 +241,7 @@ export async function onChannel<T>(
     throw asUnavailable(error);
   });
   let failure: Error | undefined;
-  // Without a listener, the error event of a closed channel would end the process.
+  // Without a listener, the channel's `error` event would crash the process.
   channel.on('error', (error: Error) => (failure = error));
   try {
     return await use(channel);
@@ -261,12 +255,12 @@ export async function onChannel<T>(
 export const replyCodeOf = (error: unknown): number | undefined =>
   error instanceof Error && 'code' in error && typeof error.code === 'number' ? error.code : undefined;
 
-/** Milliseconds that the broker may take to confirm a close. */
+/** How long to wait for the broker to confirm a close, in milliseconds. */
 const CLOSE_TIMEOUT = 2_000;
 
 /**
- * Closes a connection or channel and resolves when it is closed. Never rejects. The library's own `close` does not resolve if
- * the connection breaks before the broker confirms the close, or if it is already closed.
+ * Closes a connection or channel. Never rejects. amqplib's own `close` does not resolve if the connection is already closed, or breaks
+ * before the broker confirms the close.
  */
 export async function closeQuietly(thing: {
   close: () => Promise<void>;

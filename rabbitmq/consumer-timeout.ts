@@ -7,11 +7,11 @@ const DEFAULT_TIMEOUT = 30 * 60_000;
 const CAUSE = 'a delivery was unacknowledged for longer than the consumer_timeout of RabbitMQ and is delivered again';
 const REMEDY = 'set consumer_timeout in rabbitmq.conf to several times HANDLER_TIMEOUT';
 
-/** Explains why the broker closed a channel, if it was because of this timeout. */
+/** If the broker closed a channel because of `consumer_timeout`, returns an explanation. Other reasons are returned unchanged. */
 export const explainClose = (reason: string): string =>
   /delivery acknowledgement .*timed out/i.test(reason) ? `${CAUSE}: ${REMEDY}` : reason;
 
-/** Explains why the broker canceled a consumer. RabbitMQ 4.3 and later do so instead of closing the channel. */
+/** Explains why the broker canceled a consumer. Since RabbitMQ 4.3, a timeout cancels the consumer instead of closing the channel. */
 export const explainCancel = (queue: string): string =>
   `the broker canceled the consumer of ${queue}: either the queue was deleted, or ${CAUSE}. In that case, ${REMEDY}`;
 
@@ -21,8 +21,8 @@ interface QueueDetails {
 }
 
 /**
- * Returns what to configure if deliveries of a queue can be unacknowledged for `longest` ms, but the broker may take them back
- * earlier. Queues of release 0.1.0, and all queues before RabbitMQ 4, lack `x-consumer-timeout`.
+ * Returns configuration advice if the queue's consumer timeout may be shorter than `longest`, the maximum time in ms that a delivery stays
+ * unacknowledged. Queues lack `x-consumer-timeout` if they were declared by release 0.1.0 or before RabbitMQ 4.
  */
 export async function adviseOnTimeout(
   { get, vhost }: Pick<Management, 'get' | 'vhost'>,

@@ -13,9 +13,9 @@ import { createPolicyCheck } from './policies.ts';
 import { delayedExchange, type Exchange, type Queue, TIMEOUT_ARGUMENT, type Topology } from './topology.ts';
 
 /**
- * Declares a topology. An exchange or queue that exists with other arguments, for example from an older version, is used as
- * it is, and a warning says how to replace it. A queue is not declared before the cluster has as many nodes as the queue
- * should have members. Existing queues with fewer members cause a warning, and so do policies that drop messages. Rejects with a `BrokerUnavailableError`.
+ * Declares a topology. If an exchange or queue already exists with different arguments (from an older version, for example), uses it as is
+ * and logs how to replace it. A new queue is declared only once the cluster has enough nodes for all its members. Also warns about
+ * under-replicated queues and policies that drop messages. Rejects with a `BrokerUnavailableError`.
  */
 export async function declareTopology(
   connection: BrokerConnection,
@@ -35,7 +35,7 @@ export async function declareTopology(
     await declareBindings(connection, topology);
     const queues = topology.queues.map(({ name }) => name);
     if (replication) await warnOfMissingMembers(queues, replication, logger);
-    // The management API is optional, so nothing waits for it.
+    // Not awaited, because the management API is optional.
     void replication?.checkPolicies?.(topology, logger);
   } catch (error) {
     if (!topology.isOptional || replyCodeOf(error) !== 403) throw error;
@@ -59,13 +59,13 @@ type Declare = (channel: Channel) => Promise<unknown>;
 
 /** An exchange or a queue. */
 interface Part {
-  /** Such as `queue primary_queue`. */
+  /** For example, `queue primary_queue`. */
   name: string;
   queue?: string;
-  /** Fails with 404 if it is missing. */
+  /** Fails with 404 if the exchange or queue does not exist. */
   check: Declare;
   declare: Declare;
-  /** Declares it with the arguments of an earlier release, which we also accept. */
+  /** Declares the queue with an earlier release's arguments, which are still supported. */
   declareReleased?: Declare;
 }
 
@@ -78,7 +78,7 @@ const partsOf = ({ exchanges, queues }: Topology): Part[] => [
   ...queues.map(({ name, arguments: shape }) => {
     const assert = (given: Queue['arguments']) => (channel: Channel) =>
       channel.assertQueue(name, { durable: true, arguments: given });
-    // Queues of release 0.1.0 lack the timeout.
+    // Queues declared by release 0.1.0 have no timeout argument.
     const { [TIMEOUT_ARGUMENT]: timeout, ...released } = shape;
     return {
       ...{ name: `queue ${name}`, queue: name, check: (channel: Channel) => channel.checkQueue(name) },
@@ -91,11 +91,11 @@ const partsOf = ({ exchanges, queues }: Topology): Part[] => [
 interface Comparison {
   name: string;
   isMissing: boolean;
-  /** The broker's description of an argument that differs. */
+  /** The broker's description of the argument mismatch. */
   difference?: string;
 }
 
-/** Compares exchanges and queues with their declarations, and changes nothing. Rejects like `onChannel`. */
+/** Compares existing exchanges and queues with their declarations, without modifying them. Rejects like `onChannel`. */
 export const compareTopology = (connection: BrokerConnection, topology: Topology): Promise<Comparison[]> =>
   Promise.all(partsOf(topology).map((part) => compare(connection, part)));
 
@@ -106,7 +106,7 @@ async function compare(
   if ((await refusalOf(connection, 404, check)) !== undefined) return { name, isMissing: true };
   if (declareReleased && (await refusalOf(connection, 406, declareReleased)) === undefined)
     return { name, isMissing: false };
-  // Declaring something that exists only compares the arguments.
+  // Redeclaring an existing exchange or queue only checks that the arguments match.
   const difference = await refusalOf(connection, 406, declare);
   return { name, isMissing: false, ...(difference !== undefined && { difference }) };
 }
@@ -114,7 +114,7 @@ async function compare(
 const assertExchange = (channel: Channel, exchange: Exchange) =>
   channel.assertExchange(exchange.name, exchange.type, { durable: true, arguments: exchange.arguments });
 
-/** Resolves with the broker's reason if it refuses a request with this code. */
+/** If the broker refuses the request with `code`, resolves with the reason. */
 const refusalOf = (connection: BrokerConnection, code: 404 | 406, request: Declare): Promise<string | undefined> =>
   onChannel(connection, request).then(
     () => undefined,
@@ -132,8 +132,8 @@ export const offersDelayedExchange = async (access: BrokerAccess): Promise<boole
   (await refusalOfExchange(access, delayedExchange(access), [503, 406])) === undefined;
 
 /**
- * Like `offersDelayedExchange`, but changes nothing. It redeclares `amq.fanout` with the delayed type, which always fails, and reads from the error
- * text whether the type is known. The reply code depends on the broker's version.
+ * Like `offersDelayedExchange`, but without side effects. Redeclares `amq.fanout` with the delayed type, which always fails. Checks the
+ * error text to see whether the type is known, because the reply code varies between broker versions.
  */
 export const knowsDelayedExchange = async (access: BrokerAccess): Promise<boolean> => {
   const existing = { ...delayedExchange(access), name: 'amq.fanout' };
@@ -161,12 +161,11 @@ async function refusalOfExchange(
 }
 
 /**
- * How many nodes should replicate each queue. A quorum queue gets its members when it is declared, from the nodes that the
- * cluster has at that moment. If it is declared while the first of three nodes is alone, it keeps a single member and is lost
- * with that node. AMQP does not expose nodes and members, so this uses the management API.
+ * Queue replication settings. A quorum queue's members are chosen from the nodes in the cluster when the queue is declared. A queue declared before the other
+ * nodes have joined keeps a single member, and is lost if that node is lost. The checks use the management API, because AMQP does not expose nodes or members.
  */
 interface Replication {
-  /** 1 disables the checks. */
+  /** The desired number of replicas per queue. A value of 1 disables the checks. */
   members: number;
   management: Management;
   /** Logs policies that let the queues drop messages. Never rejects. */
@@ -177,7 +176,6 @@ export interface BrokerSettings extends BrokerAccess {
   replication: Replication;
 }
 
-/** Reads the broker's connection parameters from a process's settings. */
 export function brokerOf(settings: {
   RABBITMQ_URL: string;
   RABBITMQ_HEARTBEAT: number;
@@ -195,8 +193,8 @@ export function brokerOf(settings: {
 }
 
 /**
- * Rejects with a `BrokerUnavailableError` while the cluster has fewer nodes than a queue should have members. Known nodes
- * that are down count, because they get their replica when they are back.
+ * Rejects with a `BrokerUnavailableError` if the cluster has fewer than `members` nodes. Nodes that are down still count, because they
+ * receive their replica when they recover.
  */
 export async function requireNodes(queue: string, { members, management }: Replication): Promise<void> {
   if (members === 1) return;
@@ -214,7 +212,7 @@ export async function requireNodes(queue: string, { members, management }: Repli
   }
 }
 
-/** Warns about queues that have fewer members than they should, or that the management API is unavailable. */
+/** Logs a warning if a queue is under-replicated or the management API is unavailable. */
 export async function warnOfMissingMembers(
   queues: readonly string[],
   replication: Replication,
@@ -228,7 +226,7 @@ export async function warnOfMissingMembers(
   }
 }
 
-/** Finds queues that have fewer members than they should. Rejects with a `ManagementError`. */
+/** Finds under-replicated queues. Rejects with a `ManagementError`. */
 export async function findMissingMembers(
   queues: readonly string[],
   { members, management }: Replication,

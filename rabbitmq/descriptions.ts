@@ -1,12 +1,12 @@
-// A source describes its copied tables through the broker, because consumers may not reach the source database.
+// Sources send descriptions of copied tables through the broker, because consumers may not have access to the source database.
 import { BodyError, fieldsOf } from '../messages/body.ts';
 import { checkDescription, type Description } from '../messages/description.ts';
 import type { Publication } from './publisher.ts';
 import { ticketsNow } from './tickets.ts';
 
-/** The description of a table for one of its copies. */
+/** Describes a source table for one copy kind. */
 export interface TableDescription {
-  /** A hash of the other fields. The rows that need this description have it in `origin`. */
+  /** A hash of the other fields. Rows that depend on this description include the ID in `origin`. */
   id: string;
   source: string;
   table: string;
@@ -14,10 +14,10 @@ export interface TableDescription {
   description: Description;
 }
 
-/** `sentAt` is in milliseconds since 1970. */
+/** `sentAt` is a Unix timestamp in milliseconds. */
 export type SentDescription = TableDescription & { sentAt: number };
 
-/** A description travels in a ticket that names no real message, so consumers of earlier releases ignore it. */
+/** Descriptions are sent in a ticket with this dummy message ID, so that older consumers ignore them. */
 export const NO_MESSAGE = { id: '00000000-0000-0000-0000-000000000000', cycle: 0, attempt: 0 };
 
 export const publicationsOfDescription = (table: SentDescription, lane: string, user?: string): Publication[] =>
@@ -26,7 +26,7 @@ export const publicationsOfDescription = (table: SentDescription, lane: string, 
     body: Buffer.from(JSON.stringify([{ ...NO_MESSAGE, table }])),
   }));
 
-/** Returns the description in the parsed body of a ticket, if it has one. Throws a `BodyError` if that is invalid. */
+/** Extracts the description, if any, from a parsed ticket body. Throws a `BodyError` if the description is invalid. */
 export function descriptionIn(body: unknown): SentDescription | undefined {
   const { table: given } = fieldsOf(Array.isArray(body) ? body[0] : undefined);
   if (given === undefined) return undefined;

@@ -7,18 +7,18 @@ import { type Name, realName } from './topology.ts';
 
 /** How many messages we take from the queue at a time. A crash duplicates at most this many. */
 const BATCH = 200;
-/** In milliseconds. */
+/** Both values are in milliseconds. */
 const CONFIRM_TIMEOUT = 30_000;
 const CHECK_INTERVAL = 250;
 
-/** Returns the body with which a message stays in its queue, or undefined to remove it. */
+/** Returns the body to requeue, possibly modified, or undefined to remove the message. */
 export type QueueFilter = (message: ConsumeMessage) => Buffer | undefined;
 
 /**
- * Takes each message that is ready in a queue, and appends those that stay to its end, so they keep their order. A message is acknowledged only
- * after its copy is confirmed. Returning messages to the queue instead would count toward its delivery limit, and would keep all of them in
- * the broker's memory meanwhile. Other consumers get each message once, before or after it was moved, but those that they have not
- * acknowledged are out of reach. Ends early if `stop` is aborted, and rejects with a `BrokerUnavailableError`.
+ * Consumes every ready message and republishes those that pass the filter to the back of the queue, preserving their order. A message is
+ * acknowledged only after its copy is confirmed. Nacking instead would count toward the delivery limit and hold every message in broker
+ * memory until the end. Other consumers still receive each message once, but their unacknowledged deliveries cannot be filtered. Stops
+ * early if `stop` is aborted. On failure, rejects with a `BrokerUnavailableError`.
  */
 export async function filterQueue(
   connection: BrokerConnection,
@@ -32,7 +32,7 @@ export async function filterQueue(
   channel.on('error', (error: Error) => (failure = error));
   try {
     for (let left = (await channel.checkQueue(queue)).messageCount; left > 0 && !stop.aborted;) {
-      // During an alarm, we could not republish the messages that we take.
+      // Bail out during an alarm, because we would be unable to republish the messages.
       if (connection.isBlocked()) throw new BrokerUnavailableError('the broker has a memory or disk alarm');
       const wanted = Math.min(BATCH, left);
       const batch = await take(channel, queue, wanted);
@@ -48,7 +48,7 @@ export async function filterQueue(
   }
 }
 
-/** Takes fewer than `wanted` messages only if the queue is empty. Each batch has its own consumer, so that the broker sends no more. */
+/** Takes `wanted` messages, or fewer if the queue runs out. Uses a new consumer per batch, so that the broker sends no extra messages. */
 async function take(channel: Channel, queue: string, wanted: number): Promise<ConsumeMessage[]> {
   const batch: ConsumeMessage[] = [];
   const full = new AbortController();
@@ -61,7 +61,7 @@ async function take(channel: Channel, queue: string, wanted: number): Promise<Co
     const before = batch.length;
     await pause(CHECK_INTERVAL, full.signal);
     if (isFull() || (isEmpty && batch.length === before)) break;
-    // Deliveries may still be on their way when the queue has become empty.
+    // Deliveries may still be in transit when the queue is empty, so wait one more interval.
     isEmpty = (await channel.checkQueue(queue)).messageCount === 0;
   }
   await channel.cancel(consumerTag);
@@ -86,8 +86,8 @@ async function putBack(
     return isSafe;
   });
   const confirms = await inTime(Promise.all(moves), CONFIRM_TIMEOUT);
-  // We acknowledge the batch in one frame if possible. For a quorum queue, the broker buffers a burst of acknowledgments and loses them if the
-  // channel closes, but it forwards a single one immediately.
+  // Acknowledge the batch in one frame if possible. For a quorum queue, the broker forwards a single ack immediately, but buffers a burst
+  // of acks and loses them if the channel closes.
   const last = batch.at(-1);
   if (last && safe.length === batch.length) channel.ack(last, true);
   else for (const message of safe) channel.ack(message);
@@ -96,7 +96,7 @@ async function putBack(
     throw new BrokerUnavailableError('the queue rejects messages, probably because it is full');
 }
 
-/** Returns the properties for republishing. The broker would restart the expiration and refuse another user's ID, so both are adjusted. */
+/** Returns the properties for republishing. Adjusts the TTL, which would otherwise restart, and drops `userId`, which the broker may reject. */
 function optionsOf({ properties }: ConsumeMessage): Options.Publish {
   const given = {
     ...properties,
@@ -104,7 +104,7 @@ function optionsOf({ properties }: ConsumeMessage): Options.Publish {
   } as Options.Publish;
   delete given.userId;
   if (given.expiration === undefined || given.timestamp === undefined) return given;
-  // The timestamp is in seconds. We advance it by as much as the expiration shrinks, so that the next run does not subtract the same age again.
+  // Advance the timestamp (in seconds) by the age subtracted from the TTL, so that the next run does not subtract that age again.
   const age = Math.max(0, Math.floor(Date.now() / 1_000) - given.timestamp);
   return {
     ...given,

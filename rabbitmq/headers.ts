@@ -1,36 +1,36 @@
 export const HEADERS = {
-  /** Number of messages that the body names. A consumer uses it to limit the size of its batches. */
+  /** The number of messages listed in the body. Consumers use it to limit their batch size. */
   members: 'members',
-  /** The kind of each message, as JSON. It is set on lists of mixed kinds for an intake queue. */
+  /** Each message's kind, as JSON. Set on mixed-kind lists sent to an intake queue. */
   types: 'types',
-  /** On a delivery from an outbox to an intake queue: when each message was sent, as a JSON array of milliseconds since 1970. */
+  /** Each message's send time, as a JSON array of Unix milliseconds. Set on deliveries from an outbox to an intake queue. */
   sentAt: 'sent-at',
-  /** The version of the source rows in a message or a list. It is trusted only if the broker guarantees who published it, see `userId`. */
+  /** The version of the source rows in a message or list. Trusted only if the broker has verified the publisher (see `userId`). */
   version: 'version',
-  /** Marks rows that were published by a snapshot, not because they changed. */
+  /** Marks rows published by a snapshot rather than by a change. */
   walk: 'walk',
   /** The version at which an operator last requested a rerun of these rows. */
   rerun: 'rerun',
-  /** When a publisher was called, in microseconds since 1970. It tells a new message or command from a repeated one with the same key. */
+  /** The time of the publisher call, in Unix microseconds. Distinguishes a new message or command from a retry with the same key. */
   issued: 'issued',
-  /** Marks a ticket or a copy that replaces a redelivery, so that it counts as redelivered, too. */
+  /** Marks a ticket or copy that replaces a redelivery, so that the replacement is also treated as redelivered. */
   redelivered: 'redelivered',
   /** Releases up to 1.1.0 set this on deliveries that have to run alone because their consumers crashed. */
   suspect: 'suspect',
   /** The original properties of a quarantined delivery, as JSON. */
   original: 'original',
-  /** The number of the lease under which the messages of a quarantined ticket may run. It is stored among the ticket's original headers. */
+  /** The lease number that authorizes a quarantined ticket's messages to run. Stored with the ticket's original headers. */
   lease: 'lease',
   /** The message's W3C Trace Context. */
   traceparent: 'traceparent',
-  /** These four describe a dead letter: its last attempt and cycle, the reason and the last error. */
+  /** The next four headers hold a dead letter's last attempt, cycle, reason and last error. */
   attempt: 'attempt',
   cycle: 'cycle',
   reason: 'dead-letter-reason',
   error: 'dead-letter-error',
-  /** The size in bytes of a dead letter's body, if the body was omitted because it is too large for our queues. */
+  /** The size of a dead letter's body, in bytes. Set only if the body was omitted as too large for our queues. */
   omitted: 'omitted-bytes',
-  /** The tally of successful attempts that are not recorded, as JSON. It is used on the exchange `attempts`. */
+  /** The tally of unrecorded successful attempts, as JSON. Used on the `attempts` exchange. */
   tally: 'tally',
   /** Delay of a message in the delayed-message exchange, in milliseconds. */
   delay: 'x-delay',

@@ -5,16 +5,13 @@ import type { Publication } from './publisher.ts';
 import { TICKET_TYPE } from './tickets.ts';
 import { INTAKE_KEY, ORDERS_EXCHANGE } from './topology.ts';
 
-/** The source will not repeat what it had published before `at`, in milliseconds since 1970. */
+/** Guarantees that the source will not resend anything it published before `at`, a Unix timestamp in milliseconds. */
 interface Heartbeat {
   source: string;
   at: number;
 }
 
-/**
- * A heartbeat travels as a ticket in an intake queue. That queue is consumed even while its lane is paused, and consumers of earlier releases ignore
- * tickets there.
- */
+/** Heartbeats are sent as tickets to an intake queue. That queue is consumed even while its lane is paused, and older consumers ignore any tickets in it. */
 export const publicationOfHeartbeat = (
   { source, at }: Heartbeat,
   expiration: number,

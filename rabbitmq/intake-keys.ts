@@ -1,4 +1,4 @@
-// Decides whether a sender has to publish a message to an intake queue, and with which routing key.
+// Decides whether a message must go through an intake queue, and picks the routing key.
 import { PRIMARY_LANE } from '../messages/lanes.ts';
 import { NO_MESSAGE } from './descriptions.ts';
 import { type Publish, UnroutableError } from './publisher.ts';
@@ -13,20 +13,20 @@ export interface Sending {
   needsIntake: boolean;
 }
 
-/** Resolves with undefined if the message goes to the queue of its lane. Rejects with a `BrokerUnavailableError`. */
+/** Resolves with undefined if the message goes directly to its lane's queue. Rejects with a `BrokerUnavailableError`. */
 export type IntakeKeyOf = (sending: Sending) => Promise<string | undefined>;
 
-/** How long to cache that a kind is not ordered, in milliseconds. */
+/** The cache TTL for a negative result (the kind is not ordered), in milliseconds. */
 const UNBOUND_FOR = 1_000;
 
 /**
- * Consumers bind a routing key for each ordered kind, so the broker knows which kinds are ordered. Asking it only needs the permission to
- * publish. The cache lasts as long as the connection of `publish`, which closes if a publication fails.
+ * Consumers bind a routing key for each ordered kind, so probing the broker reveals which kinds are ordered. A probe needs only publish
+ * permission. Results are cached for the lifetime of the connection, which closes if a publish fails.
  */
 export function createIntakeKeys(publish: Publish): IntakeKeyOf {
   const answers = new Map<string, { isBound: Promise<boolean>; until: number }>();
 
-  /** Publishes a ticket that names no message. The broker returns it unless it reaches a queue. */
+  /** Publishes a dummy ticket, which the broker returns if it is unroutable. */
   const isRouted = (routingKey: string): Promise<boolean> =>
     publish(ticketsNow([{ ...NO_MESSAGE, lane: PRIMARY_LANE }]).map((ticket) => ({ ...ticket, routingKey }))).then(
       () => true,
@@ -40,7 +40,7 @@ export function createIntakeKeys(publish: Publish): IntakeKeyOf {
     const known = answers.get(key);
     if (known && performance.now() < known.until) return known.isBound;
     const ask = async () => {
-      // An alternate exchange accepts any key, so every key would look bound and its messages would miss their lane. A second probe detects that.
+      // The second probe detects an alternate exchange, which would make every key look bound and cause messages to miss their lane.
       if (await isRouted(key)) return !(await isRouted(NOWHERE));
       answer.until = performance.now() + UNBOUND_FOR;
       return false;
@@ -53,7 +53,7 @@ export function createIntakeKeys(publish: Publish): IntakeKeyOf {
   return async ({ kind, isOrdered, needsIntake }) => {
     const key = orderedKey(kind);
     if (isOrdered) return key;
-    // A message and its commands take the same route, whatever their senders know about the kind.
+    // A message and its commands must take the same route, regardless of what each sender knows about the kind.
     const mayBeBound = (isOrdered === undefined || needsIntake) && Buffer.byteLength(key) <= LONGEST_KEY;
     if (mayBeBound && (await isBound(key))) return key;
     return needsIntake ? INTAKE_KEY : undefined;

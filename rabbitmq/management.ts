@@ -17,29 +17,28 @@ export class ManagementError extends Error {
   }
 }
 
-/** A `catch` handler for requests that we can do without. */
+/** A `catch` handler for best-effort requests. */
 export function ignoreManagementError(error: unknown): undefined {
   if (!(error instanceof ManagementError)) throw error;
 }
 
 export interface Management {
-  /** Base URLs without credentials. If there are several, they belong to the nodes of one cluster and are tried in turn. */
+  /** The base URLs of the cluster's nodes, without credentials. They are tried in order. */
   readonly addresses: readonly string[];
-  /** URL-encoded, for use in a path of the API. */
+  /** URL-encoded, for use in API paths. */
   readonly vhost: string;
-  /** Requests a path below `/api`. Resolves with the parsed JSON, rejects with a `ManagementError`. */
+  /** Fetches a path under `/api`. Resolves with the parsed JSON, or rejects with a `ManagementError`. */
   readonly get: (path: string) => Promise<unknown>;
 }
 
-/** The timeout of one request, in milliseconds. */
+/** The request timeout, in milliseconds. */
 const TIMEOUT = 5_000;
-/** Distance between RabbitMQ's AMQP and management ports: 5672 and 15672, or 5671 and 15671 with TLS. */
+/** The offset between RabbitMQ's AMQP and management ports: 5672 and 15672, or 5671 and 15671 with TLS. */
 const PORT_DISTANCE = 10_000;
 
 /**
- * Creates a client for the management API of the broker at `rabbitmqUrl`. If `managementUrl` is empty, the API is expected on
- * the same host, `PORT_DISTANCE` above the AMQP port. If `managementUrl` has no user, the credentials of `rabbitmqUrl` are
- * used.
+ * Creates a management API client for the broker at `rabbitmqUrl`. If `managementUrl` is empty, uses the broker's host and the AMQP port
+ * plus `PORT_DISTANCE`. If `managementUrl` has no credentials, takes them from `rabbitmqUrl`.
  */
 export function managementOf(rabbitmqUrl: string, managementUrl: string): Management {
   const brokers = splitUrls(rabbitmqUrl).map((url) => new URL(url));
@@ -61,7 +60,7 @@ export function managementOf(rabbitmqUrl: string, managementUrl: string): Manage
         } catch (error) {
           if (!(error instanceof ManagementError)) throw error;
           failure = error;
-          // Other nodes would reject the request too, except after a 404: a partitioned node does not know new queues.
+          // Stop on a client error, since every node would return it. The exception is 404, because a partitioned node is unaware of new queues.
           const { status } = error;
           if (status !== undefined && status < 500 && status !== 404) break;
         }
@@ -97,20 +96,17 @@ async function request(
   throw new ManagementError(`${base} responded with ${status}: ${reasonIn(text)}`, { status });
 }
 
-/** Longest part of a response that an error message quotes, in characters. */
+/** The maximum number of response characters to quote in an error message. */
 const LONGEST_REASON = 300;
 
 function reasonIn(text: string): string {
-  // The response may not be JSON, for example if it is the error page of a proxy.
+  // The response may not be JSON. It could be a proxy's error page, for example.
   const { reason } = fieldsOf(parsedOf(text));
   if (typeof reason === 'string') return reason.trim().replaceAll(/\s+/g, ' ').slice(0, LONGEST_REASON);
   return text.slice(0, LONGEST_REASON);
 }
 
-/**
- * Reads how many messages of a queue are unacknowledged. The value lags by some seconds. Undefined if the API does not
- * respond.
- */
+/** Returns the queue's unacknowledged message count, which lags by a few seconds. Returns undefined if the API does not respond. */
 export async function readInFlight(
   { get, vhost }: Pick<Management, 'get' | 'vhost'>,
   queue: string,
@@ -123,7 +119,7 @@ export async function readInFlight(
 /** With at least this many deliveries in `primary_queue`, an overdue message is probably just waiting in the queue. */
 export const BACKLOG_THAT_EXPLAINS = 100;
 
-/** Reads how many messages are ready in a queue, and how many consumers it has. Rejects with the broker's error. */
+/** Returns the queue's ready message count and consumer count. Rejects with the broker's error. */
 export async function readQueue(
   connection: BrokerConnection,
   queue: Name,
@@ -134,10 +130,7 @@ export async function readQueue(
   return { ready: messageCount, consumers: consumerCount };
 }
 
-/**
- * Reads how many messages are ready in a queue. Undefined if the queue does not exist or the connection closes. Never
- * rejects.
- */
+/** Returns the queue's ready message count, or undefined if the queue does not exist or the connection closes. Never rejects. */
 export const readQueueDepth = (connection: BrokerConnection, queue: Name): Promise<number | undefined> =>
   readQueue(connection, queue).then(
     ({ ready }) => ready,

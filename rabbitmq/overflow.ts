@@ -1,4 +1,4 @@
-// Moves the bodies of unacknowledged deliveries from memory to temporary files. The broker still has them, so the files need not be durable.
+// Spills the bodies of unacknowledged deliveries to temporary files. The broker still has the messages, so the files need not be durable.
 import { randomUUID } from 'node:crypto';
 import { closeSync, openSync, readSync, unlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +8,7 @@ interface Delivery {
   content: Buffer;
 }
 
-/** The limit for the whole process. The Helm chart gives the temporary folder twice as much. */
+/** A process-wide limit. The Helm chart sizes the temp directory at twice this value. */
 const MAX_BYTES = 512 * 1024 * 1024;
 let usedBytes = 0;
 
@@ -26,7 +26,7 @@ export function createOverflow() {
 
   return {
     sizeOf: (delivery: Delivery): number => places.get(delivery)?.size ?? delivery.content.length,
-    /** Empties the `content` of deliveries, and returns how many bytes that frees. Throws without a change if there is no room. */
+    /** Spills each delivery's `content` to disk and returns the number of bytes freed. If there is no room, throws without changing anything. */
     moveOut(all: readonly Delivery[]): number {
       const deliveries = all.filter(({ content }) => content.length > 0);
       const bytes = deliveries.reduce((sum, { content }) => sum + content.length, 0);
@@ -42,7 +42,7 @@ export function createOverflow() {
       }
       return bytes;
     },
-    /** Restores a body if it was moved out, and returns how many bytes that takes. Restore bodies in the order in which they were moved out. */
+    /** Reloads the body if it was spilled, and returns the number of bytes read. Bodies must be reloaded in the order they were spilled. */
     moveIn(delivery: Delivery): number {
       const place = places.get(delivery);
       if (!place) return 0;
@@ -58,7 +58,7 @@ export function createOverflow() {
   };
 }
 
-/** The file disappears with its descriptor, even if the process is killed. */
+/** Unlinks the file up front, so that it is removed when the descriptor closes, even if the process is killed. */
 function writeUnnamed(deliveries: readonly Delivery[]): number {
   const path = join(tmpdir(), `order-ingestion-${randomUUID()}`);
   const fd = openSync(path, 'wx+', 0o600);

@@ -3,9 +3,8 @@ import { type BrokerConnection, onChannel, replyCodeOf } from './connection.ts';
 import { type Name, NOWHERE, ORDERS_EXCHANGE, realName, type Topology } from './topology.ts';
 
 /**
- * Returns the permissions that the user of a connection lacks for a topology, such as `configure queue primary_queue`. The exchanges and queues may
- * be missing. Only sends requests that change nothing: the broker checks permissions first, and then refuses an invalid argument or finds no binding
- * to remove. Rejects with a `BrokerUnavailableError`.
+ * Returns the user's missing permissions for a topology, such as `configure queue primary_queue`. The exchanges and queues need not exist. The probes have no
+ * side effects: the broker checks permissions first, then rejects an invalid argument or finds no binding to remove. Rejects with a `BrokerUnavailableError`.
  */
 export async function findMissingPermissions(
   connection: BrokerConnection,
@@ -22,7 +21,7 @@ export async function findMissingPermissions(
   return findRefused(connection, requests);
 }
 
-/** Returns the missing permissions for reading a queue. With `exchange`, the user also has to declare the queue and bind it to that exchange. */
+/** Returns any missing permissions for reading a queue. If `exchange` is given, also checks that the user can declare and bind the queue. */
 export function findMissingToRead(connection: BrokerConnection, queue: string, exchange?: string): Promise<string[]> {
   if (exchange === undefined) return findRefused(connection, [readQueue(queue)]);
   return findRefused(connection, [
@@ -32,7 +31,7 @@ export function findMissingToRead(connection: BrokerConnection, queue: string, e
   ]);
 }
 
-/** Returns the missing permissions for declaring an exchange. The user also has to bind `queue` to it, and to write to its `alternate` exchange. */
+/** Returns any missing permissions for declaring an exchange, binding `queue` to it, and writing to the `alternate` exchange. */
 export async function findMissingToRoute(
   connection: BrokerConnection,
   exchange: string,
@@ -74,11 +73,11 @@ async function findRefused(connection: BrokerConnection, requests: readonly Requ
   return (await Promise.all(missing)).flat();
 }
 
-/** Whether the user may publish to an exchange, which may be missing. No queue receives the message. Does not resolve during an alarm. */
+/** Tests publish permission by sending an unroutable message. The exchange need not exist. Hangs while the broker has an alarm. */
 export async function mayPublish(connection: BrokerConnection, exchange: Name = ORDERS_EXCHANGE): Promise<boolean> {
   const publishing = onChannel(connection, (channel) => {
     channel.publish(realName(connection, exchange), NOWHERE, Buffer.alloc(0));
-    // This round trip needs no permission, and fails if the broker has closed the channel because of the publication.
+    // This round trip needs no permission. It fails if the publish caused the broker to close the channel.
     return channel.prefetch(1);
   });
   return (await publishing.then(() => undefined, codeOf)) !== 403;

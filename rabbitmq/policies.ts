@@ -2,7 +2,7 @@ import type { Logger } from '../runtime/logger.ts';
 import { type Management, ManagementError } from './management.ts';
 import { orderedKey, type Queue, type Topology } from './topology.ts';
 
-/** A policy or an operator policy, as the management API lists it. */
+/** A policy or operator policy, as returned by the management API. */
 export interface Policy {
   name: string;
   vhost: string;
@@ -13,17 +13,17 @@ export interface Policy {
   isOperator?: boolean;
 }
 
-/** A policy that changes what an exchange or a queue does with messages. */
+/** A policy that interferes with how an exchange or queue handles messages. */
 interface Conflict {
-  /** True if messages get lost, and false if they are only late or can be restored from the destination database. */
+  /** True if messages can be lost. False if they are only delayed or can be restored from the destination database. */
   isLoss: boolean;
-  /** Names the policy, the queues and the remedy. */
+  /** Describes the policy, the affected queues and the fix. */
   advice: string;
 }
 
 /**
- * Reads all policies of the virtual host, which every user of the management API may do. The API also shows the effective policy of a
- * queue, but only some seconds after the queue was declared or the policy was set. Rejects with a `ManagementError`.
+ * Lists the virtual host's policies, which any management user can do. We avoid the API's per-queue effective policy, because it lags by a
+ * few seconds after a queue is declared or a policy is set. Rejects with a `ManagementError`.
  */
 export async function readPolicies({ get, vhost }: Management): Promise<Policy[]> {
   const [policies, operator] = await Promise.all([get(`/policies/${vhost}`), get(`/operator-policies/${vhost}`)]);
@@ -35,7 +35,7 @@ export const UNCHECKED =
   'the policies of RabbitMQ cannot be checked without its management API. Make sure that none of them lets our queues drop messages: ' +
   'see "Policies" in docs/rabbitmq.md';
 
-/** Returns a function that logs the conflicts with a topology. It logs each of them once, however often a process reconnects. */
+/** Returns a function that logs a topology's policy conflicts. Each conflict is logged only once, even across reconnects. */
 export function createPolicyCheck(management: Management): (topology: Topology, logger: Logger) => Promise<void> {
   const logged = new Set<string>();
   const isNew = (advice: string) => !logged.has(advice) && Boolean(logged.add(advice));
@@ -49,7 +49,7 @@ export function createPolicyCheck(management: Management): (topology: Topology, 
   };
 }
 
-/** Finds what the policies would do to the exchanges and queues of a topology, whether or not these exist yet. */
+/** Finds conflicts between the policies and a topology. The exchanges and queues need not exist yet. */
 export function findConflicts({ exchanges, queues, bindings }: Topology, policies: readonly Policy[]): Conflict[] {
   const effects = [
     ...queues.flatMap((queue) =>
@@ -66,7 +66,7 @@ export function findConflicts({ exchanges, queues, bindings }: Topology, policie
       return setting ? [{ setting, name, what, isLoss: false, remedy: undefined }] : [];
     }),
   ];
-  // One policy usually matches many queues, so we report each effect once with all their names.
+  // A policy usually matches many queues, so report each effect once and list the affected names.
   const groups = new Map<string, { effect: Effect; names: string[] }>();
   for (const { name, ...effect } of effects) {
     const key = JSON.stringify(effect);
@@ -92,7 +92,7 @@ function adviseOn({ setting: { key, value, policy }, what, remedy }: Effect, nam
 
 export const nameOf = ({ name, isOperator }: Policy): string => `${isOperator ? 'operator ' : ''}policy "${name}"`;
 
-/** A key of a policy that is in effect. */
+/** An effective policy setting. */
 interface Setting {
   key: string;
   value: unknown;
@@ -103,7 +103,7 @@ interface Effect {
   setting: Setting;
   what: string;
   isLoss: boolean;
-  /** What to do with the policy. By default, we advise removing the key. */
+  /** The suggested fix. Defaults to removing the key from the policy. */
   remedy?: string | undefined;
 }
 
@@ -111,8 +111,8 @@ interface Effect {
 const HARMLESS_LIMIT = 1_000_000;
 
 /**
- * A policy wins over the queue's arguments for `overflow` and `delivery-limit`, and the lower value wins for lengths and times. The
- * arguments win for `dead-letter-exchange` and `dead-letter-strategy`.
+ * Policies override queue arguments for `overflow` and `delivery-limit`. Queue arguments override policies for `dead-letter-exchange` and
+ * `dead-letter-strategy`. For length limits and TTLs, the lower value wins.
  */
 function effectsOn({ arguments: own, holdsCopies }: Queue, settings: ReadonlyMap<string, Setting>): Effect[] {
   const delay = own['x-message-ttl'];
@@ -158,8 +158,8 @@ const NOT_FOR_QUORUM_QUEUES =
   /^(ha-(mode|params|sync-mode|promote-on-.*)|max-priority|queue-mode|queue-master-locator|single-active-consumer|max-age|stream-max-segment-size-bytes|initial-cluster-size)$/;
 
 /**
- * Merges the policy and the operator policy that have the highest priority among those that match. The lower of two numbers wins, and
- * otherwise the operator policy does.
+ * Merges the highest-priority matching policy with the highest-priority matching operator policy. For numeric settings, the lower value
+ * wins. For all other settings, the operator policy wins.
  */
 export function settingsOf(
   type: 'queue' | 'exchange',
@@ -176,7 +176,7 @@ export function settingsOf(
   for (const isOperator of [false, true]) {
     const rivals = matching.filter((policy) => Boolean(policy.isOperator) === isOperator);
     const highest = Math.max(...rivals.map(({ priority }) => priority));
-    // The broker picks any one of several policies with the same priority, so all of them count.
+    // The broker breaks priority ties arbitrarily, so consider all tied policies.
     for (const policy of rivals.filter(({ priority }) => priority === highest))
       for (const [key, value] of Object.entries(policy.definition)) {
         const setting = { key, value, policy };
@@ -188,10 +188,10 @@ export function settingsOf(
 }
 
 function replaces({ value, policy }: Setting, known: Setting): boolean {
-  // A negative delivery limit means that there is none.
+  // A negative delivery limit means unlimited.
   if (typeof value === 'number' && typeof known.value === 'number')
     return value >= 0 && (known.value < 0 || value < known.value);
-  // Between policies of the same priority, we assume the harmful value.
+  // If two policies have the same priority, assume the worst case.
   return policy.isOperator !== known.policy.isOperator || known.value === 'reject-publish';
 }
 

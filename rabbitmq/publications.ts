@@ -4,17 +4,14 @@ import { HEADERS } from './headers.ts';
 import type { Publication } from './publisher.ts';
 import { DEAD_LETTER_EXCHANGE } from './topology.ts';
 
-/** Longest error text in a header, in characters. It keeps the header table small. */
+/** The maximum length of the error header, in characters. This keeps the header table small. */
 const LONGEST_HEADER_TEXT = 200;
-/**
- * Longest kind and source, in characters. An AMQP short string holds 255 bytes, and messages published by hand can have any
- * name.
- */
+/** The maximum length of kind and source names. AMQP short strings hold 255 bytes, and manually published messages can use any name. */
 const LONGEST_NAME = 60;
 
 /**
- * A dead letter with its original body, unless that is too large for our queues. Headers give its attempt, its cycle and the reason. `expiration` is
- * in milliseconds.
+ * Builds a dead letter publication, with the attempt, cycle and reason in its headers. The original body is included unless it is too large
+ * for our queues. `expiration` is in milliseconds.
  */
 export function deadLetter(message: KeptMessage, expiration?: number): Publication {
   const { messageId, largeBytes } = message;

@@ -21,18 +21,18 @@ export interface Publication {
   /** With the default exchange, this is the name of a queue. */
   routingKey: Name;
   body: Buffer;
-  /** The AMQP type of a number depends on its size, unless it is given as in `{ '!': 'long', value: 1 }`. */
+  /** A number's AMQP type is inferred from its magnitude. To force the type, use `{ '!': 'long', value: 1 }`. */
   headers: Record<string, string | number | { '!': 'long'; value: number }>;
   /** Whether the broker returns the message if it is unroutable. Must be false for the delayed-message exchange, which would return every message. */
   mandatory: boolean;
   messageId?: string;
   type?: string;
   appId?: string;
-  /** The user of the connection. The broker refuses any other name, so consumers can rely on it. */
+  /** The connection's username. The broker rejects any other value, so consumers can trust it. */
   userId?: string;
-  /** Milliseconds after which the broker may drop it. */
+  /** The message TTL, in milliseconds. */
   expiration?: number;
-  /** For commands and their replies. */
+  /** `replyTo` and `correlationId` are used by commands and their replies. */
   replyTo?: string;
   correlationId?: string;
 }
@@ -42,10 +42,10 @@ export type Publish = (publications: Publication[]) => Promise<void>;
 
 /** Timeout in milliseconds for messages that are published after the shutdown deadline. */
 const SHUTDOWN_TIMEOUT = 1_000;
-/** The timeout of `isIntact`, in milliseconds. */
+/** The timeout for `isIntact`, in milliseconds. */
 const CHECK_TIMEOUT = 1_000;
 
-/** A message that is routed to no queue. Its confirm shows that publishing is not blocked by a memory or disk alarm. */
+/** An unroutable message. If the broker confirms it, publishing is not blocked by a memory or disk alarm. */
 export const PROBE: Publication = {
   exchange: '',
   routingKey: '',
@@ -54,7 +54,7 @@ export const PROBE: Publication = {
   mandatory: false,
 };
 
-/** The broker returned a message because no queue is bound for it. */
+/** The broker returned a message because it matched no binding. */
 export class UnroutableError extends BrokerUnavailableError {
   override readonly name = 'UnroutableError';
 }
@@ -70,12 +70,10 @@ export class RefusedError extends BrokerUnavailableError {
  */
 export async function createPublisher(connection: BrokerConnection) {
   const channel: ConfirmChannel = await connection.model.createConfirmChannel();
-  /**
-   * Returned messages that are not confirmed yet. For an unroutable message, the broker sends the return before the confirm.
-   */
+  /** Returned messages awaiting their confirm. For an unroutable message, the broker sends the return before the confirm. */
   const returned: Message[] = [];
   let ended: BrokerUnavailableError | undefined;
-  /** The callbacks that fail pending calls. A `Set` would keep confirmed messages in memory until the next full garbage collection. */
+  /** Callbacks that reject the pending calls. Not a `Set`, which would retain confirmed messages until the next full GC. */
   let failAll: readonly ((error: BrokerUnavailableError) => void)[] = [];
 
   channel.on('error', (error: Error) => (ended = new BrokerUnavailableError(`the channel closed: ${error.message}`)));
@@ -93,10 +91,10 @@ export async function createPublisher(connection: BrokerConnection) {
     if (place !== -1) returned.splice(place, 1);
     return place !== -1;
   };
-  /** Messages without an ID get one, which identifies them if the broker returns them. */
+  /** The prefix for generated message IDs. Every message needs an ID so that it can be identified if the broker returns it. */
   const series = randomUUID();
   let unnamed = 0;
-  /** amqplib uses the headers as a prototype, which is very slow for a new object. It encodes them at once, so one object can be reused. */
+  /** Reuse one headers object. amqplib uses it as a prototype, which is very slow for new objects. Reuse is safe because encoding is synchronous. */
   const headers: Partial<Publication['headers']> = {};
   const headersOf = (publication: Publication) => {
     for (const name of Object.keys(headers)) headers[name] = undefined;
@@ -106,10 +104,9 @@ export async function createPublisher(connection: BrokerConnection) {
   return {
     replies: createReplies(channel),
     /**
-     * Publishes messages and resolves when all of them are confirmed. Rejects with an `UnroutableError`, a `RefusedError`, or
-     * another `BrokerUnavailableError`, which is also the error after `timeout` ms and when `cutOff` is aborted. If `cutOff`
-     * is already aborted, the timeout is at most `SHUTDOWN_TIMEOUT`. After a rejection, any of the messages may have arrived, and
-     * all have to be published again.
+     * Publishes messages and resolves once all are confirmed. Rejects with a `BrokerUnavailableError`, which may be an `UnroutableError` or
+     * `RefusedError`. Also rejects after `timeout` ms or when `cutOff` is aborted. If `cutOff` is already aborted, the timeout is capped at
+     * `SHUTDOWN_TIMEOUT`. After a rejection, the caller must republish every message, although some may have arrived.
      */
     publishAll(publications: readonly Publication[], timeout: number, cutOff?: AbortSignal): Promise<void> {
       if (ended) return Promise.reject(ended);
@@ -196,10 +193,7 @@ export async function openPublisher(
   try {
     const topology = options.topologyOf(connection);
     await declareTopology(connection, topology, options.logger, options.replication);
-    /**
-     * Whether the broker still answers and has the queues. Without permission to bind the queues, it only checks that the broker answers. Never
-     * rejects.
-     */
+    /** Checks that the broker responds and the queues still exist. If the user cannot bind the queues, checks only that the broker responds. Never rejects. */
     const isIntact = async (): Promise<boolean> => {
       const binding = declareBindings(connection, topology).then(() => true);
       return (await inTime(binding, CHECK_TIMEOUT).catch((error: unknown) => replyCodeOf(error) === 403)) ?? false;

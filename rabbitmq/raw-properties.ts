@@ -1,5 +1,5 @@
-// The properties of a message as they are on the wire. amqplib rounds 64-bit integers, forgets the types of numbers and replaces bytes that
-// are not UTF-8, so a message that it decodes and encodes again is not the same. This file uses internals of the library to get around that.
+// Access to message properties in wire format. Decoding with amqplib is lossy: it rounds 64-bit integers, discards numeric types and
+// replaces invalid UTF-8. This file works around that by using amqplib internals.
 import type { Writable } from 'node:stream';
 import type { ConfirmChannel, Message } from 'amqplib';
 import type { BrokerConnection } from './connection.ts';
@@ -16,7 +16,7 @@ interface Internals {
 const METHOD_FRAME = 1;
 const HEADER_FRAME = 2;
 const FRAME_END = 206;
-/** The bytes before the payload of a frame, and those before the properties in the payload of a header frame. */
+/** Byte offsets. A frame's payload begins at `FRAME_START`. Within a header frame's payload, the properties begin at `HEADER_START`. */
 const FRAME_START = 7;
 const HEADER_START = 12;
 const BASIC_CLASS = 60;
@@ -24,7 +24,7 @@ const PUBLISH_METHOD = 40;
 
 const RAW = Symbol('raw properties');
 
-/** Makes `rawPropertiesOf` work for the messages that arrive on a connection from now on. */
+/** Enables `rawPropertiesOf` for all subsequent messages on this connection. */
 export function keepRawProperties({ model }: Pick<BrokerConnection, 'model'>): void {
   const connection = model.connection as unknown as Internals;
   const receive = connection.recvFrame.bind(connection);
@@ -42,14 +42,14 @@ export function keepRawProperties({ model }: Pick<BrokerConnection, 'model'>): v
   };
 }
 
-/** The property flags and the properties of a delivery. Throws unless `keepRawProperties` was called for its connection. */
+/** Returns a delivery's raw property flags and properties. Throws unless `keepRawProperties` was called on the connection. */
 export function rawPropertiesOf({ properties }: Pick<Message, 'properties'>): Buffer {
   const raw = (properties as { [RAW]?: Buffer })[RAW];
   if (!raw) throw new Error('the connection does not keep the raw properties of its deliveries');
   return raw;
 }
 
-/** The routing key of a delivery to a consumer. It has the same requirement as `rawPropertiesOf`. */
+/** Returns a consumed delivery's raw routing key. Requires `keepRawProperties`. */
 export function rawRoutingKeyOf({ fields }: Pick<Message, 'fields'>): Buffer {
   const raw = (fields as { [RAW]?: Buffer })[RAW];
   if (!raw) throw new Error('the connection does not keep the raw fields of its deliveries');
@@ -58,7 +58,7 @@ export function rawRoutingKeyOf({ fields }: Pick<Message, 'fields'>): Buffer {
   return raw.subarray(afterText(afterText(4) + 9) + 1);
 }
 
-/** The AMQP properties in wire order. A number is a fixed size in bytes. */
+/** The AMQP properties in wire order. Numbers give the size of fixed-width fields, in bytes. */
 const PROPERTIES = [
   ['contentType', 'text'],
   ['contentEncoding', 'text'],
@@ -78,11 +78,11 @@ const PROPERTIES = [
 
 /** Properties whose values are still encoded. Strings do not include their length prefix. */
 export type SplitProperties = Partial<Record<Exclude<(typeof PROPERTIES)[number][0], 'headers'>, Buffer>> & {
-  /** Names are read as Latin-1, which keeps every byte. Values begin with their type. */
+  /** Names are decoded as Latin-1 to preserve every byte. Values start with a type byte. */
   headers?: [name: string, value: Buffer][];
 };
 
-/** The sizes of header values by type. Values of all other types begin with their length. */
+/** Maps each fixed-width header type to its size in bytes. All other types are length-prefixed. */
 const SIZES: Partial<Record<string, number>> = {
   ...{ V: 0, t: 1, b: 1, B: 1, s: 2, u: 2 },
   ...{ I: 4, i: 4, f: 4, D: 5, l: 8, d: 8, T: 8 },
@@ -90,7 +90,7 @@ const SIZES: Partial<Record<string, number>> = {
 
 const flagOf = (place: number): number => 0x8000 >> place;
 
-/** Throws a `RangeError` if the bytes end too early. */
+/** Throws a `RangeError` if the input is truncated. */
 export function splitProperties(raw: Buffer): SplitProperties {
   const split: SplitProperties = {};
   const flags = raw.readUInt16BE(0);
@@ -104,7 +104,7 @@ export function splitProperties(raw: Buffer): SplitProperties {
   return split;
 }
 
-/** Splits the content of a table. The items of an array have no names. */
+/** Splits an AMQP table into entries. To split an array, set `hasNames` to false. */
 export function splitTable(table: Buffer, hasNames = true): [string, Buffer][] {
   const entries: [string, Buffer][] = [];
   for (let at = 0; at < table.length;) {
@@ -116,7 +116,7 @@ export function splitTable(table: Buffer, hasNames = true): [string, Buffer][] {
   return entries;
 }
 
-/** The reverse of `splitProperties`. */
+/** The inverse of `splitProperties`. */
 export function joinProperties(split: SplitProperties): Buffer {
   const flags = Buffer.alloc(2);
   const parts: Buffer[] = [flags];
@@ -138,7 +138,7 @@ function withLength(size: 1 | 4, bytes: Buffer): Buffer {
   return Buffer.concat([length, bytes]);
 }
 
-/** Removes fields from the value of a header, if it is a table. */
+/** Filters the fields of a table-valued header. Other values are returned unchanged. */
 export const filterTable = (value: Buffer, keeps: (entry: [string, Buffer]) => boolean): Buffer =>
   value.toString('latin1', 0, 1) === 'F'
     ? Buffer.concat([Buffer.from('F'), joinTable(splitTable(value.subarray(5)).filter(keeps))])
@@ -151,8 +151,8 @@ export const headerValueOf = (value: Buffer | string | readonly string[]): Buffe
     : Buffer.concat([Buffer.from('A'), withLength(4, Buffer.concat(value.map(headerValueOf)))]);
 
 /**
- * Publishes a mandatory message with exactly these properties. `confirmed` gets an error if the broker does not
- * accept it. Throws a `RangeError` if the routing key or the properties are too long, and another error if the channel is closed.
+ * Publishes a mandatory message with pre-encoded properties. If the broker nacks it, `confirmed` is called with an error. Throws a
+ * `RangeError` if the routing key or properties are too long, or an `Error` if the channel is closed.
  */
 export function publishRaw(
   channel: ConfirmChannel,
@@ -175,7 +175,7 @@ export function publishRaw(
     throw new RangeError(`its properties have ${properties.length} bytes, which do not fit into a frame of the broker`);
   const frameOf = (type: number, ...payload: Buffer[]) =>
     Buffer.concat([Buffer.of(type, number >> 8, number), withLength(4, Buffer.concat(payload)), Buffer.of(FRAME_END)]);
-  // A reserved field precedes the exchange and the routing key, and the flag `mandatory` follows them.
+  // The field order is: reserved, exchange, routing key, `mandatory` flag.
   const method = Buffer.of(0, BASIC_CLASS, 0, PUBLISH_METHOD, 0, 0);
   const route = [exchange, routingKey].map((text) => withLength(1, Buffer.from(text)));
   const header = Buffer.alloc(HEADER_START);

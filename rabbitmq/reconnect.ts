@@ -1,6 +1,6 @@
 import { asUnavailable, type BrokerConnection, BrokerUnavailableError } from './connection.ts';
 
-/** Opens a session when it is first used. A failure ends the session, and the next use opens another one. */
+/** Opens a session lazily. Any failure closes the session, and the next use reconnects. */
 export function reconnecting<Session extends { connection: BrokerConnection }>(open: () => Promise<Session>) {
   let session: Promise<Session> | undefined;
   let isClosed = false;

@@ -1,9 +1,9 @@
 import type { Channel } from 'amqplib';
 
-/** The pseudo-queue of RabbitMQ's direct reply-to. The broker adds a suffix that identifies the channel. */
+/** RabbitMQ's direct reply-to pseudo-queue. The broker adds a suffix that identifies the channel. */
 export const DIRECT_REPLY = 'amq.rabbitmq.reply-to';
 
-/** Receives the replies to what is published on a channel. It only consumes once a reply is expected. */
+/** Receives replies to messages published on this channel. The reply consumer is started lazily. */
 export function createReplies(channel: Channel) {
   const waiting = new Map<unknown, (body?: Buffer) => void>();
   let consuming: Promise<unknown> | undefined;
@@ -11,14 +11,14 @@ export function createReplies(channel: Channel) {
     for (const finish of waiting.values()) finish();
   });
   return {
-    /** Wait for this before you publish with `replyTo`. */
+    /** Await this before publishing with `replyTo`. */
     listen: (): Promise<unknown> =>
       (consuming ??= channel.consume(
         DIRECT_REPLY,
         (reply) => waiting.get(reply?.properties.correlationId)?.(reply?.content),
         { noAck: true },
       )),
-    /** Resolves with the body of a reply, or with undefined when the channel closes or `stop` is aborted. */
+    /** Resolves with the reply body, or with undefined if the channel closes or `stop` is aborted. */
     next: (correlationId: string, stop: AbortSignal): Promise<Buffer | undefined> =>
       new Promise((resolve) => {
         const onStop = () => finish();

@@ -6,23 +6,23 @@ import { explainCancel, explainClose } from './consumer-timeout.ts';
 import { createOverflow } from './overflow.ts';
 import { ATTEMPTS_EXCHANGE, type Name, ownName, realName } from './topology.ts';
 
-/** Largest size of a batch in bytes. Only messages published by hand come near it. */
+/** The maximum batch size, in bytes. Only manually published messages come close to this limit. */
 const BATCH_BYTES = 8 * 1024 * 1024;
 /** Reading from the broker pauses while unacknowledged bodies exceed this many bytes. */
 const UNACKNOWLEDGED_BYTES = 32 * 1024 * 1024;
 /** How long a pause may last, in milliseconds. The broker closes a connection if it cannot finish writing a message within 30 s. */
 const MAX_PAUSE = 10_000;
-/** Smallest prefetch limit, regardless of how many messages each delivery names. */
+/** The minimum prefetch limit, regardless of how many messages each delivery contains. */
 const MIN_PREFETCH = 3;
-/** A prefetch limit that is too high by this factor is lowered at once, because waiting until it is reached would take too much memory. */
+/** If the prefetch limit is too high by this factor, lower it immediately. Waiting until the limit is reached would use too much memory. */
 const FAR_TOO_HIGH = 16;
 /** After this many milliseconds without a delivery, we check whether slow messages have used up the prefetch limit. */
 const STALL = 50;
 
 interface SubscriptionOptions {
-  /** Returns how many messages a delivery names. */
+  /** Returns the number of messages in a delivery. */
   weigh?: (delivery: ConsumeMessage) => number;
-  /** Returns true if the sender of a delivery had nothing more to send, so that a batch need not wait. */
+  /** Returns true if the delivery's sender had nothing more to send, so the batch can be flushed immediately. */
   isLast?: (delivery: ConsumeMessage) => boolean;
   stop?: AbortSignal;
   /** See `subscribeInOrder`. */
@@ -30,10 +30,9 @@ interface SubscriptionOptions {
 }
 
 /**
- * Consumes a queue in small batches. Up to about `maxInFlight` messages are unacknowledged at a time, fewer if their bodies are large. AMQP can only
- * limit the number of deliveries, so the prefetch limit adapts to their weight, and the connection is paused while too many bytes are unacknowledged.
- * When the channel closes, all unacknowledged deliveries return to the queue. After `stop` is aborted, `next` resolves with an empty list, and
- * deliveries that were already taken can still be acknowledged.
+ * Consumes a queue in small batches. Allows roughly `maxInFlight` unacknowledged messages, or fewer if the bodies are large. AMQP can only limit the delivery
+ * count, so the prefetch limit adapts to the number of messages per delivery. The connection also pauses while too many bytes are unacknowledged. Closing the
+ * channel requeues all unacknowledged deliveries. Once `stop` is aborted, `next` resolves with an empty list, but earlier batches can still be acknowledged.
  */
 export async function createSubscription(
   connection: BrokerConnection,
@@ -45,18 +44,18 @@ export async function createSubscription(
   const channel: Channel = await connection.model.createChannel();
   const weightOf = weigh ?? (() => 1);
   const waiting: ConsumeMessage[] = [];
-  /** Totals of `waiting`. */
+  /** Running totals for `waiting`. */
   const ready = { messages: 0, bytes: 0 };
-  /** The oldest delivery comes first. A `Set` would keep acknowledged bodies in memory until the next full garbage collection. */
+  /** Oldest first. Not a `Set`, which would retain acknowledged bodies until the next full GC. */
   let unacknowledged: ConsumeMessage[] = [];
   let bytes = 0;
   let unpause: (() => void) | undefined;
-  // Only other programs' queues overflow to disk. Our own messages are small enough to trickle through a paused connection.
+  // Spill to disk only for other programs' queues. Our own messages are small enough to trickle through a paused connection.
   const overflow = typeof name === 'string' ? createOverflow() : undefined;
   let pauseTimer: NodeJS.Timeout | undefined;
   let noRoom = '';
   let isClosed = false;
-  /** The broker has confirmed that it sends nothing more. */
+  /** Set once the broker confirms that it will send no more deliveries. */
   let isDrained = false;
   let ended: Error | undefined;
   let wake: (() => void) | undefined;
@@ -83,7 +82,7 @@ export async function createSubscription(
       bytes -= overflow?.moveOut(waiting) ?? 0;
       resume();
     } catch (error) {
-      // The pause continues, because a lost connection does less harm than running out of memory.
+      // Stay paused. Losing the connection is better than running out of memory.
       noRoom = `. It was paused, because large deliveries could not wait on disk: ${reasonOf(error)}`;
     }
   };
@@ -99,11 +98,11 @@ export async function createSubscription(
   const take = (delivery: ConsumeMessage | null): void => {
     if (delivery === null) {
       endBecause(explainCancel(queue));
-      // After a timeout, RabbitMQ 4.3 takes back only the oldest deliveries, and newer messages would overtake the others.
+      // Close the channel to requeue everything. On a timeout, RabbitMQ 4.3 requeues only the oldest deliveries, which would break the order.
       if (keepsOrder) void closeQuietly(channel);
       return;
     }
-    // An ignored delivery returns to the queue when the channel closes.
+    // Ignored deliveries are requeued when the channel closes.
     if (isClosed) return;
     unacknowledged.push(delivery);
     waiting.push(delivery);
@@ -112,7 +111,7 @@ export async function createSubscription(
     countBytes(delivery.content.length);
     wake?.();
   };
-  /** A prefetch limit applies to consumers that start after it, so changing it needs a new consumer. */
+  /** A prefetch limit applies only to new consumers, so changing the limit requires replacing the consumer. */
   const consume = async (prefetch: number) => {
     await channel.prefetch(prefetch);
     return { prefetch, tag: (await channel.consume(queue, take)).consumerTag };
@@ -125,12 +124,12 @@ export async function createSubscription(
   const fittingPrefetch = () =>
     Math.min(maxInFlight, Math.max(MIN_PREFETCH, Math.ceil(maxInFlight / Math.max(1, average ?? 1))));
   /**
-   * Whether the consumer has reached its prefetch limit, so that nothing is in transit. That is the best time to replace it: a quorum queue requeues
-   * deliveries that are in transit to a canceled consumer, and counts them as delivered.
+   * Whether the consumer has reached its prefetch limit, meaning that nothing is in transit. That is the best time to replace the consumer,
+   * because on cancel a quorum queue requeues in-transit deliveries and increments their delivery count.
    */
   const isAtLimit = () =>
     unacknowledged.filter(({ fields }) => fields.consumerTag === consumer.tag).length >= consumer.prefetch;
-  /** True if most of the prefetch limit is unused, or used by messages that are done. A consumer that is merely busy must not fetch more. */
+  /** True if most of the prefetch window is empty or taken up by finished messages. A consumer that is just busy must not fetch more. */
   const hasRoom = (inProgress: number): boolean => {
     const delivered = unacknowledged.reduce((sum, delivery) => sum + weightOf(delivery), 0);
     return inProgress < maxInFlight && 2 * inProgress < Math.max(maxInFlight, delivered);
@@ -142,7 +141,7 @@ export async function createSubscription(
     const isOff = 2 * wanted <= consumer.prefetch || wanted >= 2 * consumer.prefetch;
     if (FAR_TOO_HIGH * wanted <= consumer.prefetch || (isOff && isAtLimit())) replaceConsumer();
   };
-  /** Deliveries to earlier consumers stay unacknowledged, but do not count toward the limit of the new one. */
+  /** The old consumer's deliveries stay unacknowledged, but do not count toward the new consumer's prefetch limit. */
   const replaceConsumer = (): void => {
     if (isChanging || isClosed || ended) return;
     isChanging = true;
@@ -186,12 +185,10 @@ export async function createSubscription(
 
   return {
     /**
-     * Returns at least one delivery, and up to about `limit` messages. Resolves as soon as there are that many, or `timeout` ms after the first one.
-     * Returns fewer if their bodies are large, and an empty list once the subscription is closed. Rejects with a `BrokerUnavailableError` if its
-     * channel closed.
-     *
-     * `inProgress` returns how many of the messages that were taken count toward `maxInFlight`. One slow message keeps its whole delivery
-     * unacknowledged, so a few of them can use up the prefetch limit. In that case, more deliveries are fetched.
+     * Returns the next batch: at least one delivery and up to about `limit` messages, or fewer if the bodies are large. Resolves when the batch is
+     * full, or `timeout` ms after the first delivery. Returns an empty list once the subscription is closed. Rejects with a `BrokerUnavailableError`
+     * if the channel closed. `inProgress` reports how many messages from earlier batches still count toward `maxInFlight`. A slow message keeps its
+     * whole delivery unacknowledged, so a few slow messages can exhaust the prefetch limit. In that case, more deliveries are fetched.
      */
     async next(limit: number, timeout: number, inProgress = () => maxInFlight): Promise<ConsumeMessage[]> {
       const isEmpty = () => waiting.length === 0;
@@ -222,7 +219,7 @@ export async function createSubscription(
       if (overflow) countBytes(batch.reduce((sum, delivery) => sum + overflow.moveIn(delivery), 0));
       return batch;
     },
-    /** Acknowledges deliveries. The oldest consecutive ones, usually most of a batch, share a single frame. The rest are acknowledged one by one. */
+    /** Acks the oldest contiguous run of deliveries (usually most of a batch) in a single frame, and the rest individually. */
     acknowledge(deliveries: readonly ConsumeMessage[]): void {
       if (deliveries.length === 0) return;
       const given = new Set(deliveries);
@@ -239,16 +236,15 @@ export async function createSubscription(
       if (last) channel.ack(last, true);
       for (const delivery of done.slice(together)) channel.ack(delivery);
     },
-    /** The deliveries that have arrived and are not acknowledged. */
     held: (): readonly ConsumeMessage[] => unacknowledged,
-    /** Returns a function that tells whether all deliveries that have arrived until now are acknowledged. */
+    /** Returns a function that checks whether all deliveries received before this checkpoint have been acknowledged. */
     checkpoint(): () => boolean {
       const held = new WeakSet(unacknowledged);
       return () => !unacknowledged.some((delivery) => held.has(delivery));
     },
     /**
-     * Stops fetching without returning deliveries to the queue, where they would count toward its delivery limit. `next` returns those that
-     * the broker has already sent, and then an empty list.
+     * Stops fetching without requeuing, which would count toward the queue's delivery limit. `next` returns any prefetched deliveries,
+     * followed by an empty list.
      */
     drain(): void {
       channel.cancel(consumer.tag).then(() => {
@@ -256,16 +252,16 @@ export async function createSubscription(
         wake?.();
       }, end);
     },
-    /** Returns the error with which the subscription has ended. The broker takes its deliveries back then. */
+    /** Returns the error that ended the subscription, if any. After such an error, the broker requeues the unacknowledged deliveries. */
     failure: (): Error | undefined => ended,
     /** Makes `next` reject with this error. Deliveries that were already taken can still be acknowledged. */
     fail: end,
-    /** Stops fetching, and returns the deliveries that `close` would return to the queue. They can still be acknowledged. */
+    /** Stops fetching and returns the deliveries that `close` would requeue. They can still be acknowledged. */
     cancel(): ConsumeMessage[] {
       if (!isClosed) stopFetching();
       return [...unacknowledged];
     },
-    /** Returns all unacknowledged deliveries to the queue. Never rejects. */
+    /** Requeues all unacknowledged deliveries. Never rejects. */
     async close(): Promise<void> {
       stop?.removeEventListener('abort', stopFetching);
       stopTaking();
@@ -276,18 +272,18 @@ export async function createSubscription(
 }
 export type Subscription = Awaited<ReturnType<typeof createSubscription>>;
 
-/** All consumers of an ordered queue need the same prefetch limit, in every release, so it must never change. */
+/** Never change this value. All consumers of an ordered queue must use the same prefetch limit, even across releases. */
 const ORDERED_PREFETCH = 400;
 
 /**
- * Consumes a queue so that the next consumer continues in the same order. A quorum queue puts returned deliveries behind those that were returned
- * earlier, so a consumer has to fetch all returned deliveries, and to return everything that it holds at once. It therefore has a constant prefetch
- * limit, and never rejects a delivery or cancels itself. It closes its channel instead.
+ * Consumes a queue, preserving message order when another consumer takes over. A quorum queue places newly requeued deliveries behind
+ * previously requeued ones. A consumer must therefore fetch all requeued deliveries, and requeue everything it holds in one step. So we use
+ * a fixed prefetch limit, and close the channel instead of ever rejecting a delivery or canceling the consumer.
  */
 export async function subscribeInOrder(connection: BrokerConnection, name: Name, stop: AbortSignal) {
   const subscription = await createSubscription(connection, name, ORDERED_PREFETCH, { stop, keepsOrder: true });
   return {
-    /** Resolves with an empty list after `stop` or `leave`. Each batch has to be acknowledged before the next one is taken. */
+    /** Resolves with an empty list after `stop` or `leave`. Acknowledge each batch before requesting the next. */
     next: () => subscription.next(ORDERED_PREFETCH / 2, 0),
     acknowledge: (deliveries: readonly ConsumeMessage[]) => subscription.acknowledge(deliveries),
     failure: subscription.failure,
@@ -297,20 +293,20 @@ export async function subscribeInOrder(connection: BrokerConnection, name: Name,
 }
 export type OrderedSubscription = Awaited<ReturnType<typeof subscribeInOrder>>;
 
-/** Limits of a listener's queue. Beyond them, the broker drops the oldest messages. A message has up to 256 KiB. */
+/** A listener's queue drops its oldest messages when it exceeds `MAX_MESSAGES` or `MAX_BYTES`. Each message can be up to 256 KiB. */
 const MAX_MESSAGES = 200;
 const MAX_BYTES = 16 * 1024 * 1024;
 const PREFETCH = 10;
 
 /**
- * Subscribes to all attempt records from now on, on an exclusive queue. A listener that cannot keep up misses the oldest
- * records and does not delay other subscribers. The exchange must exist. Rejects with the broker's error.
+ * Subscribes to all new attempt records through an exclusive queue. A slow listener loses the oldest records instead of delaying other
+ * subscribers. The exchange must exist. Rejects with the broker's error.
  */
 export async function subscribeToAttempts(connection: BrokerConnection): Promise<Subscription> {
   const limits = { 'x-max-length': MAX_MESSAGES, 'x-max-length-bytes': MAX_BYTES, 'x-overflow': 'drop-head' };
   const queue = await onChannel(connection, async (channel) => {
     const shape = { exclusive: true, durable: false, arguments: { 'x-queue-type': 'classic', ...limits } };
-    // A name that the broker generates would lack the prefix, to which the permissions of the user may be limited.
+    // Avoid a broker-generated name if there is a prefix, because the user's permissions may cover only prefixed names.
     const name = connection.prefix === '' ? '' : realName(connection, ownName(`feed_${randomUUID()}`));
     const { queue } = await channel.assertQueue(name, shape);
     await channel.bindQueue(queue, realName(connection, ATTEMPTS_EXCHANGE), '#');

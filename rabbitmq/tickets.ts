@@ -23,7 +23,7 @@ export type Named = Static<typeof Named>;
 
 const validator = Compile(Type.Array(Named, { minItems: 1, maxItems: MAX_NAMED }));
 
-/** Checks the parsed body of a ticket. Throws a `BodyError`. */
+/** Validates a parsed ticket body. Throws a `BodyError` if it is invalid. */
 export function readTicket(body: unknown): Named[] {
   if (validator.Check(body)) return body;
   throw new BodyError(
@@ -37,10 +37,7 @@ export interface RetryTransport {
   readonly name: RetryTransportName;
   /** Delays in milliseconds that need their own queue. */
   readonly ttlDelays: readonly number[];
-  /**
-   * Returns a delay that this transport supports: `milliseconds` or slightly more, or else a shorter one. A ticket that comes back too
-   * early is sent once more for the remaining time.
-   */
+  /** Rounds `milliseconds` up to a nearby supported delay, or down if there is none. A ticket that arrives early is republished with the remaining delay. */
   delayFor(milliseconds: number): number;
   /** Returns where to publish a ticket so that it arrives in the lane after `delay`, which must come from `delayFor`. */
   route(delay: number, lane: string): Pick<Publication, 'exchange' | 'routingKey' | 'mandatory' | 'headers'>;
@@ -53,8 +50,8 @@ export class RetryTransportUnavailableError extends Error {
 }
 
 /**
- * Chooses the transport for the setting `RETRY_TRANSPORT`. `auto` means `plugin` if the broker supports it, and `ttl`
- * otherwise. `delays` are the delays of the retry policy in milliseconds. Throws a `RetryTransportUnavailableError`.
+ * Chooses the transport based on `RETRY_TRANSPORT`. `auto` prefers `plugin` and falls back to `ttl`. `delays` lists the retry policy's
+ * delays in milliseconds. Throws a `RetryTransportUnavailableError` if the plugin is required but missing.
  */
 export function chooseRetryTransport(
   setting: 'auto' | RetryTransportName,
@@ -89,9 +86,9 @@ const pluginTransport = (delays: readonly number[]): RetryTransport => ({
   }),
 });
 
-/** How late a ticket may be with transport `ttl`, in milliseconds. Long delays allow a tenth of the delay. */
+/** How late a ticket may arrive with the `ttl` transport, in milliseconds. For long delays, the tolerance is 10% of the delay. */
 const TTL_PRECISION = 500;
-/** Delays with jitter, and those that handlers ask for, have no dedicated queue. Their tickets pass through several queues with these delays. */
+/** Jittered and handler-requested delays have no dedicated queue. They are approximated by chaining queues with these delays. */
 const TTL_STEPS = [TTL_PRECISION, 2_000, 15_000, 120_000];
 
 function ttlTransport(delays: readonly number[]): RetryTransport {
@@ -112,12 +109,11 @@ function ttlTransport(delays: readonly number[]): RetryTransport {
   };
 }
 
-/** A message that is due, and the lane in which it runs. */
 export type Due = Named & { lane: string };
 
 /**
- * Creates the tickets that bring messages back after `dueIn` milliseconds. Messages with the same lane and delay share a ticket. A consumer passes
- * its `userId` to vouch that the last attempts of the messages are recorded.
+ * Creates tickets that are delivered after `dueIn` milliseconds. Messages with the same lane and delay share a ticket. A consumer passes
+ * its `userId` to certify that each message's last attempt has been recorded.
  */
 export function ticketsFor(
   waiting: readonly (Due & { dueIn: number })[],
@@ -134,8 +130,8 @@ export function ticketsFor(
 }
 
 /**
- * Tickets for messages that are due now. `redelivered` marks a message whose ticket replaces a redelivery. Its previous consumer may still
- * settle the attempt and then be unable to publish what follows, so the consumer of the ticket has to finish the message.
+ * Creates tickets for messages that are due now. Set `redelivered` if the ticket replaces a redelivery. In that case, the previous consumer
+ * may still settle the attempt but fail to publish afterward, so the ticket's consumer must complete that step.
  */
 export const ticketsNow = (due: readonly (Due & { redelivered?: boolean })[], userId?: string): Publication[] =>
   shareTickets(

@@ -1,12 +1,11 @@
 import { type Lanes, PRIMARY_LANE } from '../messages/lanes.ts';
 
 /**
- * The exchanges, queues and bindings of the system as data. `declare.ts` declares them. All are durable. Queue names include
- * arguments that can change: `wait_10000` holds messages for 10,000 ms, so a changed delay leads to a new queue instead of a
- * conflict. A topology contains real names, with the prefix.
+ * Describes the exchanges, queues and bindings that `declare.ts` declares. All are durable, and their names include the prefix. Configurable
+ * arguments are part of the queue name (`wait_10000` holds messages for 10,000 ms), so changing a delay creates a new queue instead of a conflict.
  */
 export interface Topology {
-  /** If true, a user who may not declare it relies on the consumers to do so. */
+  /** If true, permission errors are ignored, and the consumers are expected to declare the topology. */
   isOptional?: boolean;
   exchanges: Exchange[];
   queues: Queue[];
@@ -27,25 +26,25 @@ export interface Exchange {
 export interface Queue {
   name: string;
   arguments: Record<string, string | number | boolean>;
-  /** True if the destination database has its messages, too. */
+  /** True if the queue's messages are also stored in the destination database. */
   holdsCopies?: boolean;
 }
 
 /**
- * The name of one of our exchanges or queues, which still lacks `RABBITMQ_PREFIX`. It is not a string, so that it cannot reach the broker or
- * a user without passing through `realName`.
+ * One of our exchange or queue names, without `RABBITMQ_PREFIX`. It is wrapped in an object so that it must go through `realName` before
+ * being sent to the broker or shown to a user.
  */
 export interface OwnName {
   readonly unprefixed: string;
 }
-/** A string is used as it is, like the name of another program's queue. */
+/** Plain strings, such as another program's queue name, are not prefixed. */
 export type Name = OwnName | string;
 
 export const ownName = (unprefixed: string): OwnName => ({ unprefixed });
 export const realName = ({ prefix }: { prefix: string }, name: Name): string =>
   typeof name === 'string' ? name : prefix + name.unprefixed;
 
-/** A topology depends on the major version of RabbitMQ and on our prefix. A connection has both. */
+/** A topology depends on the RabbitMQ major version and our prefix. `BrokerConnection` satisfies this interface. */
 interface Broker {
   major: number;
   prefix: string;
@@ -60,28 +59,28 @@ export const PRIMARY_QUEUE = ownName('primary_queue');
 export const DEAD_LETTER_QUEUE = ownName('dlq_queue');
 export const ATTEMPT_LOG_QUEUE = ownName('attempt_log');
 export const KAFKA_QUEUE = ownName('kafka_events');
-/** The routing key of `primary_queue`. Routing keys have no prefix, because their exchanges do. */
+/** The routing key for `primary_queue`. Routing keys need no prefix, because the exchanges are already prefixed. */
 export const ORDER_ROUTING_KEY = 'order';
 
 export const laneQueue = (lane: string): OwnName => (lane === PRIMARY_LANE ? PRIMARY_QUEUE : ownName(`lane_${lane}`));
-/** Holds the deliveries of a lane whose consumers crashed, see `consumer/quarantine/quarantine.ts`. */
+/** Holds a lane's deliveries after their consumers have crashed. See `consumer/quarantine/quarantine.ts`. */
 export const quarantineQueue = (lane: string): OwnName =>
   ownName(lane === PRIMARY_LANE ? 'quarantine' : `quarantine_${lane}`);
-/** The routing key from `orders` and `orders_delayed` to the queue of a lane. */
+/** A lane's routing key on the `orders` and `orders_delayed` exchanges. */
 export const laneKey = (lane: string): string => (lane === PRIMARY_LANE ? ORDER_ROUTING_KEY : `lane_${lane}`);
 
-/** The queue that passes a lane's messages to the scheduler in order, see `consumer/scheduler/intake.ts`. */
+/** The queue that feeds a lane's messages to the scheduler in order. See `consumer/scheduler/intake.ts`. */
 export const intakeQueue = (lane: string): OwnName => ownName(`intake_${lane}`);
-/** The routing key from `orders` to the intake queue of an ordered kind. */
+/** The key that routes an ordered kind from `orders` to its intake queue. */
 export const orderedKey = (kind: string): string => `ordered_${kind}`;
-/** The routing key of the intake queue of lane `primary`, which also takes the scheduled messages and the commands of unordered kinds. */
+/** The routing key for the primary lane's intake queue. Unordered kinds use it for scheduled messages and commands. */
 export const INTAKE_KEY = 'intake';
 /** No binding has this routing key. */
 export const NOWHERE = 'order-ingestion: nowhere';
 /** AMQP limits routing keys to this many bytes. */
 export const LONGEST_KEY = 255;
 
-/** Selects the queue in which tickets wait for `delay` milliseconds with transport `ttl`. */
+/** For the `ttl` transport: headers that route a ticket to the wait queue for `delay` milliseconds. */
 export const waitHeaders = (delay: number): Record<string, string> => ({ delay: String(delay) });
 
 const exchangeOf = (broker: Pick<Broker, 'prefix'>, name: OwnName, type: Exchange['type']): Exchange => ({
@@ -95,25 +94,25 @@ const bindingOf = (broker: Broker, exchange: OwnName, queue: OwnName, routingKey
   routingKey,
 });
 
-/** Announces every attempt, routed by outcome, to any queue that is bound to it. */
+/** Every attempt is published to this exchange, with its outcome as the routing key. */
 const attemptsExchange = (broker: Broker): Exchange => exchangeOf(broker, ATTEMPTS_EXCHANGE, 'topic');
-/** Holds tickets for the time in their `x-delay` header with transport `plugin`. */
+/** For the `plugin` transport: the exchange that delays tickets according to their `x-delay` header. */
 export const delayedExchange = (broker: Pick<Broker, 'prefix'>): Exchange => ({
   ...exchangeOf(broker, DELAYED_EXCHANGE, 'x-delayed-message'),
   arguments: { 'x-delayed-type': 'direct' },
 });
 
 /**
- * The argument with which a queue overrides `consumer_timeout`, after which the broker takes unacknowledged deliveries back.
- * Handlers and outages can take longer than its default of 30 minutes, and heartbeats detect a consumer that hangs.
+ * The queue argument that overrides `consumer_timeout`, the broker's acknowledgment deadline. Handlers and outages can outlast the
+ * 30-minute default, and heartbeats already detect a hung consumer.
  */
 export const TIMEOUT_ARGUMENT = 'x-consumer-timeout';
 /** About 24 days, in milliseconds. */
 const CONSUMER_TIMEOUT = 2 ** 31 - 1;
 
 /**
- * A replicated queue without a delivery limit. RabbitMQ 4.0 and later have a default limit of 20, which `x-delivery-limit: -1`
- * disables. Earlier versions do not limit redeliveries, and 3.10 would drop messages at their first redelivery if it were -1.
+ * A replicated queue with no delivery limit. RabbitMQ 4.0 and later default to a limit of 20, so we disable it with -1. Earlier versions
+ * have no default limit, and on 3.10 a limit of -1 would drop messages on their first redelivery.
  */
 export const quorumQueue = (broker: Broker, name: OwnName, more: Queue['arguments'] = {}): Queue => ({
   name: realName(broker, name),
@@ -124,17 +123,17 @@ export const quorumQueue = (broker: Broker, name: OwnName, more: Queue['argument
   },
 });
 
-/** The topology of web processes, which subscribe to attempts, see `subscription.ts`. */
+/** The topology for web processes, which subscribe to attempts. See `subscription.ts`. */
 export const webTopology = (broker: Broker): Topology => ({
   exchanges: [attemptsExchange(broker)],
   queues: [],
   bindings: [],
 });
 
-/** The topology of source APIs. They declare the queues too, because their messages would be unroutable before the first consumer starts. */
+/** The topology for source APIs. It includes the queues, because messages would otherwise be unroutable until the first consumer starts. */
 export const sourceTopology = (broker: Broker, lanes: readonly string[] = [PRIMARY_LANE]): Topology => ({
   exchanges: [exchangeOf(broker, ORDERS_EXCHANGE, 'direct')],
-  // The queues need no dead-letter exchange, because only consumers dead-letter messages, with a reason and a row in the destination.
+  // No dead-letter exchange is needed. Consumers do all dead-lettering themselves, recording a reason and a row in the destination.
   queues: lanes.map((lane) => quorumQueue(broker, laneQueue(lane), { 'x-overflow': 'reject-publish' })),
   bindings: lanes.map((lane) => bindingOf(broker, ORDERS_EXCHANGE, laneQueue(lane), laneKey(lane))),
 });
@@ -143,8 +142,8 @@ export const orderedLanesOf = ({ all }: Lanes): string[] =>
   [...all.values()].flatMap(({ name, ordered }) => (ordered ? name : []));
 
 /**
- * The intake queues of some lanes, without their exchange. We never remove the binding of a kind, because a consumer with an older config would
- * otherwise turn off ordering for that kind.
+ * The intake queues for the given lanes, excluding the exchange. Bindings are never removed. Otherwise, a consumer with an outdated config
+ * could disable a kind's ordering.
  */
 export const intakeTopology = (broker: Broker, lanes: Lanes, names = orderedLanesOf(lanes)): Topology => ({
   exchanges: [],
@@ -158,7 +157,7 @@ export const intakeTopology = (broker: Broker, lanes: Lanes, names = orderedLane
   ),
 });
 
-/** Adds intake queues to a topology. They are bound first, because senders that find no binding for a kind use the queue of its lane. */
+/** Adds intake queues to a topology. They are bound first, because senders fall back to the lane's queue if a kind has no intake binding. */
 export const withIntake = (topology: Topology, { queues, bindings }: Topology): Topology => ({
   ...topology,
   queues: [...topology.queues, ...queues],
@@ -180,27 +179,27 @@ export function deskTopology(broker: Broker, lanes: readonly string[] = [PRIMARY
 }
 
 /**
- * The size limit of the queue for Kafka. This is about a million attempts, or 20 minutes at 1,000 per second. Without a limit, a long outage of Kafka
- * would fill the disk, and RabbitMQ would block all publishers.
+ * The Kafka queue's size limit: about a million attempts, or 20 minutes at 1,000 per second. Without a limit, a long Kafka outage would
+ * fill the disk, and RabbitMQ would block all publishers.
  */
 const MAX_BYTES_FOR_KAFKA = 1024 ** 3;
 
-/** The topology of the Kafka relay. After its first start, the queue keeps attempts while the relay or Kafka is unavailable. */
+/** The Kafka relay's topology. Once the relay has declared the queue, attempts are buffered there whenever the relay or Kafka is down. */
 export const kafkaRelayTopology = (broker: Broker): Topology => ({
   exchanges: [attemptsExchange(broker)],
   queues: [
     quorumQueue(broker, KAFKA_QUEUE, {
       'x-max-length-bytes': MAX_BYTES_FOR_KAFKA,
-      // Publishers are notified of messages that do not fit, and count them.
+      // Nack messages when the queue is full, so that publishers can count the losses.
       'x-overflow': 'reject-publish',
-      // Only one relay is active at a time, which preserves the order of attempts. Another one takes over when it stops.
+      // Only one relay is active at a time, which keeps attempts in order. A standby takes over if the active relay stops.
       'x-single-active-consumer': true,
     }),
   ],
   bindings: [bindingOf(broker, ATTEMPTS_EXCHANGE, KAFKA_QUEUE, '#')],
 });
 
-/** The topology of consumers. Transport `ttl` needs a queue for each of `ttlDelays` (ms), and transport `plugin` needs the delayed exchange. */
+/** The consumer topology. The `ttl` transport needs one queue per entry in `ttlDelays` (ms), and `plugin` needs the delayed exchange. */
 export function consumerTopology(
   broker: Broker,
   retry: { ttlDelays: readonly number[]; delayedExchange: boolean },
@@ -225,9 +224,9 @@ export function consumerTopology(
       ...delays.map((delay) =>
         quorumQueue(broker, waitQueue(delay), {
           'x-message-ttl': delay,
-          // Expired tickets keep their routing key, which is that of their lane.
+          // Expired tickets keep their routing key, so they return to their lane.
           'x-dead-letter-exchange': realName(broker, ORDERS_EXCHANGE),
-          // Without at-least-once, which requires reject-publish, an expired ticket could be lost on its way back.
+          // At-least-once prevents expired tickets from being lost during dead-lettering. It requires reject-publish.
           'x-dead-letter-strategy': 'at-least-once',
           'x-overflow': 'reject-publish',
         }),

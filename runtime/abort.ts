@@ -1,9 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /**
- * Creates a signal that is aborted with the first of the others, until it is released. `AbortSignal.any` cannot be released.
- * In Node 20, its signals stay in memory with everything that their listeners reference for as long as any of the other
- * signals exist, which leaked some kilobytes per batch in the consumer.
+ * Like `AbortSignal.any`, but with a `release` function that detaches the signal. In Node 20, `AbortSignal.any` retains the combined signal
+ * and its listeners for as long as any source signal exists. That leaked a few kilobytes per batch in the consumer.
  */
 export function follow(...others: readonly AbortSignal[]): { signal: AbortSignal; release: () => void } {
   const controller = new AbortController();
@@ -21,8 +20,8 @@ export function follow(...others: readonly AbortSignal[]): { signal: AbortSignal
 }
 
 /**
- * Resolves or rejects like `work`, or rejects with the reason of `signal` as soon as it is aborted. `Promise.race` with one
- * long-lived promise would keep the results of all earlier races in memory until that promise is settled.
+ * Awaits `work`, but rejects with the abort reason as soon as `signal` is aborted. Avoids `Promise.race`, because racing against a
+ * long-lived promise retains every result until that promise settles.
  */
 export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   let onAbort: (() => void) | undefined;
@@ -38,7 +37,7 @@ export async function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): P
   }
 }
 
-/** Resolves or rejects like `work`, or resolves with undefined after `timeout` milliseconds. */
+/** Awaits `work`, but resolves with undefined if it takes longer than `timeout` milliseconds. */
 export async function inTime<T>(work: Promise<T>, timeout: number): Promise<T | undefined> {
   let timer: NodeJS.Timeout | undefined;
   const tooLate = new Promise<undefined>((resolve) => {
@@ -52,8 +51,8 @@ export async function inTime<T>(work: Promise<T>, timeout: number): Promise<T | 
 }
 
 /**
- * Shares the result of an expensive `read` among concurrent callers, and then caches it. `lasts` returns the cache lifetime in milliseconds, given
- * how long the read took. `now` is a monotonic clock in milliseconds. Rejects with the error of `read`.
+ * Deduplicates concurrent calls to an expensive `read` and caches the result. `lasts` maps the read's duration to the cache TTL. `now` is a
+ * monotonic clock. All times are in milliseconds. Errors from `read` propagate to the callers.
  */
 export function shareReading<T>(
   read: () => Promise<T>,
@@ -76,7 +75,7 @@ export function shareReading<T>(
   };
 }
 
-/** Milliseconds to wait after `failures` consecutive failures. Doubles each time, minus up to 25% of jitter. */
+/** Returns the exponential backoff after `failures` consecutive failures, in milliseconds. Jitter shortens it by up to 25%. */
 export function backoffDelay(
   failures: number,
   { shortest, longest }: { shortest: number; longest: number },
@@ -86,7 +85,7 @@ export function backoffDelay(
   return Math.round(full * (1 - random() / 4));
 }
 
-/** In milliseconds, almost 25 days. Node fires a longer timer at once. */
+/** The maximum timer delay in milliseconds (almost 25 days). Node fires longer timers immediately. */
 export const MAX_TIMER = 2 ** 31 - 1;
 
 /** Waits for `milliseconds` or until `signal` is aborted. Never rejects. */

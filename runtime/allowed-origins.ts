@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 
-/** HTTP methods that change nothing. */
+/** Read-only HTTP methods. */
 const SAFE = new Set(['GET', 'HEAD', 'OPTIONS']);
 
 /**
@@ -36,7 +36,7 @@ export function createOriginCheck(allowed: readonly string[], { acceptsAnyHost =
   };
 }
 
-/** The origins in ALLOWED_ORIGINS as browsers write them, followed by the host name on which the process listens. */
+/** Returns the normalized origins from ALLOWED_ORIGINS, followed by the hostname that the process listens on. */
 export const listOrigins = (settings: { ALLOWED_ORIGINS: string; HTTP_HOST: string }): string[] => [
   ...settings.ALLOWED_ORIGINS.split(',').flatMap((entry) => parseOrigin(entry.trim())?.origin ?? []),
   settings.HTTP_HOST,

@@ -1,4 +1,4 @@
-// Responses to requests that never reach a route. All of our HTTP servers give the same ones.
+// Responses to requests that never reach a route. Shared by all our HTTP servers.
 import { maxHeaderSize, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { responseTimeout } from './response-timeout.ts';
@@ -19,10 +19,10 @@ const TOO_LARGE: Answer = [
   `The URL and the headers are larger than ${limitOf(maxHeaderSize)}. Send fewer cookies or a shorter token, or raise the limit of the server with --max-http-header-size in NODE_OPTIONS.`,
 ];
 
-/** How long a client may continue to send its headers, in milliseconds. Closing earlier would reset the connection before it reads the response. */
+/** How long to let a client finish sending headers, in milliseconds. Closing sooner would reset the connection before the response is read. */
 const LINGER = 2_000;
 
-/** The listener for the event `clientError` of a server. */
+/** Handles a server's `clientError` event. */
 export function answerClientError({ code }: Error & { code?: string }, socket: Duplex): void {
   if (code !== 'HPE_HEADER_OVERFLOW')
     answerAndClose(socket, code === 'ERR_HTTP_REQUEST_TIMEOUT' ? TIMED_OUT : BAD_HTTP);

@@ -4,16 +4,15 @@ import { Value } from 'typebox/value';
 import { conflictsIn, nameIn } from './released-names.ts';
 import { faultOfLogin } from './url-login.ts';
 
-/** A setting is missing or invalid. The message lists every fault, not only the first one. */
+/** A setting is missing or invalid. The message lists all errors, not just the first. */
 export class ConfigurationError extends Error {
   readonly code = 'CONFIGURATION_INVALID';
   override readonly name = 'ConfigurationError';
 }
 
 /**
- * Reads the settings of a process from `env`, applies defaults and freezes the result. Each of `relations` checks settings
- * that depend on each other, and returns what is wrong or undefined. Throws a `ConfigurationError` that lists all faults at
- * once.
+ * Reads settings from `env`, applies defaults and freezes the result. `relations` are cross-field validators, each returning an error
+ * message or undefined. If validation fails, throws a `ConfigurationError` listing all errors.
  */
 export function readConfiguration<P extends TProperties>(
   settings: P,
@@ -21,13 +20,13 @@ export function readConfiguration<P extends TProperties>(
   relations: ((configuration: Static<Type.TObject<P>>) => string | undefined)[] = [],
 ): Readonly<Static<Type.TObject<P>>> {
   const schema = Type.Object(settings);
-  // An empty variable counts as not set, because Compose passes `${NAME:-}` as an empty string.
+  // Treat empty variables as unset, because Compose passes `${NAME:-}` as an empty string.
   const names = Object.keys(settings);
   const given = Object.fromEntries(
     names.map((name) => [name, env[nameIn(env, name)]] as const).filter(([, text]) => text),
   );
   const configuration = Value.Default(schema, readTexts(schema, given)) as Static<Type.TObject<P>>;
-  // Settings are checked one by one, because the number of errors for a whole object is limited. Only the first fault of each counts.
+  // Validate each setting separately, because TypeBox caps the number of errors per call. Report only the first error per setting.
   const checked = Object.entries(settings).filter(([name, setting]) => name in given || !Type.IsOptional(setting));
   const first = checked.flatMap(([name, setting]) =>
     Value.Errors(setting, (configuration as Record<string, unknown>)[name])
@@ -40,7 +39,7 @@ export function readConfiguration<P extends TProperties>(
   return Object.freeze(configuration);
 }
 
-/** Settings that earlier versions had, and what to do instead. */
+/** Maps each removed setting to advice on what to use instead. */
 const REMOVED: Record<string, string> = {
   STOREFRONT_ORIGINS: 'use ALLOWED_ORIGINS',
   REDRIVE_OVERDUE: 'use SWEEP_OVERDUE',
@@ -54,7 +53,7 @@ export const removedSettings = (env: NodeJS.ProcessEnv): string[] =>
     .filter(([name]) => env[name])
     .map(([name, instead]) => `${name} was removed and has no effect: ${instead}.`);
 
-/** Converts strings to the types in the schema, such as `5` to a number and `true` to a boolean. Strings that do not fit stay as they are. */
+/** Coerces strings to the schema's types, such as `5` to a number and `true` to a boolean. Strings that cannot be coerced are left unchanged. */
 export function readTexts(schema: TSchema, given: object): Record<string, unknown> {
   const read = ([name, text]: [string, unknown]): [string, unknown] => {
     const wanted = Type.IsObject(schema) ? schema.properties[name] : undefined;
@@ -75,10 +74,10 @@ function describeFault(
   const value = env[name] ?? '';
   const setting = (settings[current] ?? {}) as {
     isSecret?: boolean;
-    /** Values that earlier versions supported, with the reason for their removal. */
+    /** Maps values that are no longer supported to the reason for their removal. */
     removed?: Record<string, string>;
     default?: unknown;
-    /** Shown instead of a default that would make a poor example. */
+    /** The example to show in error messages when the default would be a poor example. */
     example?: string;
     description?: string;
   };
@@ -95,7 +94,7 @@ function describeFault(
   return `${name}${isShown ? ` is "${value}" but` : ''} ${fault}`;
 }
 
-/** If the settings are invalid, prints all faults to stderr and exits with code 1. */
+/** If the settings are invalid, prints all errors to stderr and exits with code 1. */
 export function readOrExit<C>(read: () => C): C {
   try {
     return read();
@@ -106,19 +105,18 @@ export function readOrExit<C>(read: () => C): C {
   }
 }
 
-/** A comma that is followed by a URL scheme. Other commas can be part of a password. */
+/** Matches a comma only if a URL scheme follows. Other commas may be part of a password. */
 const BETWEEN_URLS = /\s*,\s*(?=[a-z][a-z0-9+.-]*:\/\/)/i;
 
-/** Splits a setting that can have several URLs. */
 export const splitUrls = (text: string): string[] => text.trim().split(BETWEEN_URLS);
 
-/** Explains why a URL is invalid. Returns undefined if it is valid. Only the login of a MongoDB URL is checked, because it can have several hosts. */
+/** Returns an error message if the URL is invalid. MongoDB URLs can list several hosts, so only their credentials are checked. */
 export const faultOfUrl = (url: string): string | undefined =>
   faultOfLogin(url) ?? (url.startsWith('mongodb') || URL.canParse(url) ? undefined : 'is not a valid URL');
 
 /**
- * Explains why a list of URLs is invalid. Returns undefined if it is valid. The result never quotes a URL, because it can contain a password.
- * `schemes` is a pattern such as `amqps?`.
+ * Returns an error message if the URL list is invalid. The message never quotes a URL, since URLs can contain passwords. `schemes` is a
+ * pattern such as `amqps?`.
  */
 export function faultOfUrls(text: string, schemes: string): string | undefined {
   const urls = splitUrls(text);
@@ -161,7 +159,7 @@ export function parseDuration(text: string): number {
   return Math.round([...text.matchAll(PARTS)].reduce((sum, [part]) => sum + ms(part as StringValue), 0));
 }
 
-/** Explains why a duration is out of range. Returns undefined if it is not. Strings that are not durations are checked elsewhere. */
+/** Returns an error message if the duration is out of range. Malformed durations are reported elsewhere. */
 export function faultOfDuration(text: string, shortest: string, longest: string): string | undefined {
   if (!isDuration(text)) return undefined;
   const isWithin = parseDuration(text) >= parseDuration(shortest) && parseDuration(text) <= parseDuration(longest);
@@ -175,7 +173,7 @@ export function parseDurations(list: string): number[] {
 
 const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d(:?\d\d)?)$/;
 
-/** Reads a time in ISO 8601, or returns NaN. `Date.parse` alone would take a time without a zone as local, and February 30 as a day in March. */
+/** Parses an ISO 8601 timestamp, or returns NaN. `Date.parse` alone would treat a missing zone as local time and roll February 30 into March. */
 export function parseTime(text: string): number {
   const day = TIME.exec(text)?.[1];
   const midnight = new Date(`${day}T00:00Z`);
@@ -183,7 +181,7 @@ export function parseTime(text: string): number {
   return exists ? Date.parse(text.replace(' ', 'T').replace(/([+-]\d\d)$/, '$1:00')) : NaN;
 }
 
-/** A number of bytes as Kubernetes writes it, such as 500M or 1.5Gi. A final B is allowed. */
+/** A Kubernetes-style byte size, such as 500M or 1.5Gi. A trailing B is allowed. */
 export const SIZE_PATTERN = '[0-9]+(\\.[0-9]+)?([kKMGT]i?)?B?';
 
 /** Converts a string that matches `SIZE_PATTERN` to bytes. */
@@ -192,10 +190,10 @@ export function parseSize(text: string): number {
   return Math.floor(Number.parseFloat(text) * (binary ? 1_024 : 1_000) ** ['', 'K', 'M', 'G', 'T'].indexOf(unit));
 }
 
-/** Stands for the empty prefix, because an empty setting counts as unset. */
+/** A sentinel for the empty prefix, needed because empty settings are treated as unset. */
 export const NO_PREFIX = 'none';
 
-/** Returns what is wrong with a prefix of exchanges and queues, or undefined. */
+/** Returns an error message if the exchange and queue name prefix is invalid. */
 export function faultOfPrefix(prefix: string): string | undefined {
   if (!/^[\w.:-]{0,64}$/.test(prefix)) return 'must have at most 64 letters, digits and the characters _ . : -';
   if (prefix.startsWith('amq.')) return 'must not start with amq., which RabbitMQ reserves';

@@ -9,27 +9,27 @@ export interface Running {
    * `STOP_TIMEOUT`.
    */
   stop(): Promise<void>;
-  /** Resolves once the service has stopped: with the error if a permanent one stopped it, and otherwise with undefined. Never rejects. */
+  /** Resolves once the service has stopped. The value is the fatal error that stopped it, if any. Never rejects. */
   readonly stopped: Promise<Error | undefined>;
 }
 
-/** `url` and `port` are those of the health server. Inside an application, it only runs if `CONSUMER_HTTP_PORT` is set. */
+/** `url` and `port` refer to the health server. An embedded consumer starts that server only if `CONSUMER_HTTP_PORT` is set. */
 export interface ConsumerHandle extends Partial<Address> {
-  /** Returns why some or all messages are not being processed, as `/health/ready` does, or undefined if they are. */
+  /** If some or all processing has stopped, returns the same reason as `/health/ready`. Otherwise, returns undefined. */
   notReady(): string | undefined;
-  /** Resolves with the metrics in the text format of Prometheus. */
+  /** Resolves with the metrics in Prometheus text format. */
   metrics(): Promise<string>;
 }
 
-/** A user of the application in which the desk is mounted. The audit log shows the name as `host:NAME`. */
+/** A user of the host application that mounts the desk. The audit log shows the name as `host:NAME`. */
 export interface HostUser {
   name: string;
   role: 'viewer' | 'operator' | 'sender';
 }
 
 /**
- * Starts a service inside an application, and resolves when it is ready. Signals, uncaught errors and the end of the process are left to
- * the application. If it rejects, everything has been closed again.
+ * Starts an embedded service and resolves once it is ready. The host application is responsible for signals, uncaught errors and process
+ * exit. If startup fails, closes all resources before rejecting.
  */
 export async function startService<Handle extends object>(
   service: Service<Handle>,
@@ -68,7 +68,7 @@ export async function startService<Handle extends object>(
     const failure = await Promise.race([failed.promise, ready.promise]);
     if (failure) throw failure;
   } catch (error) {
-    // The closers log their own errors, and the reason for the failed start matters more.
+    // Ignore cleanup errors. The closers already log them, and the startup error matters more.
     await close().catch(() => undefined);
     throw error;
   } finally {
@@ -87,7 +87,7 @@ export async function startService<Handle extends object>(
   return { ...handle, stop: () => stopFor(), stopped: stopped.promise };
 }
 
-/** A promise that the first call of `open` resolves. */
+/** Creates a promise that resolves on the first call to `open`. */
 function createLatch<T>(): { promise: Promise<T>; open: (value: T) => void } {
   let open: (value: T) => void = () => undefined;
   const promise = new Promise<T>((resolve) => (open = resolve));

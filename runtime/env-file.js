@@ -1,5 +1,5 @@
-// Reads files such as .env. The parser of Node differs between versions, and both it and dotenv skip lines silently. Plain JavaScript without
-// dependencies, because local/bootstrap.js runs before the packages are installed.
+// Parses .env files. Node's parser varies between versions and, like dotenv, silently skips lines. This is plain JavaScript with no
+// dependencies, because local/bootstrap.js runs before packages are installed.
 import { appendFileSync, chmodSync, existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 
@@ -34,7 +34,7 @@ export function readEnvFile(file, keepsHash = () => true) {
       warn('it is ignored. Write NAME=value, or begin a comment with #');
       continue;
     }
-    /** Warnings omit an unusual name, because it may be a piece of a secret that spans several lines. @type {Warn} */
+    /** Omit unusual names from warnings, because they may be fragments of a multiline secret. @type {Warn} */
     const doubt = (text) => warn(`${/^[A-Z][A-Z\d_]*$/.test(name) ? name : 'the variable'} ${text}`);
     const rest = [right.replace(/^[\s\p{Cf}]+/u, ''), ...lines.slice(line)].join('\n');
     const quoted = /^['"`]/.test(rest) ? readQuoted(rest, doubt) : undefined;
@@ -63,7 +63,7 @@ function readQuoted(text, doubt) {
   const quote = text.charAt(0);
   const [, first, after = ''] = new RegExp(`^.([^${quote}]*)${quote}([^\n]*)`).exec(text) ?? [];
   const isClean = ONLY_COMMENT.test(after);
-  // A quote in the middle of a later line belongs to that line.
+  // Do not mistake a quote in the middle of a later line for this value's closing quote.
   if (first === undefined || (first.includes('\n') && (!isClean || /\n[A-Z]+_\w+=$/.test(first)))) {
     doubt('has no closing quote, so the opening one is part of its value. Close it');
     return undefined;
@@ -99,10 +99,10 @@ function readUnquoted(text, doubt, keepsHash) {
   return value;
 }
 
-/** A folder counts as an empty file, because Python projects often have a folder named .env. @param {string} file */
+/** Treats a directory as an empty file, because Python projects often have a .env directory. @param {string} file */
 const bytesOf = (file) => (existsSync(file) && !statSync(file).isDirectory() ? readFileSync(file) : Buffer.alloc(0));
 
-/** Windows PowerShell writes UTF-16, even when it appends to a file in UTF-8. Without its zero bytes, ASCII is the same in both. @param {Buffer} bytes */
+/** Windows PowerShell writes UTF-16, even when appending to a UTF-8 file. In such mixed files, stripping NUL bytes recovers the ASCII text. @param {Buffer} bytes */
 function decode(bytes) {
   const raw = bytes.toString('latin1');
   if (raw.includes('\0') && !/\w{3}=/.test(raw))

@@ -1,6 +1,6 @@
 import { backoffDelay, pause } from './abort.ts';
 
-/** The shortest and longest pause in milliseconds. */
+/** The minimum and maximum delay, in milliseconds. */
 export interface Backoff {
   shortest: number;
   longest: number;
@@ -9,16 +9,16 @@ export interface Backoff {
 interface Options {
   stop: AbortSignal;
   backoff?: Backoff;
-  /** Called with each failure and the number of consecutive ones. Throw an error to give up. */
+  /** Called on each failure with the error and the consecutive failure count. Throw to stop retrying. */
   onFailure: (error: unknown, failures: number) => void;
 }
 
 const BACKOFF: Backoff = { shortest: 250, longest: 5_000 };
 
 /**
- * Runs `session` until `stop` is aborted, and again with backoff after it ended or failed. A session calls `works` once it does its
- * job, which resets the backoff. If each session is a single search for work, the shortest pause is the interval between them. Rejects
- * only with an error that `onFailure` throws. Once `stop` is aborted, errors are ignored.
+ * Runs `session` until `stop` is aborted, restarting it with backoff whenever it ends or fails. The session calls `works` once it is
+ * healthy, which resets the backoff. If each session is a single poll, the minimum backoff acts as the polling interval. Rejects only if
+ * `onFailure` throws. Errors after `stop` is aborted are ignored.
  */
 export async function keepRunning(
   session: (works: () => void) => Promise<void>,
@@ -38,8 +38,8 @@ export async function keepRunning(
 }
 
 /**
- * Repeats `operation` with backoff until it succeeds, and returns its result. Rejects with an error that `onFailure` throws, or with the
- * latest error once `stop` is aborted. Calls `operation` at least once.
+ * Retries `operation` with backoff until it succeeds. Always makes at least one attempt. Rejects if `onFailure` throws. If `stop` is
+ * aborted, rejects with the last error.
  */
 export async function retry<T>(
   operation: () => Promise<T>,

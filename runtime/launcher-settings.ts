@@ -2,7 +2,7 @@ import Type from 'typebox';
 import { faultOfUrl } from './configuration.ts';
 import { checkedText, count, optionalText, port } from './setting-schemas.ts';
 
-/** Settings of `local/`. The ports are on 127.0.0.1, and 0 selects a free port. */
+/** Settings for `local/`. Ports are bound to 127.0.0.1, and 0 selects a free port. */
 export const launcherSettings = {
   RUN_WITH: Type.Enum(['auto', 'docker', 'local'], {
     default: 'auto',
@@ -11,7 +11,7 @@ export const launcherSettings = {
   }),
   SERVERS_PASSWORD: Type.String({
     default: '',
-    // Letters and digits need no encoding in URLs, SQL and JSON.
+    // Letters and digits need no escaping in URLs, SQL or JSON.
     pattern: '^([A-Za-z0-9]{12,})?$',
     isSecret: true,
     description:

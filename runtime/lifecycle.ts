@@ -9,8 +9,8 @@ import { removedSettings } from './configuration.ts';
 import { createLogger, type Logger, type LogSettings } from './logger.ts';
 
 /**
- * Closes resources in reverse order of opening. Code that opens a resource registers its closer immediately, so a failed
- * start leaves nothing open. Every closer runs even if another one fails, and the first error is thrown at the end.
+ * Closes resources in reverse order. Register each closer right after opening its resource, so that a failed startup leaves nothing open.
+ * All closers run even if some fail, and the first error is rethrown at the end.
  */
 export function createClosers(logger: Logger) {
   const closers: { name: string; close: () => unknown }[] = [];
@@ -35,15 +35,15 @@ export function createClosers(logger: Logger) {
 }
 export type Closers = ReturnType<typeof createClosers>;
 
-/** The process in which a service runs, as the service sees it. */
+/** A service's interface to its host process. */
 export interface Host {
   logger: Logger;
   closers: Closers;
-  /** Stops the service because of a permanent error. */
+  /** Stops the service after a fatal error. */
   fail: (error: unknown) => void;
-  /** Receives the reason why the service is not working yet, and undefined once it is. */
+  /** Called with a reason while the service is not ready, and with undefined once it is ready. */
   onState: (reason: string | undefined) => void;
-  /** True if the process belongs to an application. The service must not change anything global then. */
+  /** True if the service runs inside a host application, in which case it must not change global state. */
   isEmbedded: boolean;
 }
 
@@ -51,11 +51,11 @@ export interface Host {
 export interface Service<Handle = unknown> {
   name: string;
   settings: LogSettings;
-  /** Milliseconds that the closers may take. */
+  /** The total time allowed for the closers, in milliseconds. */
   stopTimeout: number;
   /** Warnings to log at startup. */
   warnings: readonly string[];
-  /** Starts everything and registers closers. It does not wait for servers that are unavailable. */
+  /** Starts the service and registers its closers. Does not wait for unavailable servers. */
   open: (host: Host) => Promise<Handle>;
 }
 
@@ -66,21 +66,20 @@ export interface Address {
   port: number;
 }
 
-/** Returns the address of a server that is listening. If it listens on all interfaces, the URL names the loopback interface. */
+/** Returns a listening server's address. If the server is bound to all interfaces, the URL uses the loopback address. */
 export function addressOf(server: Pick<Server, 'address'>): Address {
   const { address, family, port } = server.address() as AddressInfo;
   const host = ['0.0.0.0', '::'].includes(address) ? '127.0.0.1' : family === 'IPv6' ? `[${address}]` : address;
   return { url: `http://${host}:${port}`, port };
 }
 
-/** Signals of a crash in native code. With a listener, the process would repeat the faulty instruction forever instead of dying. */
+/** Signals raised by native crashes. If we handled them, the process would retry the faulting instruction forever instead of dying. */
 const CRASH_SIGNALS = ['SIGILL', 'SIGTRAP', 'SIGABRT', 'SIGBUS', 'SIGFPE', 'SIGSEGV'] as const;
 
 /**
- * Runs a service as this process until it is stopped. The first SIGTERM or SIGINT runs its closers
- * in order. A second signal, an uncaught error, or the end of `stopTimeout` milliseconds ends the process immediately with
- * exit code 1. If `open` rejects, everything is closed and the exit code is 1. Later on, `fail` does the same for permanent
- * errors.
+ * Runs a service as a standalone process. The first SIGTERM or SIGINT starts a graceful shutdown. The process exits immediately with code 1
+ * on a second signal, on an uncaught error, or if shutdown exceeds `stopTimeout` ms. If `open` rejects or the service calls `fail`, the
+ * process shuts down gracefully and exits with code 1.
  */
 export async function runProcess({ name, settings, stopTimeout, warnings, open }: Service): Promise<void> {
   const logger = createLogger(name, settings);
@@ -95,8 +94,7 @@ export async function runProcess({ name, settings, stopTimeout, warnings, open }
     },
     async ({ signal, err }) => {
       if (err) {
-        // The process is in an unknown state. It exits without closing anything, because an orderly shutdown would prevent the crash
-        // guard from counting the crash.
+        // The process is in an unknown state. Exit without cleanup, because a graceful shutdown would hide the crash from the crash guard.
         logger.fatal({ err }, 'exiting because of an uncaught error');
         process.exit(1);
       }
@@ -109,7 +107,7 @@ export async function runProcess({ name, settings, stopTimeout, warnings, open }
   );
   const fail = (error: unknown) => {
     hasFailed = true;
-    // Our own errors say what to do. For others, the stack is useful.
+    // Our own errors have actionable messages. For any other error, log the stack trace too.
     logger.fatal(error instanceof Error && 'code' in error ? error.message : { err: error }, 'cannot continue');
     grace.close();
   };
@@ -120,21 +118,18 @@ export async function runProcess({ name, settings, stopTimeout, warnings, open }
   }
 }
 
-/**
- * Starts an HTTP server for health checks and metrics in a process without an API. Rejects with the listen error, such as
- * EADDRINUSE.
- */
+/** Starts a health and metrics server for processes that have no API. Rejects if `listen` fails, for example with EADDRINUSE. */
 export async function startHealthServer(options: {
   host: string;
   port: number;
   /** The result of `listOrigins`. */
   allowedOrigins: readonly string[];
   registry: Registry;
-  /** Returns why the process is not ready, or undefined if it is. */
+  /** Returns undefined if the process is ready. Otherwise, returns the reason. */
   notReady: () => string | undefined;
 }): Promise<Address & { close: () => Promise<void> }> {
   const refusalOf = createOriginCheck(options.allowedOrigins);
-  // The same keep-alive timeout as in our other servers. With the default of 5 s, a busy process closes connections that a client has just reused.
+  // Match our other servers' keep-alive timeout. With the 5 s default, a busy process closes connections that a client has just reused.
   const server = createServer({ keepAliveTimeout: 72_000 }, (request, response) => {
     const answer = (status: number, type: string, body: string) =>
       response.writeHead(status, { 'content-type': type }).end(body);
@@ -172,22 +167,22 @@ export async function startHealthServer(options: {
 }
 
 /**
- * Makes V8 run a full garbage collection whenever the heap has grown by `percent` since the last one. With V8's defaults, the consumer peaked at
- * 250 to 370 MB for 25 MB of live data. With this flag and a young generation of 16 MiB it stays below 200 MB, also when most attempts fail.
- * A lower value costs more CPU. V8 reads the flag at each collection, so it can be set at run time. That is not true of every flag:
- * changing `--max-inlined-bytecode-size` while the optimizer is working aborts the process.
+ * Makes V8 run a full GC whenever the heap has grown by `percent` since the last full GC. With V8's defaults, the consumer peaked at 250 to
+ * 370 MB for 25 MB of live data. With this flag and a 16 MiB young generation, it stays below 200 MB even when most attempts fail. Lower
+ * values cost more CPU. This flag is safe to set at run time, because V8 reads it on each collection. Other flags may not be: changing
+ * `--max-inlined-bytecode-size` while the optimizer is running aborts the process.
  */
 export const keepHeapSmall = (percent = 130): void => setFlagsFromString(`--heap-growing-percent=${percent}`);
 
 /**
- * Turns off pretenuring. Messages in flight survive a minor collection, so V8 would allocate their objects in the old generation. They die
- * moments later, but would keep everything that they refer to alive until the next full collection.
+ * Disables pretenuring. In-flight messages survive a minor GC, so V8 would start allocating them in the old generation. Although
+ * short-lived, they would then retain everything they reference until the next full GC.
  */
 export const allocateYoung = (): void => setFlagsFromString('--no-allocation-site-pretenuring');
 
 /**
- * Makes V8 optimize a function only after eight times as much work as usual. A source spends most of its time in native code, so optimizing
- * its other functions costs a sixth of its CPU for 100,000 rows and gains nothing. Only the V8 of Node 20 has this flag.
+ * Raises V8's optimization threshold eightfold. A source spends most of its time in native code, so optimizing its JavaScript gains
+ * nothing, yet takes a sixth of the CPU time on a 100,000-row run. This flag exists only in Node 20's V8.
  */
 export function optimizeRarely(): void {
   if (process.versions.v8.startsWith('11.')) setFlagsFromString('--interrupt-budget=1000000');

@@ -6,7 +6,7 @@ export type { Logger } from 'pino';
 
 const PRETTY = { colorize: true, ignore: 'pid,hostname', translateTime: 'HH:MM:ss.l' };
 
-/** Loads pino-pretty. It is not installed with `--omit=optional`, because logs in production are JSON. */
+/** Loads pino-pretty if it is installed. It is an optional dependency, because production logs are JSON. */
 function loadPretty(): typeof import('pino-pretty') | undefined {
   try {
     return createRequire(import.meta.url)('pino-pretty') as typeof import('pino-pretty');
@@ -15,7 +15,7 @@ function loadPretty(): typeof import('pino-pretty') | undefined {
   }
 }
 
-/** Formats JSON log lines like `LOG_FORMAT=pretty`. Other lines stay as they are. */
+/** Formats JSON log lines like `LOG_FORMAT=pretty`. Other lines pass through unchanged. */
 export function createPrettifier(): (line: string) => string[] {
   const prettify = loadPretty()?.prettyFactory(PRETTY);
   return (line) => (prettify === undefined ? [line] : prettify(line).trimEnd().split('\n'));
@@ -26,7 +26,7 @@ export interface LogSettings {
   LOG_FORMAT: 'auto' | 'json' | 'pretty';
 }
 
-/** Creates the logger of a process. Log lines about a message always use the fields `message_id`, `attempt` and `source`. */
+/** Creates the process logger. Log lines about a message always use the `message_id`, `attempt` and `source` fields. */
 export function createLogger(name: string, configuration: LogSettings, output = standardOutput): Logger {
   const { LOG_FORMAT: format, LOG_LEVEL: level } = configuration;
   const pretty = format === 'pretty' || (format === 'auto' && process.stdout.isTTY) ? loadPretty() : undefined;
@@ -36,7 +36,7 @@ export function createLogger(name: string, configuration: LogSettings, output = 
   return logger;
 }
 
-/** The part of a pino logger that we use. Fastify's `app.log` is such a logger. */
+/** The subset of the pino logger API that we use. Fastify's `app.log` is compatible. */
 export interface HostLogger extends Record<
   'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal',
   (fields: object, text?: string) => void
@@ -44,19 +44,19 @@ export interface HostLogger extends Record<
   child(fields: Record<string, unknown>): HostLogger;
 }
 
-/** Creates the logger of a service inside an application. It avoids the buffered output, which listens for the exit of the process. */
+/** Creates the logger for an embedded service. Avoids buffered output, which would register a process exit listener. */
 export const createEmbeddedLogger = (name: string, settings: LogSettings, given: HostLogger | undefined): Logger =>
   given ? (given.child({ component: name }) as unknown as Logger) : createLogger(name, settings, () => process.stdout);
 
-/** Writes lines as bytes. Given strings, pino copies all pending lines for each new one, which is slow when thousands of messages die. */
+/** Writes lines as buffers. With strings, pino copies all pending lines on every write, which is slow when thousands of messages fail. */
 function standardOutput(): DestinationStream & { flushSync?: () => void } {
-  // Like pino, this respects a program that intercepts its output.
+  // If `process.stdout.write` has been patched, write through it, as pino does.
   if (Object.hasOwn(process.stdout, 'write')) return process.stdout;
   const bytes = destination({ dest: 1, sync: false, contentMode: 'buffer' });
   return { write: (line) => bytes.write(Buffer.from(line) as unknown as string), flushSync: () => bytes.flushSync() };
 }
 
-/** An error that does not need a separate class. Its code is stable, and its message says what to do. */
+/** A general-purpose error with a stable code and an actionable message. */
 export class CodedError extends Error {
   override readonly name: string = 'CodedError';
   readonly code: string;
@@ -66,16 +66,14 @@ export class CodedError extends Error {
   }
 }
 
-/**
- * The message of an error. For an `AggregateError` it is that of the first error, and for a failed `fetch` that of the cause.
- */
+/** Returns an error's message. Unwraps an `AggregateError` to its first error, and a `fetch` failure to its cause. */
 export function reasonOf(error: unknown): string {
   if (error instanceof AggregateError && error.errors.length > 0) return reasonOf(error.errors[0]);
   if (error instanceof TypeError && error.cause instanceof Error) return reasonOf(error.cause);
   return error instanceof Error ? error.message || error.name : String(error);
 }
 
-/** Hides the password in a URL for log lines and error messages. */
+/** Redacts the password in a URL, for use in logs and error messages. */
 export function withoutPassword(url: string): string {
   if (faultOfLogin(url)) return 'an invalid URL';
   try {

@@ -1,9 +1,6 @@
 import { collectDefaultMetrics, Counter, Gauge, Histogram, type Metric, Registry } from 'prom-client';
 
-/**
- * Creates a registry. `labels` are added to every metric. It has the default Node.js metrics unless the process belongs to an application,
- * because their collectors cannot be stopped.
- */
+/** Creates a registry that adds `labels` to every metric. Embedded services omit the default Node.js metrics, because those collectors cannot be stopped. */
 export function createMetricsRegistry(labels: Record<string, string> = {}, { isEmbedded = false } = {}): Registry {
   const registry = new Registry();
   registry.setDefaultLabels(labels);
@@ -11,10 +8,9 @@ export function createMetricsRegistry(labels: Record<string, string> = {}, { isE
   return registry;
 }
 
-/** The label of all kinds that the config lacks. Their names come from messages, so there may be any number of them. */
+/** The shared label for kinds that are not in the config. Their names come from messages, so cardinality would otherwise be unbounded. */
 export const UNKNOWN_KIND = '(unknown)';
 
-/** Returns functions that create metrics in this registry. */
 export const createMeters = (registry: Registry) => {
   const registers = [registry];
   return {
@@ -24,12 +20,10 @@ export const createMeters = (registry: Registry) => {
       new Gauge<Label>({ name, help, labelNames, registers }),
     histogram: <Label extends string = never>(name: string, help: string, buckets: number[], ...labelNames: Label[]) =>
       new Histogram<Label>({ name, help, buckets, labelNames, registers }),
-    /**
-     * A histogram without labels, cheap enough to observe every message. `Histogram` allocates 300 bytes for each value, and this one allocates nothing.
-     */
+    /** An allocation-free histogram without labels, cheap enough to use for every message. `Histogram` allocates 300 bytes per observation. */
     tally: (name: string, help: string, buckets: readonly number[]) => {
       const tally = new Tally(name, help, buckets);
-      // The registry accepts every object with these members.
+      // The cast is safe, because the registry uses duck typing.
       registry.registerMetric(tally as unknown as Metric);
       return tally;
     },

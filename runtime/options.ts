@@ -1,9 +1,9 @@
 import distance from 'leven';
 
-/** Suggests the most similar name, or else lists all of them. */
+/** Suggests the closest name. If no name is close, lists them all. */
 export function suggest(name: string, names: readonly string[], all = `Use ${names.join(', ')}`): string {
   const given = name.toLowerCase();
-  // If names are equally close, the one with the same beginning wins: `retry` means `retries`, not `key`.
+  // Break ties in favor of a common prefix, so that `retry` suggests `retries` rather than `key`.
   const costOf = (one: string) => distance(given, one) - (one.startsWith(given.slice(0, 3)) ? 0.5 : 0);
   const [found] = names
     .filter((one) => distance(given, one.toLowerCase()) <= 3)
@@ -11,22 +11,22 @@ export function suggest(name: string, names: readonly string[], all = `Use ${nam
   return found === undefined ? all : `Did you mean ${found}?`;
 }
 
-/** Reports each property that is not one of `options`. Node does not check types, and a misspelled option would have no effect. */
+/** Reports each property that is not in `options`. Node does not check types, so a misspelled option would otherwise be silently ignored. */
 export const unknownOptions = (given: object, options: readonly string[]): string[] =>
   Object.keys(given)
     .filter((name) => !options.includes(name))
     .map((name) => `${name} is not an option. ${suggest(name, options)}`);
 
-/** Like `unknownOptions`, for options that are ignored with a warning. An option without a value would have no effect anyway. */
+/** Like `unknownOptions`, but returns warnings instead of errors. Skips undefined values, which would have no effect anyway. */
 export const ignoredOptions = (given: object, options: readonly string[]): string[] =>
   Object.entries(given)
     .filter(([name, value]) => value !== undefined && !options.includes(name))
     .map(([name]) => `${name} is not an option, so it is ignored. ${suggest(name, options)}`);
 
-/** Lists the options of a type. The compiler reports an option that is missing from `all`. */
+/** Lists a type's option names. The compiler checks that `all` is exhaustive. */
 export const optionsOf = <Options>(all: Record<keyof Options, 1>): string[] => Object.keys(all);
 
-/** Checks an optional object of options in a config. */
+/** Validates an options object in the config, if present. */
 export function faultOfOptions(name: string, given: unknown, options: readonly string[]): string | undefined {
   if (given === undefined) return undefined;
   if (typeof given !== 'object' || given === null || Array.isArray(given))
@@ -35,20 +35,19 @@ export function faultOfOptions(name: string, given: unknown, options: readonly s
   return unknown === undefined ? undefined : `${name}.${unknown}`;
 }
 
-/** Drops the properties that are undefined, so that the result fits a type in which they are optional. */
+/** Drops undefined properties, so that the result is assignable to a type with optional properties. */
 export const withoutUndefined = <T extends object>(object: T) =>
   Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)) as {
     [K in keyof T]?: Exclude<T[K], undefined>;
   };
 
-/** False for an asynchronous function, and for anything that is not a function. */
 export const isSynchronous = (given: unknown): boolean =>
   typeof given === 'function' && given.constructor.name !== 'AsyncFunction';
 
 /** The limit for warnings about unknown options. It bounds memory and log output, because option names may come from external input. */
 const MAX_WARNINGS = 20;
 
-/** Returns a function that warns once about each unknown option. It is for calls that cannot refuse them, because earlier releases did not. */
+/** Returns a function that warns once per unknown option. Used where rejecting unknown options would break backward compatibility. */
 export function warnOfIgnored(options: readonly string[], warn: (warning: string) => void): (given: object) => void {
   const warned = new Set<string>();
   return (given) => {

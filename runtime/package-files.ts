@@ -1,19 +1,19 @@
-// Finds the files of this package. In the bundle of an application they are missing, so the build also puts our SQL into the code.
+// Locates this package's files. Application bundles do not include them, so the build also embeds our SQL in the code.
 import { existsSync } from 'node:fs';
 import { readdir, readFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { ConfigurationError } from './configuration.ts';
 
-/** The build defines this as JSON: a list with the path and the text of each SQL file. */
+/** Defined at build time as a JSON array with a `[path, contents]` pair for each SQL file. */
 declare const EMBEDDED_SQL: string | undefined;
 const json = typeof EMBEDDED_SQL === 'string' ? EMBEDDED_SQL : undefined;
 
-/** This file is one folder below the package root, in the sources and in `dist`. In a CommonJS bundle, the URL is undefined. */
+/** This file is one level below the package root, in both the source tree and `dist`. In a CommonJS bundle, the URL is undefined. */
 const here = import.meta.url;
 const isBundled = json !== undefined && !(here && existsSync(new URL('../tables/capture/schema.sql', here)));
 
-/** The build resolves the URL of each source against this one. In a bundle, it is fictitious, so that no file of the application is mistaken for ours. */
+/** The build resolves source file URLs against this base. Bundles use a dummy path, so that application files are never mistaken for ours. */
 export const PACKAGE_URL = isBundled ? pathToFileURL('/bundled/order-ingestion/') : new URL('..', here);
 
 const embedded = new Map(
@@ -25,7 +25,7 @@ const embedded = new Map(
 const embeddedIn = (folder: string) =>
   [...embedded.keys()].filter((path) => dirname(path) === folder).map((path) => basename(path));
 
-/** Reads an SQL file of this package or of a kind. */
+/** Reads an SQL file that belongs to this package or to a kind. */
 export const readSqlFile = async (file: URL | string): Promise<string> =>
   embedded.get(typeof file === 'string' ? file : fileURLToPath(file)) ?? readFile(file, 'utf8');
 
@@ -34,7 +34,7 @@ export async function listSqlFolder(folder: string): Promise<string[]> {
   return names.length > 0 ? names : readdir(folder);
 }
 
-/** Throws a `ConfigurationError` in a bundle. `what` names a function that needs package files other than SQL. */
+/** Throws a `ConfigurationError` if running from a bundle. `what` is the name of the caller that needs non-SQL package files. */
 export function refuseInBundle(what: string): void {
   if (isBundled)
     throw new ConfigurationError(
@@ -42,7 +42,7 @@ export function refuseInBundle(what: string): void {
     );
 }
 
-/** Throws a `ConfigurationError` if a bundle was deployed without the SQL files of its kinds. */
+/** Throws a `ConfigurationError` if a bundle was deployed without its kinds' SQL files. */
 export function requireFilesInBundle(kinds: Iterable<{ name: string; schema?: URL; migrations?: URL }>): void {
   if (!isBundled) return;
   for (const { name, schema, migrations } of kinds)

@@ -1,8 +1,8 @@
-/** Splits a list into parts of `size` items. The last one may be shorter, and none is empty. */
+/** Splits a list into chunks of `size` items. The last chunk may be shorter, but is never empty. */
 export const inParts = <Item>(items: readonly Item[], size: number): Item[][] =>
   Array.from({ length: Math.ceil(items.length / size) }, (_, n) => items.slice(n * size, (n + 1) * size));
 
-/** Splits a list into parts whose items have a total weight of at most `maxWeight`, unless a single one is heavier. */
+/** Splits a list into chunks that each weigh at most `maxWeight`. An item that exceeds the limit gets its own chunk. */
 export function inPartsByWeight<Item>(
   items: readonly Item[],
   maxWeight: number,

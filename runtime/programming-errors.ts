@@ -3,7 +3,7 @@ import { type Logger, reasonOf } from './logger.ts';
 const CLASSES = [TypeError, RangeError, ReferenceError, SyntaxError];
 const MISSING_MODULE = ['MODULE_NOT_FOUND', 'ERR_MODULE_NOT_FOUND'];
 
-/** Whether an error comes from a bug or an incomplete installation. It says nothing about a server, so it must never count as an outage. */
+/** Whether an error comes from a bug or an incomplete installation. Such errors must never be treated as a server outage. */
 export function isProgrammingError(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   // `fetch` reports a network failure as a `TypeError` with a cause.
@@ -14,11 +14,11 @@ export function isProgrammingError(error: unknown): boolean {
   return MISSING_MODULE.includes(code) || CLASSES.some((type) => error instanceof type);
 }
 
-/** Describes a failure. `prefix` names the server, and is left out for a programming error, which is not the server's fault. */
+/** Describes a failure. `prefix` identifies the server. It is omitted for programming errors, which are not the server's fault. */
 export const explainFailure = (error: unknown, prefix = ''): string =>
   (isProgrammingError(error) ? 'programming error: ' : prefix) + reasonOf(error);
 
-/** Logs a failure of work that will be retried. A programming error is logged as an error, and anything else as a warning with the text `outage`. */
+/** Logs a failure that will be retried. Programming errors are logged at error level. Anything else logs `outage` as a warning. */
 export function logFailure(logger: Logger, fields: { err: unknown; [name: string]: unknown }, outage: string): void {
   if (isProgrammingError(fields.err))
     logger.error(

@@ -1,4 +1,4 @@
-/** Settings that were renamed, with the names that releases up to 1.2.0 used. Both names work everywhere. */
+/** Maps renamed settings to their names in 1.2.0 and earlier. Both names work everywhere. */
 export const RELEASED_NAMES = {
   DESTINATION_DATABASE_URL: 'ENDPUT_DATABASE_URL',
   DESTINATION_PORT: 'ENDPUT_PORT',
@@ -9,19 +9,19 @@ export const RELEASED_NAMES = {
 
 const PAIRS = Object.entries(RELEASED_NAMES);
 
-/** Returns all names of a setting, the current one first. */
+/** Returns a setting's current name, followed by its old name, if any. */
 export const namesOf = (name: string): readonly string[] => PAIRS.find((pair) => pair.includes(name)) ?? [name];
 
-/** Returns the name under which `env` sets a setting, so that a message can quote it. */
+/** Returns whichever of a setting's names is set in `env`, for use in error messages. */
 export const nameIn = (env: NodeJS.ProcessEnv, name: string): string => namesOf(name).find((one) => env[one]) ?? name;
 
-/** Merges two levels of settings. A value in `higher` replaces the one in `lower`, whichever name each of them uses. */
+/** Merges two layers of settings. `higher` overrides `lower`, even if they use different names for the same setting. */
 export function overriding(lower: NodeJS.ProcessEnv, higher: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const replaced = PAIRS.filter((pair) => pair.some((name) => higher[name])).flat();
   return { ...Object.fromEntries(Object.entries(lower).filter(([name]) => !replaced.includes(name))), ...higher };
 }
 
-/** Sets each renamed setting under both names. Two different values are kept, so that `conflictsIn` still finds them. */
+/** Defines each renamed setting under both names. Conflicting values are left alone, so that `conflictsIn` can still report them. */
 export function withBothNames(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const added = PAIRS.flatMap(([name, released]) => {
     if (env[name]) return env[released] ? [] : [[released, env[name]] as const];
@@ -30,11 +30,11 @@ export function withBothNames(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return { ...env, ...Object.fromEntries(added) };
 }
 
-/** Describes each of the settings in `names` that has different values under its two names. */
+/** Returns an error for each setting in `names` whose old and new names have different values. */
 export const conflictsIn = (env: NodeJS.ProcessEnv, names: readonly string[]): string[] =>
   PAIRS.filter(
     ([name, released]) => names.includes(name) && env[name] && env[released] && env[name] !== env[released],
   ).map(([name, released]) => `${name} and its earlier name ${released} have different values. Remove one of them`);
 
-/** The names that releases up to 1.2.0 gave to services, their data folders and the database. The demonstration keeps them. */
+/** The service, data folder and database names used in 1.2.0 and earlier. The demo still uses them. */
 export const RELEASED_SERVICES = { web: 'storefront', destination: 'endput', database: 'db_postgres_endput' };

@@ -1,7 +1,4 @@
-/**
- * Wraps a pure function so that it is not called again for the same argument as last time. Consecutive messages often have the same time or
- * the same error, and converting one takes a microsecond or more.
- */
+/** Memoizes a pure function's most recent call. Consecutive messages often share a timestamp or error, and each conversion takes a microsecond or more. */
 export function rememberingLast<Argument extends string | number | object, Result>(
   convert: (argument: Argument) => Result,
 ): (argument: Argument) => Result {
@@ -12,7 +9,7 @@ export function rememberingLast<Argument extends string | number | object, Resul
   };
 }
 
-/** Wraps a function so that it is called once for each argument. It forgets nothing, so the arguments must be few, such as those of one batch. */
+/** Memoizes a function. The cache is unbounded, so use this only for a small set of arguments, such as within one batch. */
 export function rememberingAll<Argument extends string | number, Result extends string | object>(
   convert: (argument: Argument) => Result,
 ): (argument: Argument) => Result {

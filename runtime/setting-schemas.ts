@@ -2,7 +2,7 @@ import Type from 'typebox';
 import { DURATION_PATTERN, faultOfDuration, faultOfUrl, faultOfUrls } from './configuration.ts';
 
 export const optionalText = (description: string) => Type.String({ default: '', description });
-/** A string setting with a pattern. `faultOf` returns what is wrong with a value that matches it, or undefined. */
+/** A string setting that must match `pattern`. `faultOf` performs further validation and returns an error message or undefined. */
 export const checkedText = (
   preset: string,
   pattern: string,

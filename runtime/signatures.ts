@@ -1,13 +1,13 @@
-// The parts of webhook signatures that are the same for sending and for receiving.
+// Signature helpers shared by outgoing and incoming webhooks.
 import { createHmac, createSecretKey, type KeyObject } from 'node:crypto';
 
 export const isSecret = (secret: unknown): secret is string => typeof secret === 'string' && secret.trim() !== '';
 
-/** Computes the HMAC-SHA256 of `head` and the body. Node reads headers as Latin-1, so that encoding restores the bytes of `head`. */
+/** Computes the HMAC-SHA256 of `head` plus the body. Node decodes headers as Latin-1, so encoding `head` as Latin-1 restores the original bytes. */
 export const signatureOf = (key: KeyObject, head: string, body: Uint8Array, encoding: 'hex' | 'base64'): string =>
   createHmac('sha256', key).update(head, 'latin1').update(body).digest(encoding);
 
-/** Whether a secret has the form of Standard Webhooks. Node skips what is not base64, so any other text could become an empty key. */
+/** Whether a secret is in Standard Webhooks format. Node ignores invalid Base64 characters, so a malformed secret could yield an empty key. */
 export const isStandardSecret = (secret: string): boolean => /^(whsec_)?[A-Za-z0-9+/]{2,}={0,2}\s*$/.test(secret);
 
 export const standardKeyOf = (secret: string): KeyObject => createSecretKey(secret.replace(/^whsec_/, ''), 'base64');

@@ -1,24 +1,24 @@
-// Runs periodic work. Timing, backoff, the logging of failures and shutdown are handled here, so a task only describes a single run.
+// Runs periodic tasks. Scheduling, backoff, error logging and shutdown are handled here, so a task only implements a single run.
 import { channel } from 'node:diagnostics_channel';
 import { setMaxListeners } from 'node:events';
 import { backoffDelay, MAX_TIMER } from './abort.ts';
 import type { Logger } from './logger.ts';
 import { isProgrammingError, logFailure } from './programming-errors.ts';
 
-/** All times are in milliseconds. The runs of one task never overlap. */
+/** All times are in milliseconds. Runs of the same task never overlap. */
 export interface Task {
   name: string;
-  /** The pause between two runs. */
+  /** The pause between runs. */
   interval: number;
   /** Delays the first run by one interval. */
   waitsFirst?: boolean;
-  /** Limits the load of a slow task: the pause is at least this many times as long as the run. */
+  /** Throttles a slow task. The pause is at least the last run's duration multiplied by this factor. */
   restFactor?: number;
   /** If set, the pause doubles with each consecutive failure, up to this limit. */
   maxBackoff?: number;
-  /** The warning for a failed run. Omit it if the usual cause is an outage that is reported elsewhere: failures are then logged at level debug. */
+  /** The warning to log when a run fails. Omit it to log at debug level, for example if the usual cause is an outage reported elsewhere. */
   warning?: string;
-  /** `nextIn` replaces the next pause. Long runs should end early when `stop` is aborted. */
+  /** Return `nextIn` to override the next pause. Long runs should exit early when `stop` is aborted. */
   // eslint-disable-next-line @typescript-eslint/no-invalid-void-type -- most tasks return nothing
   runOnce: (stop: AbortSignal) => Promise<{ nextIn: number } | void> | void;
   /** Cleans up after the last run. */
@@ -28,7 +28,7 @@ export interface Task {
 /** A task that keeps failing repeats its warning at this interval. */
 const WARNING_INTERVAL = 60_000;
 
-/** Publishes each result of `createTasks`, so that tests can reach the tasks of a running service. */
+/** `createTasks` publishes each task set on this diagnostics channel, so that tests can access a running service's tasks. */
 export const TASKS_CHANNEL = 'order-ingestion:tasks';
 
 /** Creates a set of tasks that stop together. */
@@ -40,14 +40,14 @@ export function createTasks(logger: Logger) {
   const tasks = {
     /** Aborted by `stop`. */
     signal,
-    /** Skips undefined, which stands for a task that the config does not need. */
+    /** Skips undefined entries, which represent tasks that the config does not need. */
     start(...added: (Task | undefined)[]): void {
       for (const task of added) if (task && !signal.aborted) runners.push(startTask(task, logger, signal));
     },
-    /** Runs the tasks with this name after their current runs, and resolves with their number. Rejects if one fails. */
+    /** Runs all tasks with this name as soon as they are idle. Resolves with the number of tasks run, or rejects if any fails. */
     runNow: async (name: string): Promise<number> =>
       (await Promise.all(runners.filter((runner) => runner.name === name).map(({ run }) => run()))).length,
-    /** Waits for the current runs and the cleanup. Never rejects. */
+    /** Waits for active runs and cleanup to finish. Never rejects. */
     stop: async (): Promise<void> => {
       stopping.abort();
       await Promise.all(runners.splice(0).map(({ close }) => close()));
@@ -90,7 +90,7 @@ function startTask(task: Task, logger: Logger, stop: AbortSignal) {
       failures += 1;
       log(error);
       const delay = maxBackoff ? backoffDelay(failures, { shortest: interval, longest: maxBackoff }) : interval;
-      // A run that has waited for a timeout must not delay the recovery for long.
+      // Cap the pause, so that `restFactor` does not delay recovery after a run that timed out.
       schedule(Math.min(withRest(delay), maxBackoff ?? interval));
       throw error;
     }

@@ -6,27 +6,27 @@ import type { Closers } from './lifecycle.ts';
 import { type Logger, reasonOf } from './logger.ts';
 import { faultOfLogin } from './url-login.ts';
 
-/** Records spans. Every `traceparent` is a W3C Trace Context. */
+/** Records spans. All `traceparent` values use the W3C Trace Context format. */
 export interface Tracing {
   start(name: string, options: SpanOptions): Span;
 }
 
 export interface SpanOptions {
   kind: 'SERVER' | 'PRODUCER' | 'CONSUMER';
-  /** Milliseconds since 1970. By default, the span starts now. */
+  /** A Unix timestamp in milliseconds. Defaults to now. */
   startedAt?: number;
-  /** The traceparent of the parent. Without a parent, the span starts a trace. */
+  /** The parent span's traceparent. If omitted, the span starts a new trace. */
   parent?: string | undefined;
   /** The traceparent of a related span in another trace. */
   link?: string | undefined;
-  /** The IDs of a span without a parent. By default, they are random. */
+  /** The IDs to use for a root span. Random by default. */
   ids?: { traceId: string; spanId?: string | undefined } | undefined;
 }
 
 export interface Span {
-  /** Names this span, so that another process can continue its trace. */
+  /** Identifies this span, so that another process can continue the trace. */
   readonly traceparent: string;
-  /** False if its trace is not sampled. Then nothing else needs to be set. */
+  /** False if the trace is not sampled, in which case there is no need to set attributes. */
   readonly isRecorded: boolean;
   set(attributes: Attributes): void;
   /** `type` is a low-cardinality name for the error. */
@@ -37,9 +37,9 @@ type ExportResult = Parameters<Parameters<SpanExporter['export']>[1]>[0];
 /** `ExportResultCode.SUCCESS`. The enum cannot be imported here, because OpenTelemetry is loaded lazily. */
 const SUCCESS = { code: 0 } as unknown as ExportResult;
 
-/** How long a process that stops waits for the collector, in milliseconds. */
+/** How long to wait for the collector on shutdown, in milliseconds. */
 const LAST_EXPORT = 1_000;
-/** The batch and queue sizes for exporting spans. The defaults of OpenTelemetry suit processes with less traffic. */
+/** Span batching settings. OpenTelemetry's defaults are tuned for lower traffic. */
 const BATCH = {
   OTEL_BSP_MAX_EXPORT_BATCH_SIZE: '2048',
   OTEL_BSP_MAX_QUEUE_SIZE: '16384',
@@ -48,15 +48,15 @@ const BATCH = {
 
 /** The endpoint that receives traces. */
 export interface Collector {
-  /** The variable that has the URL. */
+  /** The name of the environment variable that supplied the URL. */
   setting: string;
-  /** Empty if it is invalid. */
+  /** Empty if the configured URL is invalid. */
   url: string;
   /** Warnings about variables with unsupported values. */
   warnings: string[];
 }
 
-/** Reads the standard variables of OpenTelemetry. Returns undefined if they name no collector, or turn traces off. */
+/** Reads the standard OpenTelemetry variables. Returns undefined if no collector is configured or tracing is disabled. */
 export function collectorOf(env: NodeJS.ProcessEnv): Collector | undefined {
   const textOf = (name: string) => env[name]?.trim() ?? '';
   const firstOf = (...names: string[]) => names.find((name) => textOf(name) !== '');
@@ -86,8 +86,8 @@ export function collectorOf(env: NodeJS.ProcessEnv): Collector | undefined {
 }
 
 /**
- * Starts to send traces if the settings name a collector. Otherwise, resolves with undefined and loads nothing. If the collector
- * is unavailable, spans are dropped, and nothing waits for it. `OTEL_SERVICE_NAME` takes precedence over `service`.
+ * Starts exporting traces if a collector is configured. Otherwise, resolves with undefined without loading OpenTelemetry. If the collector
+ * is unavailable, spans are dropped without blocking. `OTEL_SERVICE_NAME` overrides `service`.
  */
 export async function openTracing(
   service: string,
@@ -104,14 +104,14 @@ export async function openTracing(
     import('@opentelemetry/resources'),
   ]);
   const known = new Set<string>();
-  /** Logs each kind of warning once. One about dropped spans could otherwise come several times a second. */
+  /** Logs each type of warning once. Warnings about dropped spans could otherwise repeat several times a second. */
   const warn = (message: string) => {
     const kind = message.replaceAll(/\d+/g, '');
     if (!known.has(kind)) logger.warn(`OpenTelemetry: ${message}`);
     known.add(kind);
   };
   const ignore = () => undefined;
-  // This logger is global, so an embedded service leaves it to the application.
+  // The diagnostic logger is global, so an embedded service must not replace it.
   if (!isEmbedded)
     api.diag.setLogger({ error: warn, warn, info: ignore, debug: ignore, verbose: ignore }, api.DiagLogLevel.WARN);
 
@@ -167,15 +167,15 @@ export async function openTracing(
   };
 }
 
-/** Creates the connection to the collector. `timeout` is in milliseconds and includes retries. */
+/** Creates the OTLP exporter. `timeout` is in milliseconds and includes retries. */
 export async function createExporter(env: NodeJS.ProcessEnv, timeout?: number): Promise<SpanExporter> {
   const { OTLPTraceExporter } = await import('@opentelemetry/exporter-trace-otlp-proto');
   return withVariables(env, () => new OTLPTraceExporter(timeout === undefined ? {} : { timeoutMillis: timeout }));
 }
 
 /**
- * The constructors of OpenTelemetry read `process.env`, which lacks the settings of the config. The variables are restored afterwards, so
- * that they do not affect the tracer of an application in the same process.
+ * Temporarily copies the config's OTEL_ settings to `process.env`, where OpenTelemetry's constructors read them. Restores the previous
+ * values afterward, so that a host application's tracer is not affected.
  */
 function withVariables<T>(env: NodeJS.ProcessEnv, create: () => T): T {
   const names = Object.keys(env).filter((name) => name.startsWith('OTEL_') && env[name]);
@@ -190,7 +190,7 @@ function withVariables<T>(env: NodeJS.ProcessEnv, create: () => T): T {
   }
 }
 
-/** Reads a valid traceparent, such as `00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01`. */
+/** Parses a valid traceparent, such as `00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01`. */
 export const idsOf = (traceparent: string) => ({
   traceId: traceparent.slice(3, 35),
   spanId: traceparent.slice(36, 52),
@@ -202,7 +202,7 @@ const contextOf = (traceparent: string): SpanContext => ({
   isRemote: true,
 });
 
-/** Logs when the collector becomes unavailable, and when it is back. OpenTelemetry itself would log each failed request. */
+/** Logs only when the collector goes down or recovers. OpenTelemetry itself would log every failed request. */
 function reporting(exporter: SpanExporter, { setting }: Collector, logger: Logger): SpanExporter {
   let isFailing = false;
   return {

@@ -1,4 +1,4 @@
-// The user and the password in a URL. Drivers differ in how they decode them, and their errors may quote them.
+// Handles credentials in URLs. Drivers decode credentials inconsistently and may leak them in error messages.
 import { unescape } from 'node:querystring';
 
 /** A percent sign that does not begin an escape. */
@@ -8,8 +8,8 @@ const NOT_ENCODED =
   'has a user or password that is not percent-encoded. Write / as %2F, ? as %3F, # as %23, @ as %40, : as %3A and % as %25, or use encodeURIComponent';
 
 /**
- * Explains that the login in a URL has to be encoded, or returns undefined if it can be read as it is. Never quotes the URL. `isStrict` is
- * for drivers that refuse a stray percent sign.
+ * Returns an error message if the URL's credentials need percent-encoding. The message never quotes the URL. Set `isStrict` for drivers
+ * that reject a stray percent sign.
  */
 export function faultOfLogin(url: string, isStrict = /^(mongodb|redis)/.test(url)): string | undefined {
   const [, scheme = '', login = '', host = '', tail = ''] =
@@ -36,14 +36,14 @@ function isCutShort(login: string, host: string, tail: string): boolean {
   return !isParameter && (!isLikelyHost || /@[^/]*:\d+([/?]|$)/.test(tail));
 }
 
-/** Decodes the user and the password as UTF-8. Returns undefined if the URL has neither. */
+/** Decodes the username and password as UTF-8. Returns undefined if the URL has neither. */
 export const loginIn = ({ username, password }: URL): [user: string, password: string] | undefined =>
   username || password ? [unescape(username), unescape(password)] : undefined;
 
 export const basicAuthorization = (login: readonly string[]): string =>
   `Basic ${Buffer.from(login.join(':')).toString('base64')}`;
 
-/** Moves the login of an HTTP URL to a header, because `fetch` refuses such a URL with an error that quotes it. */
+/** Moves an HTTP URL's credentials to an Authorization header. Otherwise, `fetch` would reject the URL and leak them in its error. */
 export function splitLogin(text: string): { url: string; authorization?: string } {
   const login = URL.canParse(text) ? loginIn(new URL(text)) : undefined;
   return login ? { url: text.replace(/\/\/[^/?#]*@/, '//'), authorization: basicAuthorization(login) } : { url: text };

@@ -1,15 +1,15 @@
-// Waits for a message of a private system, and explains why it has not ended.
+// Waits for a message's outcome in a test system. If the message does not finish, explains why.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Failure } from '../messages/failure.ts';
 import type { DeadLetterReason } from '../messages/message.ts';
 
-/** Runs SQL on the destination database and resolves with the rows. Without `values`, the text may have several statements. */
+/** Runs SQL on the destination database and resolves with the rows. If `values` is omitted, `text` may contain multiple statements. */
 export type TestQuery = <Row extends object = Record<string, unknown>>(
   text: string,
   values?: unknown[],
 ) => Promise<Row[]>;
 
-/** How a message has ended. `attempts` includes the last attempt. */
+/** A message's final outcome. `attempts` includes the last attempt. */
 export type TestOutcome =
   | { state: 'stored' | 'deleted'; attempts: number; reason?: undefined; error?: undefined }
   | {
@@ -30,9 +30,9 @@ interface MessageRow {
   message: string | null;
   /** Only set for a waiting message. */
   due: Date;
-  /** The dead letter that blocks its group. */
+  /** The ID of the dead letter blocking the message's group. */
   blocker: string | null;
-  /** The service that a handler of its group has found unavailable. */
+  /** The unavailable service that the message's group is waiting for. */
   service: string | null;
 }
 
@@ -43,7 +43,7 @@ const MESSAGE = `
     from ingestion.messages m left join ingestion.groups g on g.lane = m.lane and g.key = m.group_key
    where m.message_id = $1`;
 
-/** Rejects after `timeout` ms, or as soon as it is clear that the message will not end by itself within that time. */
+/** Rejects after `timeout` ms, or earlier if the message clearly cannot finish in time without intervention. */
 export async function waitForOutcome(
   query: TestQuery,
   messageId: string,

@@ -12,9 +12,9 @@ import { dataFolder } from '../runtime/data-folder.ts';
 
 const DATABASE = 'destination';
 
-/** Starts PostgreSQL and RabbitMQ in a temporary folder. If it rejects, nothing is left behind. */
+/** Starts PostgreSQL and RabbitMQ in a temporary folder. Cleans up if startup fails. */
 export async function startPrivateServers() {
-  // For a user who is not root, `start` may have unpacked RabbitMQ into the project. Only these programs are used from there.
+  // For non-root users, `start` may have unpacked RabbitMQ into the project. Reuse those binaries, but nothing else from that folder.
   const env = await withUnpacked(process.env, dataFolder(process.env));
   const missing = missingRequirements([], env.PATH);
   // A test never installs anything, even as root.
@@ -41,7 +41,7 @@ export async function startPrivateServers() {
     const started = (await Promise.allSettled(starting)).flatMap((one) =>
       one.status === 'fulfilled' ? one.value : [],
     );
-    // RabbitMQ would take seconds to save data that is deleted anyway. PostgreSQL has to release its shared memory.
+    // Kill RabbitMQ, which would spend seconds saving throwaway data. PostgreSQL needs a clean shutdown to release its shared memory.
     await Promise.all(started.map((server) => (server.name === 'rabbitmq' ? server.kill() : server.stop())));
     await rm(folder, { recursive: true, force: true, maxRetries: 3 });
   };

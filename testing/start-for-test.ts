@@ -15,46 +15,43 @@ import { namesOf } from '../runtime/released-names.ts';
 import { POLL_INTERVAL, type TestOutcome, type TestQuery, waitForOutcome } from './outcome.ts';
 
 export interface TestOptions {
-  /** Runs before the consumer starts, on the empty database. Create the tables of your application here. */
+  /** Runs against the empty database before the consumer starts. Create your application's tables here. */
   prepare?: (system: Pick<TestSystem, 'query' | 'env'>) => unknown;
-  /** Also starts the web process, which has the routes of your kinds. */
+  /** Also starts the web process, which serves your kinds' routes. */
   web?: boolean;
-  /** Settings that take precedence over those of the config. The addresses of the servers cannot be changed. */
+  /** Overrides the config's settings. Server addresses cannot be overridden. */
   settings?: Settings;
-  /** Keeps the retry delays of the config and its kinds. By default, every delay is 50 ms. */
+  /** Uses the retry delays from the config and its kinds. By default, every delay is replaced with 50 ms. */
   keepDelays?: boolean;
-  /** A pino logger. By default, only errors are logged, to the standard output. */
+  /** A pino logger. The default logger writes only errors, to stdout. */
   logger?: HostLogger;
-  /** Milliseconds that the consumer and the web process may take to get ready, once the servers run. By default 60,000. */
+  /** Startup timeout for the consumer and web process in milliseconds, measured from when the servers are up. Defaults to 60,000. */
   timeout?: number;
 }
 
 export interface TestSystem {
-  /** The settings of this system, for the application under test or for `startSource(config, name, { env })`. */
+  /** This system's environment variables. Pass them to the application under test or to `startSource(config, name, { env })`. */
   env: Record<string, string> & { DESTINATION_DATABASE_URL: string; RABBITMQ_URL: string };
-  /** The URL of the web process, if the option `web` is set. */
+  /** The web process URL, if the `web` option is set. */
   url: string | undefined;
-  /** The URL of its intake port, if `settings` has `INTAKE_PORT`. */
+  /** The web process's intake URL, if `settings` includes `INTAKE_PORT`. */
   intakeUrl: string | undefined;
-  /**
-   * Sends a message and resolves with its ID. By default, it gets a new `key`. If you pass the name of a kind, the data is not checked
-   * before it is sent.
-   */
+  /** Sends a message and resolves with its ID. `key` defaults to a random UUID. If `kind` is a string, the data is not validated before sending. */
   send(kind: AnyKind | string, data: object, options?: { key?: string } & When): Promise<string>;
   /**
-   * Waits until a message is stored, dead or canceled. After `timeout` ms, by default 10,000, it rejects with what the message is waiting
-   * for. It rejects at once if the message is scheduled for after that time, or if a dead letter blocks its group.
+   * Waits until a message is stored, dead or canceled. After `timeout` ms (default 10,000), rejects with an error explaining what the
+   * message is waiting for. Rejects immediately if the message is scheduled beyond the timeout or its group is blocked by a dead letter.
    */
   outcome(messageId: string, options?: { timeout?: number }): Promise<TestOutcome>;
   /**
-   * Runs a scheduled message or a pending retry now. It waits up to `timeout` ms, by default 10,000, for the message to be accepted. Rejects if it
-   * has already ended.
+   * Runs a scheduled message or pending retry immediately. Waits up to `timeout` ms (default 10,000) for the message to be accepted.
+   * Rejects if the message has already finished.
    */
   runNow(messageId: string, options?: { timeout?: number }): Promise<void>;
-  /** Resolves with the follow-ups that a message has committed so far, in the order in which it sent them. */
+  /** Resolves with the follow-ups that a message has committed so far, in send order. */
   followUps(messageId: string): Promise<{ messageId: string; kind: string }[]>;
   query: TestQuery;
-  /** Stops everything and deletes its data. Further calls return the same promise. */
+  /** Stops the system and deletes its data. Subsequent calls return the same promise. */
   stop(): Promise<void>;
 }
 
@@ -62,16 +59,15 @@ const SHORT_DELAY = '50ms';
 /** In milliseconds. */
 const DEFAULT_TIMEOUT = 10_000;
 
-/** The settings of a config that refer to the project's real servers, ports or deployment. */
+/** Matches config settings that refer to the project's real servers, ports or deployment. */
 const DEPLOYMENT_SETTING = /_URLS?$|_PORT$|^OTEL_|^(HTTP_HOST|INTAKE_HOST|LANES|MIGRATE|QUEUE_MEMBERS|LOG_LEVEL)$/;
 
 /**
- * Starts a private system for a test: PostgreSQL and RabbitMQ in a temporary folder on free ports, and a consumer in this process, so that
- * mocks apply to the handlers. It takes no settings from the environment or from `.env`, does not start the sources of the config,
- * and sends no notifications.
+ * Starts an isolated test system. PostgreSQL and RabbitMQ run on free ports in a temporary folder. The consumer runs in this process, so mocks apply
+ * to your handlers. The system ignores settings from the environment and `.env`, does not start the config's sources, and sends no notifications.
  */
 export async function startForTest(given: Config, options: TestOptions = {}): Promise<TestSystem> {
-  // Loaded here, so that tests that only use `tryKind` do not pay for them.
+  // Import lazily, so that tests that only use `tryKind` do not pay the load time.
   const [{ default: pg }, { createClosers }, { startPrivateServers }, { readFollowUps }] = await Promise.all([
     import('pg'),
     import('../runtime/lifecycle.ts'),
@@ -80,7 +76,7 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
   ]);
   const isolated = isolate(given, options);
   const servers = await startPrivateServers();
-  // `stop` rejects with the first error, so nothing is logged.
+  // No logging is needed, because `stop` rejects with the first error.
   const closers = createClosers(pino({ level: 'silent' }));
   closers.push('servers', servers.stop);
   let stopping: Promise<void> | undefined;
@@ -95,7 +91,7 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
       HTTP_PORT: '0',
     };
     const pool = new pg.Pool({ Client, connectionString: env.DESTINATION_DATABASE_URL, max: 4 });
-    // An idle connection breaks when the server stops, and the pool then drops it.
+    // Ignore errors from idle connections, which break when the server stops. The pool discards those connections.
     pool.on('error', () => undefined);
     closers.push('pool', () => pool.end());
     const query: TestQuery = async (text, values) =>
@@ -131,7 +127,7 @@ export async function startForTest(given: Config, options: TestOptions = {}): Pr
         waitForOutcome(ownQuery, messageId, timeout, () => consumer.notReady()),
     };
   } catch (error) {
-    // The reason for the failed start matters more.
+    // Do not let a cleanup error mask the startup error.
     await stop().catch(() => undefined);
     throw error;
   }
@@ -160,7 +156,7 @@ async function forPrivateBroker(given: AnyKind, rabbitmqUrl: string): Promise<An
 
 async function runNow(pool: Pool, kinds: Kinds, messageId: string, timeout: number): Promise<void> {
   const { runMessageNow } = await import('../db/destination/scheduler/later.ts');
-  // The consumer runs in this process, so it cannot have crashed before recording an attempt.
+  // `record` is a no-op: the consumer runs in this process, so it cannot have crashed before recording an attempt.
   const context = { pool, kinds, lanes: lanesOf(kinds), maxAttemptsOf: () => 1, record: () => Promise.resolve() };
   const deadline = performance.now() + timeout;
   for (;;) {

@@ -27,46 +27,46 @@ import type { Query, Row } from '../messages/steps.ts';
 import { withoutUndefined } from '../runtime/options.ts';
 import { type TestClient, tryStore } from './try-store.ts';
 
-/** The fields of `Metadata`, such as `type` and `headers`, reach the handler as if the message had been received with them. */
+/** `Metadata` fields such as `type` and `headers` are passed to the handler as if they had arrived with the message. */
 export interface TryOptions extends Metadata {
-  /** The number of the attempt. By default 1. If the last one fails, the message is dead. */
+  /** The attempt number. Defaults to 1. If the final attempt fails, the message is dead. */
   attempt?: number;
-  /** Runs the deletion of a source row: `onDelete`, and then `storeDeletion`. The data is the key of the row. */
+  /** Simulates deleting a source row: runs `onDelete`, then `storeDeletion`. Pass the row's key as the data. */
   deleted?: boolean;
-  /** By default, a random one. */
+  /** Defaults to a random UUID. */
   messageId?: string;
-  /** The results of steps that count as finished, by name. */
+  /** Maps step names to results. These steps are treated as already completed. */
   results?: Readonly<Record<string, unknown>>;
-  /** Answers the queries of the handler, with their rows. By default, they go to `client`. */
+  /** Stubs the handler's queries by returning rows for each one. By default, queries go to `client`. */
   query?: (text: string, values: readonly unknown[]) => Promise<object[]> | object[];
-  /** The database on which `store` runs. If the client is inside a transaction, the writes are left uncommitted there. */
+  /** The database client for `store`. If the client is already in a transaction, the writes are left uncommitted. */
   client?: TestClient;
 }
 
-/** A line that the kind has logged, with its fields. */
+/** A structured log line written by the kind. */
 export interface LogLine extends Record<string, unknown> {
   level: 'debug' | 'info' | 'warn' | 'error';
   msg?: string;
 }
 
-/** A message that the kind has sent. It is not created anywhere. */
+/** A follow-up message sent by the kind. It is only captured, never delivered. */
 export interface TriedFollowUp {
   kind: string;
-  /** The data after it has gone through JSON, and before the schema has converted it. */
+  /** The data after a JSON round trip, but before schema conversion. */
   data: unknown;
   messageId: string;
   key?: string;
   delay?: string;
-  /** When it would be due, if it was sent with `delay` or `at`. */
+  /** The due time, if the message was sent with `delay` or `at`. */
   at?: Date;
 }
 
 interface Details<Result> {
   /** The result of the handler or of the last step. */
   result: Result;
-  /** The checked row, which is empty unless the kind has a table. It is not inserted anywhere. */
+  /** The validated row, which is not actually inserted. Empty if the kind has no table. */
   row: Row;
-  /** Undefined if the kind has no `store`, or for a deletion, no `storeDeletion`. */
+  /** Undefined if the kind has no `store` (or no `storeDeletion`, for a deletion). */
   store: 'ran' | 'did not run: pass the option client' | undefined;
   error: Failure;
   /** Milliseconds until the next attempt. */
@@ -76,7 +76,7 @@ interface Details<Result> {
   step: string;
 }
 
-/** The details that do not belong to a state are undefined, so that a test can read them without narrowing the type. */
+/** Fields that do not apply to a state are typed as undefined, so tests can read them without narrowing. */
 type In<State, Result, Known extends keyof Details<Result>> = { state: State } & Pick<Details<Result>, Known> &
   Partial<Record<Exclude<keyof Details<Result>, Known>, undefined>>;
 
@@ -85,21 +85,21 @@ type Ending<Result> =
   | In<'deleted', Result, 'store'>
   | In<'retrying', Result, 'error' | 'delay'>
   | In<'dead', Result, 'error' | 'reason'>
-  /** The handler has thrown `Unavailable`, so the attempt does not count. */
+  /** The handler threw `Unavailable`, so the attempt does not count. */
   | In<'unavailable', Result, 'service'>
-  /** `on` has no handler for the type, so the message would only be counted. */
+  /** `on` has no handler for this type, so the message would be counted but not processed. */
   | In<'ignored', Result, never>
-  /** A step has returned `notYet`. */
+  /** A step returned `notYet`. */
   | In<'postponed', Result, 'step'>;
 
-/** The state in which a consumer would leave the message after this attempt. */
+/** The state that a real consumer would leave the message in after this attempt. */
 export type Tried<Result = unknown> = Ending<Result> & { logs: LogLine[]; followUps: TriedFollowUp[] };
 
 const SOURCE = 'test';
 
 /**
- * Runs one attempt of a message with the code of the consumer, but without servers, and with the default settings. The data goes through
- * JSON, the schema and `check`, so it may also be invalid or of an older version. Steps run one after the other until one of them fails.
+ * Runs one attempt using the real consumer code, with default settings and no servers. The data is round-tripped through JSON and validated
+ * by the schema and `check`, so you can also test invalid or older payloads. Steps run in sequence until one fails.
  */
 export async function tryKind<Input, Result>(
   kind: Kind<DataMessage<unknown, Input>, Result>,
@@ -120,7 +120,7 @@ const triedFollowUpOf = ({ kind, body, messageId, options, placement }: FollowUp
   ...withoutUndefined({ key: options.key, delay: options.delay, at: placement.at }),
 });
 
-/** There is no config, so every kind counts as known. If only its name is given, its data is not checked. */
+/** There is no config, so accept any kind. If the kind is given by name, its data is not validated. */
 const anyKind: Sending['kindOf'] = (given) =>
   typeof given === 'string' ? defineKind({ name: given, data: ANY_DATA, handle: () => undefined }) : (given as AnyKind);
 
@@ -199,7 +199,7 @@ function messageOf(kind: AnyKind, data: unknown, options: TryOptions): Message {
   }
 }
 
-/** A message with metadata is written like a received one, which may be larger and contain any character. */
+/** A message with metadata is encoded as a received message, a format that allows larger bodies and arbitrary characters. */
 function bodyOf(kind: AnyKind, id: string, data: unknown, metadata: Metadata): Buffer | undefined {
   if (Object.keys(metadata).length === 0)
     return writeBody({ read: (parsed) => parsed }, envelopeOf({ id, source: SOURCE, data }));

@@ -9,7 +9,7 @@ import {
 import { fieldsOf } from '../messages/body.ts';
 import type { Attempt } from '../messages/message.ts';
 
-/** A client or a pool of node-postgres, or anything else with such a `query`. */
+/** A node-postgres client or pool, or any object with a compatible `query` method. */
 export interface TestClient {
   query(text: string, values?: unknown[]): Promise<{ rows: unknown[] }>;
 }
@@ -17,20 +17,20 @@ export interface TestClient {
 /** The client may come from another driver, so its errors are recognized by their SQLSTATE alone. */
 const NO_TRANSACTION = '25P01';
 
-/** @internal Runs the `store` of an attempt in a transaction, which is rolled back if it fails. */
+/** @internal Runs an attempt's `store` in a transaction, and rolls back on failure. */
 export async function tryStore(given: TestClient, attempt: Attempt, options: RunOptions): Promise<Run> {
   if (!('totalCount' in given)) return storeWith(given, attempt, options);
   const client = await (given as unknown as pg.Pool).connect();
   try {
     return await storeWith(client, attempt, options);
   } finally {
-    // `store` may have changed the settings of the connection.
+    // Destroy the connection, because `store` may have changed its session settings.
     client.release(true);
   }
 }
 
 async function storeWith(client: TestClient, attempt: Attempt, options: RunOptions): Promise<Run> {
-  // Many tests open a transaction and roll it back at the end.
+  // Many tests run inside their own transaction and roll it back at the end, so try a savepoint first.
   const isNested = await client.query('savepoint ingestion_store').then(
     () => true,
     (error: unknown) => {
@@ -42,7 +42,7 @@ async function storeWith(client: TestClient, attempt: Attempt, options: RunOptio
   const run = await runStore(client as unknown as pg.ClientBase, attempt, () => Promise.resolve(), options);
   let { failure } = run;
   try {
-    // Both statements fail if `store` has ignored an error. The second one also checks deferred constraints.
+    // Either statement fails if `store` swallowed a query error. `set constraints` also checks deferred constraints.
     if (!failure) await client.query(isNested ? 'release ingestion_store' : 'set constraints all immediate');
   } catch (error) {
     failure = { error: isInFailedTransaction(error) ? ignoredError(run.errors) : error };

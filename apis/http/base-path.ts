@@ -1,13 +1,13 @@
-// Lets a server work under a path, such as /ops. Its routes do not know that path, and the URLs in its pages are relative.
+// Serves the app under a base path, such as /ops. Routes are unaware of the prefix, and pages use relative URLs.
 import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 
-/** The paths that were removed from the URLs of requests. */
+/** The base path that was stripped from each request's URL. */
 const removed = new WeakMap<IncomingMessage, string>();
-/** Requests for the base path without its slash, from which relative URLs would lead elsewhere. */
+/** Requests for the base path with no trailing slash. They need a redirect, or relative URLs would resolve incorrectly. */
 const lacksSlash = new WeakSet<IncomingMessage>();
 
-/** Returns the URL of a request without `base`, which has no trailing slash. A URL outside of it stays as it is. */
+/** Strips the prefix `base` (no trailing slash) from the request URL. URLs without that prefix are returned unchanged. */
 export function withoutBase(raw: IncomingMessage, base: string): string {
   const { url = '/' } = raw;
   const rest = url.slice(base.length);
@@ -18,10 +18,10 @@ export function withoutBase(raw: IncomingMessage, base: string): string {
   return `/${rest}`;
 }
 
-/** The path of the public URL, for requests that arrived under its host name. */
+/** The public URL's pathname, set for requests whose host matches that URL. */
 const configured = new WeakMap<IncomingMessage, string>();
 
-/** Redirects from `/ops` to `/ops/`. `publicUrl` is where people reach the server. */
+/** Redirects `/ops` to `/ops/`. `publicUrl` is the server's external URL. */
 export function registerBasePath(app: FastifyInstance, publicUrl: string | undefined): void {
   const known = publicUrl !== undefined && URL.canParse(publicUrl) ? new URL(publicUrl) : undefined;
   app.addHook('onRequest', ({ raw, url, headers }, reply, done) => {
@@ -35,13 +35,13 @@ export function registerBasePath(app: FastifyInstance, publicUrl: string | undef
 const PLAIN_PATH = /^(?:\/[\w.~%@-]+)+$/;
 
 /**
- * The path under which the client reaches the server, without a trailing slash. If a proxy removes it, it comes from the public
- * URL or from `X-Forwarded-Prefix`. Any client may send that header, since that only changes the response to its own request.
+ * Returns the path prefix as the client sees it, without a trailing slash. If a proxy strips the prefix, uses `X-Forwarded-Prefix` or the
+ * public URL. The header is safe to trust, because a client can only affect its own response.
  */
 export function publicPathOf({ raw, headers }: Pick<FastifyRequest, 'raw' | 'headers'>): string {
   const forwarded = String(headers['x-forwarded-prefix'] ?? configured.get(raw) ?? '').replace(/\/$/, '');
   const own = removed.get(raw) ?? '';
-  // Some proxies send the header although they leave the path as it is.
+  // Some proxies send the header without stripping the prefix, so avoid adding the prefix twice.
   const path = forwarded.endsWith(own) ? forwarded : forwarded + own;
   return PLAIN_PATH.test(path) ? path : '';
 }

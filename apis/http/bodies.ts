@@ -1,5 +1,5 @@
-// Reads request bodies within a fixed amount of memory. A body needs one reservation to be read, and another to be handled, which takes many
-// times its size. Small bodies have their own budgets, so they never wait for large ones.
+// Caps the memory used by request bodies. Each body needs one reservation for reading and another for handling, which uses many times the
+// body's size. Small bodies have separate budgets, so they never wait for large ones.
 import type { IncomingMessage } from 'node:http';
 import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';
 import { MAX_BODY_BYTES } from '../../messages/body.ts';
@@ -15,11 +15,11 @@ declare module 'fastify' {
 }
 
 const MIB = 1024 * 1024;
-/** Node reads this much from a socket anyway, so it needs no reservation. A sender that stalls within it blocks no other request. */
+/** Bytes read without a reservation, since Node buffers this much anyway. A client that stalls this early blocks no other request. */
 const CHUNK = 64 * 1024;
-/** While others wait, a sender loses its reservation unless it sends this many bytes in this many milliseconds. */
+/** The minimum upload rate, in `bytes` per `interval` ms. A slower client loses its reservation if other requests are waiting. */
 const MIN_PACE = { bytes: 256 * 1024, interval: 5_000 };
-/** A reservation ends after this many milliseconds of handling. Otherwise a hook that never returns would block other bodies forever. */
+/** Handling reservations expire after this many milliseconds, so that a hung hook cannot block other requests forever. */
 const MAX_HANDLING = 60_000;
 
 export function limitBodyMemory(app: FastifyInstance): void {
@@ -54,7 +54,7 @@ export function limitBodyMemory(app: FastifyInstance): void {
       body.close();
     }
   });
-  // Unlike onResponse, this hook also runs if the client has left, and not before the route is done with the body.
+  // Unlike onResponse, onSend runs even if the client has disconnected, and only after the route is done with the body.
   app.addHook('onSend', (request, _reply, _payload, done) => {
     const reservation = handled.get(request);
     clearTimeout(reservation?.timer);
@@ -92,7 +92,7 @@ function openBody(stream: IncomingMessage) {
   return {
     size: () => size,
     bytes: () => Buffer.concat(chunks, size),
-    /** Resolves with true at the end of the body, or with false as soon as it has more than `bytes`. */
+    /** Resolves with true once the body is fully read, or with false as soon as its size exceeds `bytes`. */
     async readUpTo(bytes: number, budget?: Budget): Promise<boolean> {
       limit = bytes;
       if (!stream.readableEnded && !stream.destroyed) {

@@ -3,13 +3,13 @@ import { ApiError } from './errors.ts';
 
 /** How long a request may wait, in milliseconds. */
 const MAX_WAIT = 30_000;
-/** The memory that all waiting requests of a budget may hold. */
+/** Upper bound on the total memory held by waiting requests, per budget. */
 const MAX_HELD_BYTES = 32 * 1024 * 1024;
 
 export const busyError = (): ApiError =>
   new ApiError(503, 'BUSY', 'The server has no memory left for this body. Try again later.');
 
-/** Shares a number of bytes among requests, in the order of their arrival. A request that needs more than all of them runs alone. */
+/** Creates a FIFO semaphore for `size` bytes. A request that exceeds the whole budget runs alone. */
 export function createBudget(size: number) {
   const waiting = new Set<{ bytes: number; admit: () => void }>();
   let [used, held] = [0, 0];
@@ -34,7 +34,7 @@ export function createBudget(size: number) {
 
   return {
     hasWaiting: (): boolean => waiting.size > 0,
-    /** Resolves with a function that frees the bytes. `holding` is the memory that the request holds while it waits. Rejects with an `ApiError` (503). */
+    /** Resolves with a release function, or rejects with a 503 `ApiError`. `holding` is the memory the request uses while it waits. */
     async reserve(bytes: number, holding: number): Promise<() => void> {
       if (waiting.size === 0 && fits(bytes)) return take(bytes);
       if (held + holding > MAX_HELD_BYTES) throw busyError();

@@ -10,13 +10,13 @@ export interface ApiDescription {
   description: string;
   version: string;
   tags: { name: string; description: string }[];
-  /** Swagger UI asks for these and sends them with every request. */
+  /** Swagger UI prompts for these credentials and sends them with every request. */
   securitySchemes?: Record<string, { type: 'http'; scheme: 'bearer'; bearerFormat: string }>;
-  /** The names of the plugins of this process. See `DOCUMENTED_WITH`. */
+  /** The names of the loaded plugins. See `DOCUMENTED_WITH`. */
   plugins?: readonly string[];
 }
 
-/** A route, field or parameter whose schema names a plugin under this key always works, but is only documented with that plugin. */
+/** Schema keyword that hides a route, field or parameter from the docs unless the named plugin is loaded. Behavior is unaffected. */
 export const DOCUMENTED_WITH = 'x-documented-with';
 
 /** Serves `/docs`, which describes the routes that are registered after this call. */
@@ -28,7 +28,7 @@ export async function registerDocumentation(app: FastifyInstance, api: ApiDescri
       tags: api.tags,
       ...(api.securitySchemes && {
         components: { securitySchemes: api.securitySchemes },
-        // `{}` makes the token optional. The responses of a route say whether it needs one.
+        // `{}` makes the token optional. Each route's documented responses show whether it requires a token.
         security: [{}, ...Object.keys(api.securitySchemes).map((name) => ({ [name]: [] }))],
       }),
     },
@@ -46,7 +46,7 @@ export async function registerDocumentation(app: FastifyInstance, api: ApiDescri
   });
 }
 
-/** Rewrites Swagger UI's absolute asset paths and makes it request a relative server URL, because a proxy may not reveal its path prefix. */
+/** Makes Swagger UI's asset paths and server URL relative, because a proxy might not report its path prefix. */
 function withRelativeUrls(text: string, request: FastifyRequest): string {
   const route = request.routeOptions.url ?? '';
   if (route.endsWith('/swagger-initializer.js')) return text.replace(`'./json'`, `'./json?relative'`);
@@ -67,7 +67,7 @@ async function registerUi(app: FastifyInstance): Promise<void> {
   });
 }
 
-/** A parameter with a default is never missing in a handler, so its schema requires it. A client may leave it out. */
+/** Documents parameters with defaults as optional. Their schemas mark them as required only because handlers always receive a value. */
 function markOptional(document: { paths?: object }): void {
   type Operation = { parameters?: { required?: boolean; schema?: object }[] };
   for (const operations of Object.values(document.paths ?? {}) as Record<string, Operation>[])
@@ -75,11 +75,11 @@ function markOptional(document: { paths?: object }): void {
       for (const parameter of parameters) if ('default' in (parameter.schema ?? {})) parameter.required = false;
 }
 
-/** Returns a copy of a document without the parts of absent plugins. */
+/** Copies the OpenAPI document, omitting anything that belongs to a plugin that is not loaded. */
 function documentedPart<Document extends { paths?: object }>(document: Document, plugins: readonly string[]): Document {
   const isLeftOut = (part: unknown): boolean => {
     const { [DOCUMENTED_WITH]: plugin, schema, in: place } = fieldsOf(part);
-    // A parameter has the key in its schema.
+    // For parameters, the keyword is on the nested schema.
     return place !== undefined && schema !== undefined
       ? isLeftOut(schema)
       : typeof plugin === 'string' && !plugins.includes(plugin);
@@ -103,7 +103,7 @@ function documentedPart<Document extends { paths?: object }>(document: Document,
   };
 }
 
-/** Adds an ID and the errors that any route can have to the routes that are registered after this call. */
+/** Adds an `operationId` and the common error responses to every route registered after this call. */
 export function documentRoutes(app: FastifyInstance): void {
   app.addHook('onRoute', (route) => {
     const { schema, onRequest, method, url } = route;
@@ -128,7 +128,7 @@ export function documentRoutes(app: FastifyInstance): void {
   });
 }
 
-/** `getDeadLettersByMessageId` for `GET /v0/dead-letters/:message_id`. */
+/** For example, maps `GET /v0/dead-letters/:message_id` to `getDeadLettersByMessageId`. */
 function operationIdOf(method: string, url: string): string {
   const words = url
     .replace(/^\/v0\//, '')

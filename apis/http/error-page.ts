@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify';
 
-/** Whether a person opened the address in a browser. Scripts and command-line clients do not ask for HTML. */
+/** Whether the request is a browser navigation. Scripts and command-line clients do not ask for HTML. */
 export const isForPerson = ({ method, headers }: Pick<FastifyRequest, 'method' | 'headers'>): boolean =>
   method === 'GET' && headers.accept?.includes('text/html') === true;
 
@@ -9,7 +9,7 @@ const STYLES = ['theme', 'components', 'controls', 'layout'];
 export const escaped = (text: string): string =>
   text.replace(/[&<>"]/g, (character) => `&#${character.charCodeAt(0)};`).toWellFormed();
 
-/** Renders an error as an HTML page, which stays readable on servers without the stylesheets. `root` is the URL of the server. */
+/** Renders an HTML error page that is readable even if the stylesheets are missing. `root` is the server's root URL. */
 export const errorPage = (title: string, message: string, root: string, startPage: string): string => `<!doctype html>
 <html lang="en">
   <head>

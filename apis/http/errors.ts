@@ -30,7 +30,7 @@ export class ApiError extends CodedError {
     this.statusCode = statusCode;
   }
 
-  /** A plugin may come from another copy of this package, such as the sources in a clone, and then has its own copy of this class. */
+  /** Uses duck typing, because a plugin may import this class from a second copy of the package, such as a source checkout. */
   static override [Symbol.hasInstance](value: unknown): value is ApiError {
     return value instanceof Error && value.name === 'ApiError' && 'statusCode' in value && 'code' in value;
   }
@@ -46,14 +46,14 @@ export function createErrorHandler(translate?: (error: unknown) => ApiError | un
       error instanceof ApiError ? error : (translate?.(error) ?? ofFramework(error, request) ?? unexpected());
     if (answer.statusCode === 500) request.log.error({ err: error, url: request.url }, 'a request failed unexpectedly');
     else if (answer.statusCode > 500) request.log.warn({ url: request.url, code: answer.code }, answer.message);
-    // Reads the rest of a rejected body: if the connection closed, a client that is still sending would miss the response.
+    // Drain the rejected body and keep the connection open. Otherwise a client that is still uploading would miss the response.
     void reply.removeHeader('connection');
     request.raw.resume();
     sendError(reply, answer);
   };
 }
 
-/** Sends an error as JSON, or as a page to a person who opened the address in a browser. */
+/** Sends an error as JSON, or as an HTML page for browser navigations. */
 export function sendError(reply: FastifyReply, answer: ApiError): void {
   if (answer.statusCode === 503) void reply.header('retry-after', 5); // seconds
   void reply.code(answer.statusCode);
@@ -76,7 +76,7 @@ export const errorAnswer = (answer: ApiError) => ({
 const unexpected = () =>
   new ApiError(500, 'UNEXPECTED', 'An unexpected error occurred. The log of the process has the details.');
 
-/** Throws an `ApiError` (415) if the header or the first bytes show that a body is compressed. Some clients put their charset into that header. */
+/** Throws a 415 if `Content-Encoding` or the magic bytes indicate compression. Tolerates clients that put "utf-8" in that header. */
 export function refuseCompressed({ 'content-encoding': coding = '' }: IncomingHttpHeaders, body?: Buffer): void {
   const isGzip = body?.[0] === 0x1f && body[1] === 0x8b;
   if (/^(identity|none|utf-?8)?$/i.test(coding) && !isGzip) return;
@@ -103,7 +103,7 @@ function ofFramework(error: unknown, request: FastifyRequest): ApiError | undefi
   return new ApiError(error.statusCode, code, message);
 }
 
-/** Documents the error responses of a route by status code. `documentRoutes` adds those that any route can have. */
+/** Documents a route's error responses by status code. `documentRoutes` adds the common errors. */
 export const errorAnswers = <S extends number>(when: Record<S, string>) =>
   Object.fromEntries(
     Object.entries(when).map(([status, description]) => [
@@ -112,7 +112,7 @@ export const errorAnswers = <S extends number>(when: Record<S, string>) =>
     ]),
   ) as Record<S, typeof ErrorAnswer>;
 
-/** Validates requests. A body has to have the right types; strings in a URL are converted, and defaults are filled in. */
+/** Validates requests. Bodies are checked without type coercion. URL parameters are coerced, and their defaults are applied. */
 export const compileValidator: FastifySchemaCompiler<TSchema> = ({ schema, httpPart }) => {
   const validator = Compile(schema);
   const names: Record<string, string> = { querystring: 'query parameter', params: 'path parameter', headers: 'header' };
@@ -120,7 +120,7 @@ export const compileValidator: FastifySchemaCompiler<TSchema> = ({ schema, httpP
   return (given: unknown) => {
     const value = httpPart === 'body' ? given : Value.Default(schema, readTexts(schema, given as object));
     if (validator.Check(value)) return { value };
-    // An unknown property is reported twice: also as a value that the schema `false` rejects.
+    // Unknown properties are reported twice, so drop the duplicate error that comes from the `false` schema.
     const faults = withoutOtherAlternatives(validator.Errors(value))
       .filter((fault) => fault.keyword !== 'boolean')
       .map((fault) => {
@@ -133,7 +133,7 @@ export const compileValidator: FastifySchemaCompiler<TSchema> = ({ schema, httpP
 
 type Fault = ReturnType<typeof Value.Errors>[number];
 
-/** If a value has the required fields of one object in a union, the faults of the other objects would only mislead. */
+/** If a value has the required fields of one union member, drops the misleading errors from the other members. */
 function withoutOtherAlternatives(faults: Fault[]): Fault[] {
   const isIn = (path: string, { schemaPath }: Fault) => `${schemaPath}/`.startsWith(`${path}/`);
   const unmeant = faults.filter(

@@ -1,8 +1,8 @@
-// Warnings about a process that other machines can read. The startup log and `doctor` give the same ones.
+// Warnings about processes that expose data to the network. Shared by the startup log and `doctor`.
 
 const isLoopback = (host: string): boolean => /^(localhost|(::ffff:)?127(\.\d+){3}|::1)$/i.test(host);
 
-/** A process in a container always listens on a network, and cannot know who reaches it. */
+/** Worded cautiously, because a containerized process always binds to a network interface and cannot tell who has access. */
 const listensOn = (host: string): string => `listens on ${host}, so everyone who can reach its port`;
 
 export const exposureOfWeb = (host: string, reading: string): string | undefined =>

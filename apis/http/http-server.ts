@@ -25,7 +25,7 @@ import { acceptJson } from './json-body.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** How long an upload to this route may stall, in milliseconds. Its total duration is then unlimited. */
+    /** Idle timeout for uploads to this route, in milliseconds. If set, there is no limit on the total upload time. */
     bodyPause?: number;
   }
 }
@@ -37,21 +37,21 @@ export async function createHttpServer(options: {
   registry: Registry;
   /** Resolves with the reason why the process is not ready, or undefined if it is. Must not reject. */
   notReady: () => Promise<string | undefined>;
-  /** Like `notReady`, but describes the stopped parts of a process that otherwise works. Must not reject. */
+  /** Like `notReady`, but reports stopped components in an otherwise healthy process. Must not reject. */
   stoppedParts?: () => Promise<string | undefined>;
-  /** Maps an error of a lower layer to a response. Returns undefined for an unexpected error. */
+  /** Maps a lower-level error to an API error. Returns undefined for unexpected errors. */
   translateError?: (error: unknown) => ApiError | undefined;
   /** The result of `listOrigins`. */
   allowedOrigins?: readonly string[];
   /** True inside a host application, which is then responsible for checking the host name. */
   isMounted?: boolean;
-  /** An optional prefix of all request paths, without a trailing slash. */
+  /** An optional prefix for all request paths, without a trailing slash. */
   basePath?: string;
   /** The value of `DESK_URL`. */
   deskUrl?: string | undefined;
   /** The value of `TRUSTED_PROXIES`. If it is empty, no proxy is trusted. */
   trustedProxies?: string;
-  /** Milliseconds within which the whole body has to arrive, unless the route has a `bodyPause`. */
+  /** Timeout for receiving the whole body, in milliseconds. Ignored for routes that set `bodyPause`. */
   bodyTimeout?: number;
   /** Replaces helmet's default policy. `/docs` has a separate one. */
   contentSecurityPolicy?: Record<string, string[]>;
@@ -68,7 +68,7 @@ export async function createHttpServer(options: {
     trustProxy: options.trustedProxies || false,
     ...(basePath !== '' && !isMounted && { rewriteUrl: (raw: IncomingMessage) => withoutBase(raw, basePath) }),
     routerOptions: { ignoreTrailingSlash: true },
-    // Hooks do not run for a URL that cannot be decoded.
+    // Hooks do not run if the URL cannot be decoded, so apply the body timeout here too.
     frameworkErrors: (error, request, reply) => {
       limitBodyTime(request, reply, bodyTimeout);
       handleError(error, request, reply);
@@ -105,7 +105,7 @@ export async function createHttpServer(options: {
 }
 export type HttpServer = Awaited<ReturnType<typeof createHttpServer>>;
 
-/** Answers 405 if an address exists with another method, else 404. */
+/** Responds with 405 if the path exists for another method, and with 404 otherwise. */
 function answerUnknownRequests(app: FastifyInstance): void {
   const routes: { method: string; pattern: RegExp }[] = [];
   app.addHook('onRoute', ({ method, url }) => {
@@ -154,7 +154,7 @@ function refuseOtherPages(app: FastifyInstance, refusalOf: ReturnType<typeof cre
   let loggedAt = -Infinity;
   app.addHook('onRequest', (request, _reply, done) => {
     const refusal = request.routeOptions.config.isPublic ? undefined : refusalOf(request.raw);
-    // A page that sends requests in a loop must not fill the disk.
+    // Throttle the warning, so that a page sending requests in a loop cannot fill the disk.
     if (refusal && Date.now() - loggedAt > 60_000) {
       loggedAt = Date.now();
       const { host, origin } = request.headers;
@@ -211,7 +211,7 @@ export function registerMetrics(app: FastifyInstance, registry: Registry): void 
     ...(['method', 'route', 'status'] as const),
   );
   app.addHook('onResponse', (request, reply, done) => {
-    // The label is the route's pattern: the number of possible URLs is unlimited.
+    // Label by route pattern rather than URL, to keep cardinality bounded.
     const route = request.routeOptions.url ?? 'unknown';
     duration.observe({ method: request.method, route, status: String(reply.statusCode) }, reply.elapsedTime / 1_000);
     done();

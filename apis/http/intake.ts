@@ -1,4 +1,4 @@
-// A second port for a server, on which only its public routes exist. It can be exposed without exposing the rest.
+// A second port that serves only the public routes, so that they can be exposed without the rest of the API.
 import { createServer, IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { FastifyInstance } from 'fastify';
 import { answerClientError } from '../../runtime/client-errors.ts';
@@ -6,14 +6,14 @@ import { ApiError } from './errors.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** The route authenticates each request itself. It is served on the intake port, too, and under any host name and origin. */
+    /** Marks a route that does its own authentication. The route is also served on the intake port, and skips the host and origin checks. */
     isPublic?: true;
   }
 }
 
 class IntakeRequest extends IncomingMessage {}
 
-/** Answers 404 to requests on the intake port, unless their route is public. Has to be registered before any hook that may respond. */
+/** Returns 404 for non-public routes on the intake port. Must be registered before any hook that may respond. */
 export function hideFromIntake(app: FastifyInstance): void {
   app.addHook('onRequest', (request, _reply, done) => {
     const isHidden = request.raw instanceof IntakeRequest && !request.routeOptions.config.isPublic;
@@ -21,7 +21,7 @@ export function hideFromIntake(app: FastifyInstance): void {
   });
 }
 
-/** Creates the server of the intake port. It may listen once `app` does. */
+/** Creates the server for the intake port. Start it only after `app` is listening. */
 export function createIntakeServer(app: Pick<FastifyInstance, 'server' | 'routing'>, isReady: () => boolean): Server {
   const { keepAliveTimeout } = app.server;
   return createServer({ IncomingMessage: IntakeRequest, keepAliveTimeout }, (request, response) => {
@@ -33,7 +33,7 @@ export function createIntakeServer(app: Pick<FastifyInstance, 'server' | 'routin
   }).on('clientError', answerClientError);
 }
 
-/** Unlike the main port, this one does not say why the process is not ready, because the reason may name servers. */
+/** Unlike the main port, the intake port omits the reason for "not ready", because it could leak server names. */
 function sendStatus(response: ServerResponse, code: number, status: string): void {
   response.writeHead(code, { 'content-type': 'application/json' }).end(JSON.stringify({ status }));
 }

@@ -8,7 +8,7 @@ import { ApiError, invalidRequest, refuseCompressed } from './errors.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** The route applies the limit on nesting itself, to a message inside its body. */
+    /** Skips the body's nesting check, because the route checks the depth of the enclosed message itself. */
     checksNesting?: true;
   }
 }
@@ -18,8 +18,8 @@ const JSON_TYPE = /^(?:text\/json|application\/(?:[\w.-]+\+)?json)\s*(?:;|$)/i;
 const TOO_DEEP = `The body is nested deeper than ${DEEPEST_NESTING} levels. Send flatter data.`;
 
 /**
- * Accepts JSON only. Numbers that JavaScript would round become strings. An empty body counts as none, because many clients send a content
- * type with every POST.
+ * Accepts only JSON bodies. Numbers that would lose precision are parsed as strings. An empty body is treated as absent, because many
+ * clients send a content type with every POST.
  */
 export function acceptJson(app: FastifyInstance): void {
   const parse = app.getDefaultJsonParser('error', 'error');
@@ -39,8 +39,8 @@ export function acceptJson(app: FastifyInstance): void {
 }
 
 /**
- * Decodes a body that is valid UTF-8 as such, even if the content type disagrees: text in another encoding is hardly ever valid UTF-8. Any
- * other body is decoded as announced. Throws an `ApiError` for the rest, since a guess could store a wrong name.
+ * Decodes the body as UTF-8 if possible, regardless of the declared charset, since other encodings are rarely valid UTF-8. Falls back to
+ * the declared charset. If that fails too, throws an `ApiError`, because guessing could corrupt the data.
  */
 function decodeBody(body: Buffer, headers: IncomingHttpHeaders): string {
   refuseCompressed(headers, body);
@@ -64,7 +64,7 @@ function decodeBody(body: Buffer, headers: IncomingHttpHeaders): string {
 }
 
 function decoderOf(charset: string, body: Buffer): TextDecoder {
-  // JSON begins with an ASCII character, or with a byte order mark.
+  // JSON starts with an ASCII character or a byte order mark, so the first byte reveals the endianness.
   const isBigEndian = body[0] === 0 || body[0] === 0xfe;
   try {
     return new TextDecoder(/^utf-?16$/i.test(charset) && isBigEndian ? 'utf-16be' : charset, { fatal: true });
@@ -83,7 +83,7 @@ function faultOf(text: string): string {
   }
 }
 
-/** Finds a field that an object has twice. `JSON.parse` would silently drop the first one. */
+/** Returns an error message if an object has a duplicate key. `JSON.parse` would silently drop the first value. */
 function repeatedField(json: string): string | undefined {
   const objects: Set<string>[] = [];
   for (const [token, text, colon] of json.matchAll(/("(?:[^"\\]+|\\.)*")(\s*:)?|[{}]/g)) {

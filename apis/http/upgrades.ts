@@ -10,7 +10,7 @@ const pathsOf = new WeakMap<Server, (readonly string[])[]>();
 const matches = (path: readonly string[], asked: readonly string[]): boolean =>
   path.length === asked.length && path.every((segment, n) => segment.includes(':') || segment === asked[n]);
 
-/** Sends the upgrade requests for a path, given as its segments, through the router and the hooks of `app`. */
+/** Passes upgrade requests for `path` (an array of segments) through the app's router and hooks. */
 export function routeUpgrades(app: Pick<FastifyInstance, 'server' | 'routing'>, path: readonly string[]): void {
   const { server } = app;
   const known = pathsOf.get(server);
@@ -32,18 +32,18 @@ function route(app: Pick<FastifyInstance, 'routing'>, request: IncomingMessage):
   try {
     response.assignSocket(socket);
   } catch {
-    // Another listener has routed it.
+    // Another listener has already routed the request.
     return;
   }
   socket.on('error', () => socket.destroy());
-  // Any response but the handshake is a refusal.
+  // Any response other than the handshake rejects the upgrade, so close the socket.
   response.once('finish', () => socket.destroySoon());
   app.routing(request, response);
 }
 
 /**
- * Without a listener, Node ignores the `Upgrade` header, which some HTTP clients add to every request. To keep it that way, the server reads the
- * request again, without the header `Connection`.
+ * Replays an upgrade request as plain HTTP by removing its `Connection` header. Some clients send `Upgrade` with every request, and Node
+ * ignores that header only if there is no upgrade listener.
  */
 function treatAsPlain(server: Server, request: IncomingMessage & { socket: Socket }, head: Buffer): void {
   const { method = 'GET', url = '/', httpVersion, rawHeaders, socket } = request;

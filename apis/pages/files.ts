@@ -10,12 +10,12 @@ import { ADD_SLASH, IMPORT_MAP, type Pages } from './markup.ts';
 /** The folder with the pages' scripts and styles. They are served unchanged, without a build step. */
 export const PAGE_FOLDER = fileURLToPath(new URL('browser', import.meta.url));
 
-/** The folder of the lit-html package, served at `/lit-html/` as the import map says. */
+/** The lit-html package folder, served at `/lit-html/` to match the import map. */
 export const LIT_HTML_FOLDER = dirname(dirname(createRequire(import.meta.url).resolve('lit-html')));
 
 const hashOf = (text: string) => createHash('sha256').update(text).digest('base64');
 
-/** Allows no other host and no inline code except these two scripts. `connect-src` covers the API and the feed. */
+/** The CSP blocks other origins and all inline code except two hashed scripts. `connect-src` covers the API and the feed. */
 export const PAGE_POLICY: Record<string, string[]> = {
   'default-src': ["'none'"],
   'script-src': ["'self'", ...[ADD_SLASH, IMPORT_MAP].map((script) => `'sha256-${hashOf(script)}'`)],
@@ -29,15 +29,15 @@ export const PAGE_POLICY: Record<string, string[]> = {
   'frame-ancestors': ["'none'"],
 };
 
-/** The policy only applies to documents. Repeated for every script and style, it would be a tenth of what a page transfers. */
+/** Strips the CSP header from scripts and styles. It only applies to documents, and would account for a tenth of the page weight. */
 function setHeaders(reply: FastifyReply, path: string): void {
   if (/\.(js|css)$/.test(path)) reply.raw.removeHeader('content-security-policy');
 }
 
-/** Serves these pages with their scripts and styles, and compresses the responses of `app` if the client accepts that. */
+/** Serves the pages and their assets, and enables response compression for `app`. */
 export async function registerPages(app: FastifyInstance, { html, folders }: Pages): Promise<void> {
   await app.register(compress, { threshold: 1_024, encodings: ['br', 'gzip'], globalDecompression: false });
-  // File names have no version, so browsers have to revalidate.
+  // File names are not versioned, so browsers must revalidate.
   await app.register(files, { root: PAGE_FOLDER, maxAge: 0, setHeaders });
   for (const [prefix, root] of Object.entries({ '/lit-html/': LIT_HTML_FOLDER, ...folders }))
     await app.register(files, { root, prefix, maxAge: 0, setHeaders, decorateReply: false });

@@ -5,43 +5,43 @@ import { liveTexts } from './browser/text/live-texts.js';
 import type { Texts } from './browser/text/texts.js';
 
 /**
- * The HTML that a browser shows before the page's scripts run. `data-text`, `data-label`, `data-placeholder` and
- * `data-content` contain the keys of texts. The English texts are filled in here; the page replaces them for other languages.
+ * The static HTML shown before a page's scripts run. `data-text`, `data-label`, `data-placeholder` and `data-content` hold translation
+ * keys. English strings are filled in here, and other languages are substituted in the browser.
  */
 const html = String.raw;
 
 /**
- * Tells browsers where to find lit-html. The scripts of plugins import ours by their path in the repository, which the last entry maps to
- * their URL. Those imports climb two levels above the pages, because `plugins/orders/` is shorter than `plugins/orders/pages/browser/`.
+ * Resolves lit-html, and lets plugin scripts import core scripts by repository path. Those imports resolve two levels above the page root,
+ * because `plugins/orders/pages/browser/` is served as `plugins/orders/`.
  */
 export const IMPORT_MAP =
   '{ "imports": { "lit-html": "./lit-html/lit-html.js", "lit-html/": "./lit-html/", "../../apis/pages/browser/": "./" } }';
 
-/** A proxy may serve the first page at `/ops` as well as `/ops/` without telling us. Its relative URLs need the slash. */
+/** Adds the trailing slash that relative URLs need. A proxy may serve the home page at both `/ops` and `/ops/` without telling us. */
 export const ADD_SLASH =
   "if (!location.pathname.endsWith('/')) location.replace(location.href.replace(/[?#]|$/, '/$&'));";
 
 const STYLES = ['theme', 'components', 'controls', 'layout'].map((name) => `/styles/${name}.css`);
 
-/** Maps the `data-*` attributes to the attributes that contain the text. */
+/** Maps each `data-*` translation attribute to the HTML attribute that it fills. */
 const SHOWN_BY = { label: 'aria-label', placeholder: 'placeholder', content: 'content' };
 
 export interface Pages {
-  /** The markup of each page, by its path. */
+  /** Maps URL paths to page markup. */
   html: Record<string, string>;
-  /** Folders with the scripts and styles of plugins, by the path that serves them. */
+  /** Maps URL prefixes to plugin asset folders. */
   folders: Record<string, string>;
 }
 
-/** A plugin's additions to the pages. Its scripts use `extension.js` in `browser/live` and `browser/desk`, and `pluginTexts`. */
+/** A plugin's additions to the pages. Plugin scripts hook in through `pluginTexts` and the `extension.js` in `browser/live` or `browser/desk`. */
 export interface PageAdditions extends Pages {
-  /** New texts of the markup, and replacements for ours. */
+  /** Adds or overrides UI strings used in the markup. */
   texts: Texts;
   live: Pick<Parts, 'scripts' | 'links'> & {
     styles?: string[];
-    /** A column before the list of messages. */
+    /** Markup for an extra column before the message list. */
     column?: string;
-    /** Markup in the head of that list, and below it. */
+    /** `listHead` is inserted into the message list's header, and `listEnd` below the list. */
     listHead?: string;
     listEnd?: string;
   };
@@ -49,15 +49,15 @@ export interface PageAdditions extends Pages {
 }
 
 interface Parts {
-  /** The class of the body, and the prefix of the keys of its title and description. */
+  /** Used as the `<body>` class and as the prefix for the title and description keys. */
   name: string;
-  /** Values for the page's script, passed as the `data-*` attributes of the body. */
+  /** Values passed to the page's script as `data-*` attributes on `<body>`. */
   data?: Record<string, string>;
   texts: Texts;
   /** The URLs of the stylesheets and scripts. The scripts run in this order. */
   styles: string[];
   scripts: string[];
-  /** Text keys by URL. */
+  /** Navigation links. Maps each URL to its label's translation key. */
   links: Record<string, string>;
   tools: string;
   main: string;
@@ -161,7 +161,7 @@ const textsOf = (additions: readonly PageAdditions[]): Texts =>
 function livePage(sample: string | undefined, additions: readonly PageAdditions[]): string {
   const added = (place: 'column' | 'listHead' | 'listEnd') => additions.map(({ live }) => live[place] ?? '').join('');
   const links = additions.flatMap(({ live }) => Object.entries(live.links));
-  // A plugin's column is what its users come for, so the table of kinds moves below it.
+  // If a plugin adds a column, that column is the main content, so the kinds table moves below it.
   const isWide = added('column') === '';
   return pageOf({
     name: 'live',
@@ -273,7 +273,7 @@ const deskPage = (additions: readonly PageAdditions[]) =>
     `,
   });
 
-/** The pages of the web process. `sample` is a shell command that sends a first message, in which `{origin}` stands for the server's address. */
+/** Builds the web process's pages. `sample` is an example shell command for sending a message, with `{origin}` as the server URL placeholder. */
 export const webPages = (sample: string | undefined, additions: readonly PageAdditions[]): Pages => ({
   html: {
     '/': livePage(sample, additions),

@@ -10,7 +10,7 @@ import { requireToken } from './token.ts';
 import { describeStopped } from '../../tables/read/problems.ts';
 import { registerVerification } from './verification.ts';
 
-/** The API of one source system, built but not listening. */
+/** Builds a source's API server without starting it. */
 export async function createApp(
   services: SourceServices & { registry: Registry; logger: Logger; allowedOrigins?: readonly string[]; token?: string },
 ) {
@@ -44,7 +44,7 @@ export async function createApp(
   return app;
 }
 
-/** The service that each error code reports as unavailable. */
+/** Maps outage error codes to service names. */
 const SERVICES = new Map([
   ['DATABASE_UNAVAILABLE', 'The source database'],
   ['BROKER_UNAVAILABLE', 'The broker'],

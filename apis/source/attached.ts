@@ -16,7 +16,7 @@ export const ATTACHED_API: OwnApi = {
   routes: registerRows,
 };
 
-/** Publishes another application's tables and its `ingestion.send` messages. Tables that match a pattern are added to `kinds`. */
+/** Publishes an application's tables and `ingestion.send` messages. Tables that match a pattern are added to `kinds`. */
 export function attachedSource(context: SourceContext, configured: ConfiguredTables, kinds?: Kinds): Source {
   const { system, pool, lanes, migrates, logger } = context;
   const given = { ...configured, system, kinds, claims: true, attaching: migrates ? { pool, logger } : undefined };
@@ -34,7 +34,7 @@ export function attachedSource(context: SourceContext, configured: ConfiguredTab
   return {
     inlet: tablesInlet(context, watch, outboxInlet(context)),
     openTables: watch.open,
-    // The outbox can have messages of any kind.
+    // The outbox can contain any kind of message, so every lane is needed.
     usedLanes: [...lanes.all.keys()],
     prepare: watch.open,
     isContinuous: true,

@@ -8,14 +8,14 @@ import { ApiError } from '../http/errors.ts';
 const isFatal = (error: unknown): boolean =>
   (error instanceof CodedError && error.code === 'POOLER_SHARES_SESSIONS') || isProgrammingError(error);
 
-/** Prepares the source database. The API already answers meanwhile, so a process may start before its servers. */
+/** Prepares the source database while the API is already serving, so the process can start before its dependencies. */
 export function createSourceDatabase(
   { pool, system, logger }: { pool: Pool; system: string; logger: Logger },
   source: { prepare: () => Promise<unknown> },
 ) {
   let waitingFor: string | undefined = 'the source database is being prepared';
   return {
-    /** Prepares the database, and retries until that succeeds or `signal` is aborted. Rejects only behind a pooler that shares sessions, or with a programming error. */
+    /** Retries preparation until it succeeds or `signal` aborts. Rejects only on a session-sharing pooler or a programming error. */
     async prepare(signal: AbortSignal): Promise<void> {
       const attempt = async () => {
         await refuseStandby(pool);
@@ -32,7 +32,7 @@ export function createSourceDatabase(
         if (isFatal(error)) throw error;
       });
     },
-    /** Throws an `ApiError` (503) with the reason until the database is prepared. */
+    /** If the database is not prepared yet, throws a 503 `ApiError` with the reason. */
     requirePrepared(): void {
       if (waitingFor !== undefined) throw new ApiError(503, 'DATABASE_UNAVAILABLE', `${waitingFor}. Try again later.`);
     },

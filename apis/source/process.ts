@@ -27,10 +27,10 @@ import { createSourceDatabase } from './database.ts';
 import { createPublishing, createSourceMetrics } from './publishing.ts';
 import type { SourceServices } from './source.ts';
 
-/** A source publishes the attached tables of another application, or whatever its plugin brings. */
+/** A source publishes either an application's attached tables or data provided by a plugin. */
 export type SourceOrigin = ConfiguredTables | PluginSource;
 
-/** Runs the API of a source system until it is stopped. Prints invalid settings and exits with code 1. `kinds` are those of the consumers. */
+/** Runs a source until it is stopped. If the settings are invalid, prints the errors and exits with code 1. `kinds` must match the consumers'. */
 export async function runSource(
   env: NodeJS.ProcessEnv,
   kinds: Kinds,
@@ -41,7 +41,7 @@ export async function runSource(
   await runProcess(readOrExit(() => sourceService(env, kinds, origin, warnings)));
 }
 
-/** Describes the process of a source. Throws a `ConfigurationError` if settings are invalid. */
+/** Returns the `Service` definition for a source. Throws a `ConfigurationError` if the settings are invalid. */
 export function sourceService(
   env: NodeJS.ProcessEnv,
   kinds: Kinds,

@@ -8,10 +8,10 @@ import { laneKey, ORDERS_EXCHANGE } from '../../rabbitmq/topology.ts';
 import { inParts } from '../../runtime/parts.ts';
 import type { SourceBatch } from '../../tables/read/inlet.ts';
 
-/** A batch with at least this many messages of a kind publishes them in lists. */
+/** If a batch has at least this many messages of one kind, they are packed into lists. */
 const LIST_THRESHOLD = 200;
 
-/** `user` is the RabbitMQ user of the source. Consumers accept a version only from a user that they trust. */
+/** `user` is the source's RabbitMQ user. Consumers accept row versions only from trusted users. */
 export function publicationsOf(batch: SourceBatch, lanes: Pick<Lanes, 'of'>, user: string | undefined): Publication[] {
   const { version, isSnapshot, inLists = false } = batch;
   const kinds = new Map<string, Outgoing[]>();
@@ -22,7 +22,7 @@ export function publicationsOf(batch: SourceBatch, lanes: Pick<Lanes, 'of'>, use
   }
   const versioned = version === undefined ? {} : { user, version, isSnapshot };
   return [...kinds].flatMap(([kind, messages]) =>
-    // The messages of a list share its headers.
+    // Group by `rerun`, because all messages in a list share the same headers.
     [...new Set(messages.map(({ rerun }) => rerun))].flatMap((rerun) =>
       toPublications(
         messages.filter((message) => message.rerun === rerun),
@@ -40,7 +40,7 @@ interface Properties {
   isSnapshot?: boolean | undefined;
 }
 
-/** Makes one publication for each message, or packs the messages into lists, which cost a third less. All messages have the same kind, source and `rerun`. */
+/** Creates one publication per message, or packs messages into lists, which is a third cheaper. All must share a kind, source and `rerun`. */
 export function toPublications(
   messages: readonly Outgoing[],
   { lane, user, version, isSnapshot }: Properties,

@@ -20,11 +20,11 @@ export interface PublishOptions extends Reports, Pick<SessionOptions, 'rabbitmq'
   runId: string;
   /** See `Reading`. */
   isRequested: boolean;
-  /** Milliseconds without progress after which publishing gives up. */
+  /** Publishing gives up after this many milliseconds without progress. */
   outageLimit: number;
   /**
-   * The shortest retention, in milliseconds. A batch that has waited longer is dropped, because another process may have published its messages, and
-   * retention may have deleted them since.
+   * The shortest retention period, in milliseconds. Older batches are dropped, because their messages may already have been published by
+   * another process and then purged.
    */
   retention?: number;
   tracing?: Tracing | undefined;
@@ -32,9 +32,9 @@ export interface PublishOptions extends Reports, Pick<SessionOptions, 'rabbitmq'
   session: PublisherSession;
   /** Opens another session if the first one breaks. */
   connect: () => Promise<PublisherSession>;
-  /** Receives the session at the end, unless it is broken. */
+  /** Hands the session back when publishing ends. Not called for a broken session. */
   onEnd: (session: PublisherSession) => void;
-  /** Called after each batch, with the time that the broker took to confirm it. */
+  /** Called after each batch with its size and the broker's confirm latency. */
   confirmed: (messages: number, seconds: number) => void;
   record?: HeldLease['record'] | undefined;
   /** Ends publishing after the current batch. */
@@ -44,9 +44,9 @@ export interface PublishOptions extends Reports, Pick<SessionOptions, 'rabbitmq'
 }
 
 /**
- * Publishes the batches of an inlet. A batch is confirmed to the inlet only after the broker has stored it, so a crash in between repeats a batch
- * instead of skipping it. Each step is retried while its server is unavailable. Rejects with a permanent error, with `RUN_OUTAGE` after `outageLimit`
- * without progress, or with the latest error if it is stopped during an outage.
+ * Publishes an inlet's batches. Each batch is confirmed to the inlet only after the broker has stored it, so a crash repeats the batch
+ * rather than losing it. Steps are retried during outages. Rejects on a permanent error, or with `RUN_OUTAGE` after `outageLimit` without
+ * progress. If stopped during an outage, rejects with the last error.
  */
 export async function publishInlet(inlet: SourceInlet, options: PublishOptions): Promise<'finished' | 'stopped'> {
   const { isRequested, record, stop, abort, logger } = options;
@@ -55,7 +55,7 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
   let session = options.session as PublisherSession | undefined;
   let lastProgress = Date.now();
 
-  /** Reports why publishing waits, or gives up. */
+  /** Reports why publishing is waiting. Throws once `outageLimit` is reached. */
   function waitFor(what: object, reason: string | undefined, cause?: Error): void {
     const idle = Date.now() - lastProgress;
     if (reason !== undefined && idle >= options.outageLimit) {
@@ -119,7 +119,7 @@ export async function publishInlet(inlet: SourceInlet, options: PublishOptions):
       try {
         if (!batch.isSequence) publications = publicationsOf(batch, options.lanes, user);
       } catch (error) {
-        // The error may concern only one table of the inlet, which then continues with the others.
+        // Let the inlet handle the error. If only one table is affected, the inlet continues with the remaining tables.
         next = await batches.throw(error);
         continue;
       }

@@ -24,17 +24,17 @@ export function createSourceMetrics(registry: Registry) {
       [0.005, 0.02, 0.05, 0.1, 0.25, 1, 5, 30],
     ),
   };
-  // A series that starts with its first event would hide that event from rate().
+  // Initialize each series to 0, or rate() would miss its first increment.
   for (const result of ['finished', 'stopped', 'failed']) metrics.runs.inc({ result }, 0);
   return metrics;
 }
 type SourceMetrics = ReturnType<typeof createSourceMetrics>;
 
-/** Avoids a union, because Fastify compiles a validator for each one on the first response, which takes as long as publishing thousands of rows. */
+/** Avoids `Type.Union`. Fastify compiles a validator per union on the first response, which takes as long as publishing thousands of rows. */
 const textOrNull = (description?: string) =>
   Type.Unsafe<string | null>({ type: ['string', 'null'], ...(description !== undefined && { description }) });
 
-/** The API calls one pass of `publishInlet` a run. */
+/** In the API, a "run" is one call to `publishInlet`. */
 export const Run = Type.Object(
   {
     run_id: Type.String(),
@@ -52,21 +52,21 @@ export type Run = Static<typeof Run>;
 
 const RELEASED = new Error('released by POST /v0/process/unblock');
 
-/** Milliseconds that an aborted run gets to record its result and release its lease. */
+/** The grace period for an aborted run to record its result and release its lease, in milliseconds. */
 const RELEASE_TIMEOUT = 3_000;
-/** The longest pause between two checks for changes, in milliseconds, which follows failed runs. */
+/** The maximum polling backoff after failed runs, in milliseconds. */
 const LONGEST_PAUSE = 10_000;
-/** Continuous publishing makes many runs in a second, so it logs their sum after this many milliseconds. */
+/** Continuous publishing makes many runs per second, so totals are logged at this interval, in milliseconds. */
 const LOG_INTERVAL = 5_000;
 
 export interface Polling {
-  /** Milliseconds between two checks for changes. */
+  /** How often to poll for changes, in milliseconds. */
   interval: number;
-  /** A shorter interval that applies while changes flow. It grows back to `interval` once they have stopped. */
+  /** A shorter interval used while changes are arriving. Backs off to `interval` when idle. */
   busyInterval?: number;
 }
 
-/** The pause after a check that has taken `took` milliseconds. It grows with the time for which nothing has been published. */
+/** Returns the delay before the next poll, which grows with idle time. `took` is the last poll's duration in milliseconds. */
 export const pauseOf = (
   { interval, busyInterval }: Polling,
   { idleFor, took }: { idleFor: number; took: number },
@@ -75,7 +75,7 @@ export const pauseOf = (
     ? interval
     : Math.max(0, Math.max(busyInterval, idleFor / 10) - took);
 
-/** A run of this process. `done` resolves at its end and never rejects. */
+/** A run owned by this process. `done` resolves when the run ends and never rejects. */
 interface OwnRun {
   run: Run;
   abort: AbortController;
@@ -85,7 +85,7 @@ interface OwnRun {
 type Options = Pick<SessionOptions, 'system' | 'rabbitmq'> &
   Pick<PublishOptions, 'lanes' | 'outageLimit' | 'retention' | 'logger' | 'tracing'> & { metrics: SourceMetrics };
 
-/** Publishes the inlet of a source on request or continuously, one run at a time. */
+/** Publishes a source's inlet on demand or continuously, one run at a time. */
 export function createPublishing(
   { inlet, lease, usedLanes }: { inlet: SourceInlet; lease?: Lease | undefined; usedLanes: readonly string[] },
   options: Options,
@@ -104,7 +104,7 @@ export function createPublishing(
   const connect = (current = () => reports) => openSession({ system, rabbitmq, usedLanes, lanes }, current);
   const isRunning = () => starting !== undefined || latest?.run.state === 'running';
 
-  /** Resolves once a run has started, or with undefined if another one is in progress or the process is stopping. Rejects with the error of a server. */
+  /** Starts a run. Resolves with undefined if a run is already active or the process is stopping. Server errors propagate. */
   async function start(): Promise<OwnRun | undefined> {
     if (isRunning() || stopping.signal.aborted) return undefined;
     starting = startNow();
@@ -129,7 +129,7 @@ export function createPublishing(
     reports = { waits: waitsOf(run), logger };
     try {
       await inlet.begin?.({ isRequested });
-      // A run on request is refused without a broker, while a continuous one waits for it.
+      // If the broker is down, an on-demand run fails fast, whereas a continuous run waits.
       const session = (isRequested ? await kept.takeIntact() : kept.take()) ?? (await connect());
       latest = { run, abort, done: carryOut({ run, abort }, held, { session, ...reports }) };
       return latest;
@@ -161,7 +161,7 @@ export function createPublishing(
         connect,
         isRequested,
         onEnd: (session) => {
-          // An aborted run may still be waiting for confirms, and closes its session then.
+          // An aborted run may still have pending confirms, so close its session instead of reusing it.
           if (abort.signal.aborted) void session.connection.close();
           else kept.keep(session);
         },
@@ -185,7 +185,7 @@ export function createPublishing(
     count(0);
     metrics.runs.inc({ result: state });
     await held?.release(state);
-    // Comes last, because a client that sees the end of this run may start another one.
+    // Update the state last, because a client may start a new run as soon as it sees this run end.
     Object.assign(run, { state, waits_for: null, ended_at: new Date().toISOString() });
     const { published, rate, reason } = run;
     if (state === 'failed') logger.error({ published, rate, reason }, 'run failed');
@@ -197,30 +197,30 @@ export function createPublishing(
     /** Whether this process is publishing, or is about to. */
     isRunning,
     isStopping: (): boolean => stopping.signal.aborted,
-    /** Connects to the broker before the first run. Rejects with a `BrokerUnavailableError`. */
+    /** Connects to the broker ahead of the first run. Rejects with a `BrokerUnavailableError` on failure. */
     connect: async (): Promise<void> => kept.keep(await connect()),
     /** Closes the connection that is kept between runs. Never rejects. */
     disconnect: () => kept.close(),
     latest: (): Run | undefined => latest?.run,
-    /** Releases the lease of any process and ends this process's run. Resolves with false if there was neither. */
+    /** Aborts the local run and force-releases the lease. Resolves with false if there was no run and no lease. */
     async unblock(): Promise<boolean> {
       const running = latest?.run.state === 'running' ? latest : undefined;
       running?.abort.abort(RELEASED);
       await inTime(Promise.resolve(running?.done), RELEASE_TIMEOUT);
       return (await lease?.unblock()) === true || running !== undefined;
     },
-    /** Ends the run after its current page, or after `timeout` milliseconds, and prevents new ones. Never rejects. */
+    /** Stops the run after its current page, or aborts it after `timeout` milliseconds. Prevents further runs. Never rejects. */
     async stop(timeout: number): Promise<void> {
       stopping.abort();
-      // A run that is still starting would outlive the connections that are closed next.
+      // Wait for a run that is still starting. Otherwise it would outlive the connections that are about to close.
       await inTime(Promise.resolve(starting), timeout).catch(() => undefined);
       if (latest === undefined) return;
       await inTime(latest.done, timeout);
-      // Has no effect if the run has ended.
+      // A no-op if the run has already ended.
       latest.abort.abort(new Error('the process was stopped before the broker had confirmed the last page'));
       await inTime(latest.done, RELEASE_TIMEOUT);
     },
-    /** Tells retention every `interval` milliseconds which messages will not be published again. Resolves when `stop` is aborted. */
+    /** Sends a heartbeat every `interval` ms until `stop` aborts. Heartbeats tell the retention task which messages will never be republished. */
     sendHeartbeats(interval: number, hasStoppedTables: () => Promise<boolean>, stop: AbortSignal): Promise<void> {
       const { logger, outageLimit } = options;
       const send = async (works: () => void): Promise<void> => {
@@ -276,7 +276,7 @@ function waitsOf(run: Run): Reports['waits'] {
   return (what, reason) => {
     if (reason === undefined) reasons.delete(what);
     else reasons.set(what, reason);
-    // An abandoned connection may still report after the run has ended.
+    // Ignore late reports from an abandoned connection after the run has ended.
     if (run.state === 'running') run.waits_for = reasons.values().next().value ?? null;
   };
 }

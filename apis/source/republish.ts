@@ -9,7 +9,7 @@ import type { REPUBLISH } from '../../tables/verify/protocol.ts';
 import type { OpenedTables, PublishedTable } from '../../tables/read/tables.ts';
 import type { Target } from '../../tables/read/targets.ts';
 
-/** Stores a request to publish rows again. Like the other functions here, it fails with an `ApiError` (400) if the request is invalid. */
+/** Stores a request to republish rows. All functions in this file throw a 400 `ApiError` on invalid input. */
 export async function republish(
   pool: Pool,
   opened: OpenedTables,
@@ -26,7 +26,7 @@ export async function republish(
     throw invalidRequest(
       `An earlier release has attached ${name}. Before a rerun, run: order-ingestion attach DATABASE_URL ${asArgument(name)}`,
     );
-  // Nothing may fail once the request is stored.
+  // Count first, because nothing must fail after the request is stored.
   const estimate = from.length + to.length === 0 ? Math.round((await countRows(pool, table)).rows) : 0;
   const rows = await requestRepublish(pool, table, { from, to }, rerun ? type : undefined).catch((error: unknown) => {
     const refusal = refusalOf(error);
@@ -46,7 +46,7 @@ export function tableNamed({ tables, stopped }: OpenedTables, name: string): Pub
   );
 }
 
-/** Without a `kind`, it returns the first target. */
+/** Defaults to the first target if `kind` is undefined. */
 export function targetNamed(table: PublishedTable, kind: string | undefined): Target {
   const target = table.targets.find(({ type }) => type === (kind ?? type));
   if (target) return target;

@@ -14,7 +14,7 @@ import { compareKey } from '../../tables/read/replaced-keys.ts';
 
 interface Retirement {
   source: string;
-  /** Empty for the whole source. */
+  /** If empty, the whole source is retired. */
   tables: readonly string[];
   sources: Readonly<Record<string, ConfiguredSource>>;
   destinationUrl: string;
@@ -23,8 +23,8 @@ interface Retirement {
 }
 
 /**
- * Takes the messages of a source, or of some of its tables, out of the balance, and resolves with their number. The rows in the destination stay. If a
- * table is still in the config, only its removed kinds are retired. Rejects with a `ConfigurationError` as long as the config names what is retired.
+ * Removes a source's or table's messages from the balance and resolves with the count. Destination rows are kept. For a table that is still
+ * configured, only its removed kinds are retired. Rejects with a `ConfigurationError` if the item to retire is still in the config.
  */
 export async function retire(retirement: Retirement): Promise<number> {
   const { source, tables, sources, destinationUrl, isDryRun, logger } = retirement;
@@ -53,7 +53,7 @@ export async function retire(retirement: Retirement): Promise<number> {
   return withPool(attached.url, async (database) => {
     const { targets } = await matchTables(database, { ...attached, system: source });
     const retired = await findRetired(database, retirement, targets);
-    // Tables can share a kind with each other and with the outbox, so only its ID says where a message comes from.
+    // Tables can share a kind with each other and with the outbox, so only the message ID identifies the origin.
     const includes = (id: string, key: readonly string[]) =>
       retired.some(({ attachment: { namespace, formerNamespaces = [] }, slot }) =>
         [namespace, ...formerNamespaces].some((one) => rowMessageId(namespaceOf(one, slot), key) === id),
@@ -62,7 +62,7 @@ export async function retire(retirement: Retirement): Promise<number> {
       const messages = await retireMessages(destination, { source, includes }, isDryRun);
       if (isDryRun) return messages;
       for (const { attachment, kind, startsOver } of retired) {
-        // The earlier descriptions tell consumers that a copy has to be rebuilt.
+        // If the table is starting over, keep its old descriptions. Consumers need them to detect that the copy must be rebuilt.
         if (!startsOver) await forgetTables(destination, { source, table: attachment.name, kind });
         if (kind === undefined && (attachment.source ?? source) === source) await releaseTable(database, attachment);
       }
@@ -76,7 +76,7 @@ interface RetiredTarget {
   slot: string;
   /** Undefined if the whole table is retired. */
   kind?: string;
-  /** The table stays in the config, with a new key. */
+  /** True if the table is still configured but has a new key. */
   startsOver?: boolean;
 }
 

@@ -1,4 +1,4 @@
-// Publishes the messages of the outbox so that those for intake queues keep their order.
+// Publishes outbox messages, preserving their order within each intake queue.
 import { MAX_BODY_BYTES, MAX_IN_LIST } from '../../messages/body.ts';
 import { type Lanes, PRIMARY_LANE } from '../../messages/lanes.ts';
 import { type Outgoing, writeEnvelope } from '../../messages/outgoing.ts';
@@ -10,7 +10,7 @@ import { INTAKE_KEY } from '../../rabbitmq/topology.ts';
 import type { SourceBatch } from '../../tables/read/inlet.ts';
 import { publicationsOf, toPublications } from './publications.ts';
 
-/** The maximum size of the header `types`, in bytes. All properties have to fit into a frame, which may have only 4 KiB. */
+/** The maximum size of the `types` header, in bytes. All properties must fit in one AMQP frame, which can be as small as 4 KiB. */
 const LONGEST_TYPES = 2_000;
 
 const keysOfSessions = new WeakMap<PublisherSession, IntakeKeyOf>();
@@ -18,17 +18,17 @@ const keysOfSessions = new WeakMap<PublisherSession, IntakeKeyOf>();
 /** Messages for an intake queue. */
 interface List {
   routingKey: string;
-  /** The lane of that queue. It is unknown if the broker has a binding for a kind that is not ordered in this config. */
+  /** The intake queue's lane. Undefined if the broker routes the kind as ordered but this config does not. */
   lane: string | undefined;
   messages: Outgoing[];
-  /** The size of their envelopes, with separators. */
+  /** The total size of the message envelopes, including separators. */
   bytes: number;
 }
 
 /**
- * Returns the publications of a batch in rounds. The broker has to confirm a round before the next one is published, because it may reject one
- * list and accept the next. A second process that publishes the same messages does no harm: each one arrives for the first time after all
- * that are ahead of it. Rejects with a `BrokerUnavailableError`.
+ * Splits a batch's publications into rounds. Each round must be confirmed before the next is published, because the broker may reject one
+ * list and accept a later one. Duplicates from another process are harmless, since a message's first copy always arrives after its
+ * predecessors. Rejects with a `BrokerUnavailableError` on failure.
  */
 export async function roundsOf(
   batch: SourceBatch,
@@ -59,7 +59,7 @@ export async function roundsOf(
   return [others, ...joinLists(singles).map((list) => publicationsOfList(list, user))];
 }
 
-/** Makes as few lists as possible without changing the order in any lane. */
+/** Merges messages into as few lists as possible, preserving the order within each lane. */
 function joinLists(singles: readonly List[]): List[] {
   const lanes = [...new Set(singles.map(({ lane }) => lane))];
   const sorted = lanes.includes(undefined)
@@ -88,7 +88,7 @@ function fits(list: List, next: List): boolean {
   return !isMixed(all) || Buffer.byteLength(typesOf(all)) <= LONGEST_TYPES;
 }
 
-/** Returns one publication, because the messages fit into a list. Consumers accept a command for an ID only from a `user` that they trust. */
+/** Always returns one publication, since the list is known to fit. Consumers accept commands that target an ID only from a trusted `user`. */
 function publicationsOfList({ routingKey, messages }: List, user: string): Publication[] {
   const [first] = messages;
   if (first?.command)

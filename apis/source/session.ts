@@ -12,14 +12,14 @@ export interface SessionOptions {
   rabbitmq: BrokerSettings;
 }
 
-/** Receives the reasons why publishing does not advance. */
+/** Used to report why publishing is stalled. */
 export interface Reports {
-  /** Called with the reason why a step is waiting, or with the broker's alarm, and with undefined once that has passed. */
+  /** Reports why a step is waiting, or a broker alarm. Called with an undefined `reason` once the condition clears. */
   waits: (what: object | 'alarm', reason: string | undefined) => void;
   logger: Logger;
 }
 
-/** Connects to the broker. A session may serve several runs, so `current` returns the latest run's reports. Rejects with a `BrokerUnavailableError`. */
+/** Connects to the broker, or rejects with a `BrokerUnavailableError`. Sessions outlive runs, so `current` returns the latest run's `Reports`. */
 export function openSession(
   { system, usedLanes, lanes, rabbitmq }: SessionOptions,
   current: () => Reports,
@@ -44,7 +44,7 @@ export function openSession(
   });
 }
 
-/** Keeps a connection to the broker between runs, because connecting and declaring takes as long as publishing a thousand rows. */
+/** Reuses a broker connection across runs, because connecting and declaring queues takes as long as publishing a thousand rows. */
 export function createKeptSession() {
   let kept: PublisherSession | undefined;
   let isClosed = false;
@@ -54,14 +54,14 @@ export function createKeptSession() {
     return session;
   };
   return {
-    /** Keeps a session for the next run. Closes it instead if one is already kept, or after `close`. */
+    /** Caches a session for the next run. Closes the session instead if another is already cached or `close` has been called. */
     keep(session: PublisherSession): void {
       if (kept || isClosed) void session.connection.close();
       else kept = session;
     },
-    /** The session may have broken since it was last used. */
+    /** Takes the cached session without checking that it still works. */
     take,
-    /** Resolves with undefined if the broker does not answer, or has lost a queue. Never rejects. */
+    /** Like `take`, but resolves with undefined if the broker is unresponsive or has lost a queue. Never rejects. */
     async takeIntact(): Promise<PublisherSession | undefined> {
       const session = take();
       if (await session?.isIntact()) return session;

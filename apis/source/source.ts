@@ -1,4 +1,4 @@
-// The interface between a source and its process. `attached.ts` implements it for attached tables, and a plugin can bring its own.
+// The interface between a source and its process. `attached.ts` implements it for attached tables, and plugins can provide their own.
 import type { Registry } from 'prom-client';
 import type { Static, TObject, TProperties } from 'typebox';
 import type { Pool } from '../../db/pool.ts';
@@ -23,22 +23,22 @@ export interface Source extends Polling {
   inlet: SourceInlet;
   /** Returns the source's current tables. The result may be cached briefly. */
   openTables: () => Promise<OpenedTables>;
-  /** The lanes to which the source publishes. */
+  /** The lanes this source publishes to. */
   usedLanes: readonly string[];
-  /** Creates what is missing in its database, or rejects with the reason why the database cannot be used yet. */
+  /** Creates any missing database objects. Rejects if the database is not usable yet. */
   prepare: () => Promise<unknown>;
-  /** Whether the source publishes continuously if the setting `PUBLISH` is not given. */
+  /** Whether to publish continuously when `PUBLISH` is unset. */
   isContinuous: boolean;
   /** Without a lease, several processes may publish at the same time. That only causes duplicates, which consumers ignore. */
   lease?: Lease | undefined;
   api: OwnApi;
-  /** Ends the work for which requests may be waiting. It is called before the HTTP server closes. */
+  /** Stops any work that pending requests may be waiting on. Called before the HTTP server closes. */
   stop?: () => Promise<void>;
 }
 
 export type OpenSource = (
   context: SourceContext & {
-    /** The source reads the settings of its plugin from here. They have been checked. */
+    /** Contains the plugin's settings, which have already been validated. */
     env: NodeJS.ProcessEnv;
     settings: Static<TObject<typeof sourceSettings & typeof rabbitmqSettings>>;
     registry: Registry;
@@ -49,20 +49,19 @@ export type OpenSource = (
 /** The routes and fields that a source adds to the common API. */
 export interface OwnApi extends Pick<ApiDescription, 'description' | 'tags'> {
   routes: (app: HttpServer, services: SourceServices) => Promise<void> | void;
-  /** Replaces fields in the answer of `GET /v0/process`. */
+  /** Overrides fields in the `GET /v0/process` response. */
   status?: { fields: TProperties; read: () => Promise<object> };
   /** Lets `verify` read a digest of each column. This is only safe if the source's routes expose the values anyway. */
   revealsColumns?: boolean;
 }
 
-/** Dependencies of the routes of a source. */
 export interface SourceServices extends Pick<Source, 'inlet' | 'openTables' | 'lease' | 'api'> {
   system: string;
   pool: Pool;
   database: SourceDatabase;
   publishing: Publishing;
-  /** How many seconds the oldest change of each table has been waiting. */
+  /** Maps each table to the age of its oldest unpublished change, in seconds. */
   lags?: ReadonlyMap<string, number>;
-  /** `RABBITMQ_PREFIX`, which the web process compares with its own. */
+  /** The source's `RABBITMQ_PREFIX`, reported so that the web process can detect a mismatch. */
   prefix?: string;
 }

@@ -2,12 +2,12 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import type { FastifyInstance } from 'fastify';
 import { ApiError } from '../http/errors.ts';
 
-/** Probes and Prometheus have no token. */
+/** Routes that need no token, because health probes and Prometheus do not send one. */
 const OPEN = new Set(['/health/live', '/health/ready', '/metrics']);
 
 const hashOf = (text: string): Buffer => createHash('sha256').update(text).digest();
 
-/** Refuses all other requests unless they have the token: as a bearer token or, for a browser, as the password of any user. */
+/** Requires the token on all routes except `OPEN`. Accepts a bearer token or, for browsers, a Basic auth password with any username. */
 export function requireToken(app: FastifyInstance, token: string): void {
   const expected = hashOf(token);
   app.addHook('onRequest', ({ headers, routeOptions }, reply, done) => {

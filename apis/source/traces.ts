@@ -5,9 +5,8 @@ import { reasonOf } from '../../runtime/logger.ts';
 import type { Tracing } from '../../runtime/tracing.ts';
 
 /**
- * Publishes a batch, with a span for each publication if tracing is on. The header `traceparent` names that span, which
- * becomes the parent of the first attempt of each message. A trace of a whole run could have too many spans to display, so each
- * publication starts its own.
+ * Publishes a batch. If tracing is on, each publication gets a span, which is propagated in `traceparent` as the parent of each message's
+ * first attempt. Each span starts a new trace, because one trace per run could be too large to display.
  */
 export async function publishTraced(
   { tracing, runId, rabbitmq }: { tracing?: Tracing | undefined; runId: string; rabbitmq: { prefix: string } },

@@ -37,7 +37,7 @@ import type { SourceServices } from './source.ts';
 import type { PublishedTable } from '../../tables/read/tables.ts';
 import type { Target } from '../../tables/read/targets.ts';
 
-/** Serves the requests of a comparison from the source database. Its functions reject with an `ApiError` (400) if a request is invalid. */
+/** Answers verification requests directly from the source database. Methods reject with a 400 `ApiError` on invalid input. */
 export function localSource(services: Pick<SourceServices, 'system' | 'pool' | 'openTables'>): SourceSide {
   const { system, pool, openTables } = services;
   const described = new WeakMap<PublishedTable, ColumnType[]>();
@@ -59,8 +59,8 @@ export function localSource(services: Pick<SourceServices, 'system' | 'pool' | '
   }
 
   /**
-   * Returns `digestsOf` if digests have to be computed from the published values, because a `map` changes them or the database cannot convert a column.
-   * `side` then has no columns, so that nothing is derived from values that a `map` hides.
+   * If a `map` changes the values or the database cannot convert a column, the result includes `digestsOf`, which hashes the published
+   * values instead. In that case `side` has no columns, so values hidden by the `map` cannot leak.
    */
   async function sideOf(
     { table: name, kind, forms }: { table: string; kind?: string; forms: readonly Form[] },
@@ -91,7 +91,7 @@ export function localSource(services: Pick<SourceServices, 'system' | 'pool' | '
     return { target, side: { ...side, columns: [] }, digestsOf };
   }
 
-  /** Looks up how the database spells these keys. A plugin's messages use a different key format, which must not count as a changed spelling. */
+  /** Looks up the database's spelling of each key. Plugin messages format keys differently, which must not count as a spelling change. */
   async function spell({ shape, given }: Target & OfTarget, keys: readonly Key[]) {
     const all = await spellKeys(pool, shape, keys);
     return given ? all : all.map(({ key, spelled }) => ({ key: spelled ?? key, spelled }));
@@ -200,7 +200,7 @@ export function localSource(services: Pick<SourceServices, 'system' | 'pool' | '
   };
 }
 
-/** Returns a row's digests without its trailing null columns. A new column changes every digest, but is not a difference while it is null. */
+/** Returns the digests the row had before each trailing null column was added, so that a new, empty column does not count as a difference. */
 function earlierDigestsOf(body: Record<string, unknown>): string[] {
   const fields = Object.entries(fieldsOf(body.data));
   const digests: string[] = [];
@@ -208,10 +208,10 @@ function earlierDigestsOf(body: Record<string, unknown>): string[] {
   return digests;
 }
 
-/** The keys in a request can be as long as an index allows. */
+/** Allows for a full batch of keys at the maximum index entry size. */
 const BODY_LIMIT = KEYS_AT_ONCE * 8 * 1024;
 
-/** `POST /v0/verify/*`, through which the web process or the command `verify` compares the tables with the destination. */
+/** Registers `POST /v0/verify/*`. The web process and the `verify` command use these routes to compare tables with the destination. */
 export function registerVerification(app: HttpServer, services: SourceServices): void {
   const local = localSource(services);
   const source: SourceSide = {

@@ -19,23 +19,23 @@ interface BackgroundOptions extends Pick<BarrierOptions, 'readQueue' | 'stop'> {
   pool: Pool;
   kinds: Kinds;
   sourceApis: readonly SourceApi[];
-  /** Milliseconds between two comparisons of a table, or 0 for none. */
+  /** How often to verify each table, in milliseconds. 0 disables verification. */
   interval: number;
   metrics: Pick<WebMetrics, 'verifiedAt' | 'differences' | 'verificationOverdue'>;
   logger: Logger;
 }
 
-/** The delay before a new table is compared, and before a comparison with differences or without a clear result is repeated, in milliseconds. */
+/** The delay in milliseconds before verifying a new table, or rechecking a table after differences or an inconclusive result. */
 const RECHECK_DELAY = 10 * 60_000;
 /** How often to check whether a comparison is due, in milliseconds. */
 const CHECK_INTERVAL = 15_000;
-/** A comparison rests this many times as long as it has worked, but at most `LONGEST_REST` milliseconds at a time. */
+/** Throttles verification: after each step, it sleeps for `REST` times the step's duration, capped at `LONGEST_REST` milliseconds. */
 const REST = 3;
 const LONGEST_REST = 2_000;
 /** How long a comparison waits for a lane, in milliseconds. */
 const TIMEOUT = 120_000;
 
-/** Milliseconds from the end of one comparison to the next. Repeated ones keep the databases busy for a tenth of the time at most. */
+/** Returns the delay until the next comparison, in milliseconds. Early rechecks use at most a tenth of the databases' time. */
 export function pauseAfter(
   { result, seconds }: Pick<Verification<TableResult>, 'result' | 'seconds'>,
   interval: number,
@@ -44,7 +44,7 @@ export function pauseAfter(
   return isFine ? interval : Math.min(interval, Math.max(RECHECK_DELAY, 10 * seconds * 1_000));
 }
 
-/** Compares each table with the destination when that is due, and keeps the metrics up to date. One web process at a time does the work. */
+/** Periodically compares each table with the destination and updates the metrics. Only one web process runs comparisons at a time. */
 export function verifyTask(options: BackgroundOptions): Task | undefined {
   const { pool, sourceApis, interval, metrics, logger, stop } = options;
   if (sourceApis.length === 0) return undefined;
@@ -57,7 +57,7 @@ export function verifyTask(options: BackgroundOptions): Task | undefined {
       workedSince = performance.now();
     },
   });
-  /** The tables of each source when it last answered. */
+  /** Each source's last known tables. */
   const targets = new Map<string, Target[]>();
   const firstSeen = new Map<string, number>();
   /** Milliseconds since this process first saw a table. */

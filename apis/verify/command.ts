@@ -18,32 +18,32 @@ interface OfTable {
   table: string | null;
   /** A table has one result for each of its kinds. Null if the source could not open the table. */
   kind: string | null;
-  /** The source and the table, and the kind if the table has several. */
+  /** A display name made up of the source and table, plus the kind if the table feeds several kinds. */
   label: string;
 }
 
 export interface VerifyOptions {
-  /** Names of tables, such as `public.invoices`, `invoices` or `billing:invoices`, or of sources. By default, all tables are compared. */
+  /** The sources or tables to compare, such as `public.invoices`, `invoices` or `billing:invoices`. Defaults to all tables. */
   tables?: readonly string[];
-  /** Publishes the rows that differ again, waits until they are processed, and compares once more. */
+  /** Republishes mismatched rows, waits for them to be processed, and compares again. */
   repair?: boolean;
-  /** Called for each row that differs before a repair. */
+  /** Called for each mismatched row found before any repair. */
   onDifference?: (difference: OfTable & Difference) => void;
   onProgress?: (progress: OfTable & { rows: number; of: number; isRepairing: boolean }) => void;
 }
 
 export interface VerifyReport {
-  /** Whether all tables were compared and no difference is left. */
+  /** True if all tables were compared and no differences remain. */
   equal: boolean;
-  /** The exit code of the command: 0 if they are equal, 1 if a difference is left, and otherwise 2. */
+  /** The command's exit code: 0 if all tables match, 1 if differences remain, or 2 if the comparison was incomplete. */
   code: number;
   /** `after_repair` is the result of the last comparison, or null if nothing was repaired. */
   tables: (OfTable & TableResult & { after_repair: TableResult | null })[];
 }
 
-/** Milliseconds without progress after which the command stops waiting for a source or a lane. */
+/** The command stops waiting for a source or lane after this many milliseconds without progress. */
 const TIMEOUT = 20_000;
-/** A repair can uncover other differences, for example through triggers in the destination. */
+/** The maximum number of repair rounds. One repair can reveal more differences, for example through destination triggers. */
 const REPAIRS = 3;
 
 /** Compares source tables with the destination. Rejects if the settings or names are invalid, or if the destination is unavailable. */
@@ -93,7 +93,7 @@ export function runVerify(
   });
 }
 
-/** Waits for the repairs that have been requested, and compares again. Resolves with the last result of each repaired table. */
+/** Waits for the requested repairs and compares again. Resolves with each repaired table's final result. */
 async function finishRepair(
   verifier: Verifier,
   found: ReadonlyMap<Target, TableResult>,

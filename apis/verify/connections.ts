@@ -1,4 +1,4 @@
-// The connections of the commands `verify` and `republish`.
+// Connection setup for the `verify` and `republish` commands.
 import { createSourcePool } from '../../tables/capture/pool.ts';
 import { learnTables } from '../../tables/schema/descriptions.ts';
 import { createVerifyPool } from '../../db/destination/pool.ts';
@@ -18,7 +18,7 @@ import type { SourceSide } from '../../tables/verify/protocol.ts';
 import { remoteSource } from './remote.ts';
 import type { Project } from '../../tables/verify/result.ts';
 
-/** A source is undefined if neither its database nor its API is known. */
+/** A source maps to undefined if it has neither a database URL nor an API URL. */
 export type Sources = ReadonlyMap<string, SourceSide | undefined>;
 
 interface Opened {
@@ -28,7 +28,7 @@ interface Opened {
   stop: AbortSignal;
 }
 
-/** Reads a source database directly if the config has its URL, and otherwise asks the API of the source. */
+/** Connects directly to each source database whose URL is in the config, and falls back to the source's API otherwise. */
 export async function withSources<T>(
   env: NodeJS.ProcessEnv,
   project: Project,
@@ -57,7 +57,7 @@ export async function withSources<T>(
   }
 }
 
-/** Rejects if the settings are invalid, or if the destination is unavailable. The broker is only connected when it is needed. */
+/** Rejects if the settings are invalid or the destination is unavailable. Connects to the broker lazily. */
 export async function openDestination(
   env: NodeJS.ProcessEnv,
   { kinds }: Project,
@@ -67,7 +67,7 @@ export async function openDestination(
   await prepareDestination(settings.DESTINATION_DATABASE_URL, new Map(), logger, settings.MIGRATE === 'on');
   const pool = createVerifyPool(settings.DESTINATION_DATABASE_URL, { name: 'verify', logger });
   closers.push('the destination', () => pool.end());
-  // If two matched tables want the same kind, the destination knows which one has it.
+  // If two pattern-matched tables map to the same kind, the destination records which table owns it.
   await learnTables(pool, kinds);
   let broker: Promise<BrokerConnection> | undefined;
   closers.push('the broker', async () => (await broker?.catch(() => undefined))?.close());

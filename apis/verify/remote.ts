@@ -2,10 +2,10 @@ import { ask } from '../web/balance/source-apis.ts';
 import type { SourceApi } from '../web/configuration.ts';
 import { QUESTIONS, REPUBLISH, type SourceSide } from '../../tables/verify/protocol.ts';
 
-/** Milliseconds for an answer. Counting or listing the rows of a large table takes longest. */
+/** Request timeouts in milliseconds. `scan` applies to requests that count or list all of a table's rows. */
 const TIMEOUT = { scan: 30 * 60_000, others: 60_000 };
 
-/** Asks the API of a source. Each function rejects with an `ApiError` if the API does not answer. */
+/** A client for a source's verification API. Methods reject with an `ApiError` if the API does not respond. */
 export function remoteSource(api: SourceApi, stop: AbortSignal): SourceSide {
   const asked = Object.fromEntries(
     Object.entries(QUESTIONS).map(([name, { answer }]) => {

@@ -12,16 +12,16 @@ type Bound = string | number | bigint | readonly (string | number | bigint)[];
 export interface RepublishOptions {
   /** The name of a table, such as `public.invoices` or `invoices`. */
   table: string;
-  /** Required if several sources have such a table. */
+  /** Required if several sources have a table with this name. */
   source?: string;
-  /** The kind that `rerun` and `wait` apply to. `rerun` requires it if the table feeds several kinds. */
+  /** The kind that `rerun` and `wait` apply to. Required with `rerun` if the table feeds several kinds. */
   kind?: string;
-  /** The first and the last key of a range. By default, all rows are published. */
+  /** `from` and `to` are the inclusive bounds of a key range. By default, all rows are published. */
   from?: Bound;
   to?: Bound;
-  /** Also processes the rows that have not changed: a handler runs again, and a copy writes them again. */
+  /** Reprocesses unchanged rows too: handlers run again, and copies are rewritten. */
   rerun?: boolean;
-  /** Resolves only when the rows have been processed, or when they stop making progress. */
+  /** Waits until the rows have been processed or progress stalls. */
   wait?: boolean;
   /** With `wait`, reports how many rows have been published so far. */
   onProgress?: (progress: { rows: number; of: number }) => void;
@@ -30,20 +30,20 @@ export interface RepublishOptions {
 export interface RepublishReport {
   source: string;
   table: string;
-  /** The chosen kind, or else all kinds of the table. */
+  /** The requested kind, or all of the table's kinds if none was specified. */
   kinds: string[];
-  /** How many rows are published, or an estimate for a whole table. */
+  /** The number of rows to republish. For a whole table, this is an estimate. */
   rows: number;
-  /** With `wait`: why not all rows have been processed yet, or null if they have. The request stays in effect. */
+  /** With `wait`: why processing is unfinished, or null if it finished. An unfinished request stays in effect. */
   waited_for?: string | null;
-  /** With `wait`: the dead letters that these kinds have from this source, including earlier ones. */
+  /** With `wait`: the total number of dead letters for this source and these kinds, including existing ones. */
   dead?: number;
 }
 
-/** Milliseconds without progress after which the command stops waiting. The source counts a table after its snapshot, which can take long. */
+/** Stop waiting after this many milliseconds without progress. Leaves time for the slow row count that follows a snapshot. */
 const TIMEOUT = 60_000;
 
-/** Requests that a source publishes a table again. The request is stored in the source database, so the source need not be running. */
+/** Asks a source to republish a table. The request is stored in the source database, so the source does not have to be running. */
 export function runRepublish(
   env: NodeJS.ProcessEnv,
   project: Project,
@@ -52,7 +52,7 @@ export function runRepublish(
 ): Promise<RepublishReport> {
   const { kind, from = [], to = [], rerun = false, wait = false } = options;
   return withSources(env, project, async (opened) => {
-    // Connect to the destination first, so that nothing is requested if waiting is impossible.
+    // With `wait`, connect to the destination first, so that a connection failure leaves no request behind.
     const flow = wait && createFlow({ ...(await openDestination(env, project, opened)), timeout });
     const targets = await chooseTargets(opened.sources, project, options);
     const [target] = targets;
@@ -74,7 +74,7 @@ export function runRepublish(
   });
 }
 
-/** Resolves with one table of one source, once for each chosen kind. */
+/** Resolves with one target per selected kind, all for the same source and table. */
 async function chooseTargets(
   sources: Sources,
   project: Project,
@@ -102,7 +102,7 @@ async function chooseTargets(
     throw new ConfigurationError(
       `Source ${first.system} has no attached tables. To publish its rows again, call POST /v0/process/clear of its API`,
     );
-  // The source refuses a kind that the table does not have.
+  // An unknown kind needs no check here, because the source rejects it.
   const chosen = targets.find((one) => one.table.kind === kind);
   return chosen ? [chosen] : [first, ...targets.slice(1)];
 }

@@ -1,4 +1,4 @@
-// Finds the tables that an operator has named.
+// Resolves user-supplied table names to targets.
 import type { Kinds } from '../../messages/message-kind.ts';
 import { pluginSourceOf } from '../../messages/plugin.ts';
 import { learnKind } from '../../messages/table-patterns.ts';
@@ -10,7 +10,7 @@ import type { Sources } from './connections.ts';
 import type { SourceSide } from '../../tables/verify/protocol.ts';
 import type { Project } from '../../tables/verify/result.ts';
 
-/** Asks a source for its tables. Adds the kinds of tables that match a pattern, even if no consumer has seen them yet. */
+/** Fetches a source's tables. Registers kinds for pattern-matched tables, even if no consumer has seen them yet. */
 export async function listTargets(system: string, source: SourceSide, kinds: Kinds): Promise<Target[]> {
   const { tables } = await source.tables({});
   return tables.map((table) => {
@@ -26,13 +26,13 @@ const isNamed = (name: string, system: string, table: string): boolean =>
     [one, one.replaceAll('"', '')].includes(name.replace(`${system}:`, '')),
   );
 
-/** Without `names`, it finds all tables. `failures` are the sources that may have one of them, but do not answer. */
+/** An empty `names` matches all tables. `failures` lists unreachable sources that might have a requested table. */
 export async function findTargets(sources: Sources, project: Project, names: readonly string[]) {
   const all: Target[] = [];
   const failures: { source: string; problem: string }[] = [];
   const isWanted = (system: string, table: string) =>
     names.length === 0 || names.some((name) => isNamed(name, system, table));
-  /** Whether a name may belong to this source although the config does not list the table. */
+  /** Whether any requested name could refer to this source, even if the config does not list the table. */
   const isAddressed = (system: string) =>
     names.length === 0 ||
     names.some((name) => ![...sources.keys()].some((other) => other !== system && `${name}:`.startsWith(`${other}:`)));
@@ -46,7 +46,7 @@ export async function findTargets(sources: Sources, project: Project, names: rea
     } catch (error) {
       const { attached } = project.sources[system] ?? {};
       const listed = attached?.tables.map(({ table }) => table) ?? pluginSourceOf(project.kinds)?.tables;
-      // A source that has patterns, or that only SOURCE_API_URLS names, may have any table.
+      // A source could have any table if it uses patterns or is only listed in SOURCE_API_URLS.
       const mayHaveOthers = !listed || (attached?.patterns?.length ?? 0) > 0;
       if (listed?.some((table) => isWanted(system, table)) || (mayHaveOthers && isAddressed(system)))
         failures.push({ source: system, problem: reasonOf(error) });

@@ -26,7 +26,7 @@ import type { DeskBroker } from './dead-letters/worker.ts';
 import { bodyOf, onDestination } from './requests.ts';
 import { Time } from './schemas.ts';
 
-/** Registers `POST` for each kind that is accepted over HTTP. Returns the `Accept` function, which plugins' routes use, too. */
+/** Registers a `POST` route for each kind that is accepted over HTTP. Returns the `Accept` function for use by plugin routes. */
 export function registerIntake(app: HttpServer, services: Services, messagePath = '/v0/messages'): Accept {
   const accept = createAccept(services);
   for (const kind of services.kinds.values()) {
@@ -36,22 +36,22 @@ export function registerIntake(app: HttpServer, services: Services, messagePath 
   return accept;
 }
 
-/** A message that has arrived in a request. */
+/** A message received over HTTP. */
 export interface Received {
   kind: AnyKind;
   data: unknown;
-  /** Requests with the same idempotency key are one message. Without a key, requests with the same data are, unless the kind is ordered. */
+  /** The idempotency key. Without a key, requests are deduplicated by their data, unless the kind is ordered. */
   key?: string | undefined;
   when?: When | undefined;
-  /** The name of the user who sent it. */
+  /** The sender's username. */
   owner?: string | undefined;
-  /** Resolves with the data to store instead. It runs after `data` was validated. */
+  /** Runs after validation, and resolves with the data to store in place of `data`. */
   complete?: (() => Promise<unknown>) | undefined;
 }
 
 /**
- * Stores a message durably and has it processed, unless the request repeats an earlier one, which is then returned as `previous`. Rejects with
- * an `ApiError` if the message is invalid or the destination is unavailable. The route writes the response.
+ * Stores a message durably and queues it for processing. For a duplicate request, returns the original as `previous` instead. Rejects with
+ * an `ApiError` if the message is invalid or the destination is unavailable. The caller sends the response.
  */
 export type Accept = (
   request: FastifyRequest,
@@ -64,7 +64,7 @@ function createAccept(services: Services): Accept {
   return async (request, reply, { kind, data: given, key, when = {}, owner, complete }) => {
     const at = requestedTime(when);
     const asked = at && (when.delay ?? at.toISOString());
-    // In a sequence such as lock, unlock, lock, the same body is a new event.
+    // Never deduplicate ordered kinds by body. In a sequence such as lock, unlock, lock, the repeated body is a new event.
     const name = key !== undefined ? { key } : kind.ordered ? { key: randomUUID() } : { body: given, asked };
     const bodyWith = (data: unknown) => (messageId: string) =>
       bodyOf(kind, envelopeOf({ id: messageId, source: HTTP_SOURCE, data }), refuse);
@@ -75,7 +75,7 @@ function createAccept(services: Services): Accept {
       .flatMap((type) => [...periods.map((one) => idUnder(type, one)), idUnder(type)])
       .filter((id) => id !== requestId);
     const requested = bodyWith(given);
-    // Refuses an invalid body before it is completed.
+    // Validate the body before calling `complete`.
     requested(requestId);
     const data = (await complete?.()) ?? given;
     const content = () => readContent(kind.name, parseBody(bodyWith(data)(requestId)), kinds);
@@ -112,9 +112,8 @@ function createAccept(services: Services): Accept {
 }
 
 /**
- * Divides time into periods of `length` ms, and returns the numbers of the current one and its neighbors. With a retention, the ID of a request without
- * a key depends on the period. Otherwise, the same body would get the ID of a message that retention has deleted, and collide with the row that this
- * message has stored.
+ * Returns the indexes of the current and adjacent time periods, each `length` ms long. If retention is enabled, IDs for keyless requests
+ * include the period. Otherwise a repeated body would reuse a purged message's ID and collide with that message's result row.
  */
 function periodsOf(length: number): number[] {
   const current = Math.floor(Date.now() / length);
@@ -180,7 +179,7 @@ const Later = Type.Object({
   ),
 });
 
-/** Validates a request, and leaves its body as it was sent. `round` returns the body as the schema has to see it. */
+/** Validates a request without modifying its body. The schema is checked against the result of `round`. */
 const validatorOf =
   ({ isValidatedByKind }: HttpRoute, round: (data: unknown) => unknown): typeof compileValidator =>
   (route) => {
@@ -231,7 +230,7 @@ function registerRoute(
     const fill = (query: Query) => http.complete?.(round(request.body) as object, { query, acceptLanguage });
     const complete = http.complete && (() => onDestination(() => userSessions.use(fill)));
     checkQuery(request.query);
-    // In a query, the plus sign of a time zone arrives as a space unless it was escaped.
+    // Restore the plus sign in a UTC offset. In a query string, an unescaped plus is decoded as a space.
     const when = { delay: request.query.delay, at: request.query.at?.replace(/(:[\d.]+) (?=\d)/, '$1+') };
     const received: Received = { kind, data: request.body, key, when, owner, complete };
     const { messageId, previous, at } = await accept(request, reply, received);
@@ -259,7 +258,7 @@ function registerRoute(
   });
 }
 
-/** Starts a span that ends with the response. It becomes the parent of the message's first attempt. Undefined if tracing is off. */
+/** Starts the request span, which becomes the parent of the message's first attempt. Returns undefined if tracing is off. */
 export function traceRequest(
   request: FastifyRequest,
   reply: FastifyReply,
@@ -312,7 +311,7 @@ export function createTickets(broker: Pick<DeskBroker, 'publishAll'>, lanes: Lan
 export type Tickets = ReturnType<typeof createTickets>;
 
 function refuse(why: string, isTooLarge: boolean): ApiError {
-  // The sender does not know that the body becomes `data` of a message.
+  // Strip the `data` prefix from the error, since the client is unaware of the message envelope.
   if (!isTooLarge)
     return invalidRequest(`The body is not valid: ${why.replace(/^data(\.|: )/, '').replace(/\.$/, '')}.`);
   const message = `With its ID and origin, the message is larger than ${limitOf(MAX_BODY_BYTES)}. Send less in one request.`;

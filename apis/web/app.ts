@@ -29,7 +29,7 @@ import { exportSchedulerMetrics } from './scheduler/counts.ts';
 import { registerGroups } from './scheduler/groups.ts';
 import { registerScheduled } from './scheduler/scheduled.ts';
 
-/** Builds the server of the web process: its pages, the feed at `/ws`, and the API. It does not listen yet. */
+/** Builds the web server (pages, the `/ws` feed and the API) without starting it. */
 export async function createApp(
   services: Omit<Services, 'guard'> &
     FeedServices &
@@ -68,7 +68,7 @@ export async function createApp(
     notReady: () => Promise.resolve(services.notReady()),
     contentSecurityPolicy: PAGE_POLICY,
   });
-  // Has to come before the routes: it only compresses routes that are registered later.
+  // Must come first, because compression only applies to routes registered afterward.
   await registerPages(app, withLoginNoted(await pagesOf(kinds), login, services.isMounted));
   const { guard, signUp } = await registerLogin(app, services);
   await registerFeedSocket(app, services, login.reading === 'private' ? guard : undefined);
@@ -96,13 +96,12 @@ export async function createApp(
   return app;
 }
 
-/** The pages of a project with these kinds of messages. */
 export async function pagesOf(kinds: Kinds): Promise<Pages> {
   const additions = (await webPartsOf(kinds)).flatMap((part) => part.pages?.(kinds) ?? []);
   return webPages(sampleOf(kinds), additions);
 }
 
-/** Tells the scripts of the pages whether to ask for a login at once, and whether a proxy or a host may have logged the user in. */
+/** Adds `<body>` attributes that tell page scripts whether a login is required, and whether a proxy or host handles logins. */
 function withLoginNoted(pages: Pages, { reading, outside }: LoginServices['login'], isMounted = false): Pages {
   const by = isMounted ? 'host' : 'sso';
   const notes = `${reading === 'private' ? ' data-reading="private"' : ''}${outside ? ` data-login="${by}"` : ''}`;

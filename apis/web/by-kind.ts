@@ -1,4 +1,4 @@
-// Selects and counts by kind. Stored messages keep the name that their kind had, which may be an alias by now.
+// Helpers to filter and count by kind. Stored messages keep their original kind name, which may now be an alias.
 import Type from 'typebox';
 import { type Kinds, namesFor } from '../../messages/message-kind.ts';
 
@@ -7,13 +7,13 @@ export const KindAsked = Type.Optional(
 );
 export const KindQuery = Type.Object({ kind: KindAsked });
 
-/** All names under which the messages of a kind may be stored. Undefined if no kind was asked for. */
+/** Returns the kind's name and all its aliases, or undefined if `kind` is undefined. */
 export const namesAsked = (kind: string | undefined, kinds: Kinds): string[] | undefined =>
   kind === undefined ? undefined : namesFor(kind, kinds);
 
 export const currentName = (kind: string, kinds: Kinds): string => kinds.get(kind)?.name ?? kind;
 
-/** Groups rows by a name. The result is sorted by that name. */
+/** Groups rows by `nameOf` and sorts the groups by name. */
 export function groupedBy<Row>(rows: readonly Row[], nameOf: (row: Row) => string): [string, Row[]][] {
   const groups = new Map<string, Row[]>();
   for (const row of rows) {

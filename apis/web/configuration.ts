@@ -16,7 +16,7 @@ import {
 import { splitLogin } from '../../runtime/url-login.ts';
 import { createSsoAuthenticator, faultOfSso } from './access/sso.ts';
 
-/** Reads the settings of a web process; durations become milliseconds. Throws a `ConfigurationError` with all faults. */
+/** Parses the web settings, converting durations to milliseconds. If any are invalid, throws a `ConfigurationError` that lists them all. */
 export function readWebConfiguration(env: NodeJS.ProcessEnv) {
   const settings = readConfiguration(
     {
@@ -80,7 +80,7 @@ export function readWebConfiguration(env: NodeJS.ProcessEnv) {
   };
 }
 
-/** Returns why TRUSTED_PROXIES is invalid, if it is. A /0 network is refused, as it would trust every client. */
+/** Returns an error message if TRUSTED_PROXIES is invalid. Rejects /0 networks, which would trust every client. */
 function faultOfProxies(setting: string): string | undefined {
   const isNetwork = (text: string): boolean => {
     const [, address = '', bits = '1'] = /^([^/]*)(?:\/([1-9]\d{0,2}))?$/.exec(text.trim()) ?? [];
@@ -100,11 +100,11 @@ export interface SourceApi {
   url: string;
   /** The value of `SOURCE_API_TOKEN`. */
   token?: string;
-  /** The login from the URL, for a proxy. The token needs the same header, and takes precedence. */
+  /** Proxy credentials taken from the URL. Ignored if `token` is set, because both use the `Authorization` header. */
   authorization?: string;
 }
 
-/** The APIs in setting SOURCE_API_URLS. If a name is repeated, the first URL wins. */
+/** Parses SOURCE_API_URLS. If a name is repeated, the first URL wins. */
 export function listSourceApis(setting: string, token = ''): SourceApi[] {
   const all = setting.split(',').flatMap((part) => {
     const [system = '', url = ''] = part.trim().split('=');

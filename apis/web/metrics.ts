@@ -134,7 +134,7 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
       'Times that an operation had to wait for the broker or the destination database.',
     ),
   };
-  // A series that starts with its first event would hide that event from rate() and increase().
+  // Initialize each series to 0, or rate() and increase() would miss its first increment.
   for (const kind of ['first', 'resumed', 'other_copy', 'missed_too_much']) metrics.answers.inc({ kind }, 0);
   for (const { name, http } of kinds.values()) if (http) metrics.accepted.inc({ kind: name }, 0);
   for (const why of ['too_slow', 'no_pong']) metrics.dropped.inc({ why }, 0);
@@ -144,7 +144,7 @@ export function createWebMetrics(registry: Registry, kinds: Kinds) {
 }
 export type WebMetrics = ReturnType<typeof createWebMetrics>;
 
-/** Calls `update` once for each scrape of these gauges. After `timeout` milliseconds, the scrape gets their previous values. */
+/** Calls `update` once per scrape. If it takes longer than `timeout` milliseconds, the gauges report their previous values. */
 export function onScrape(gauges: readonly object[], update: () => Promise<void>, timeout?: number): void {
   const shared = shareReading(update, () => 0);
   for (const one of gauges) Object.assign(one, { collect: () => inTime(shared(), timeout ?? responseTimeout(2_000)) });

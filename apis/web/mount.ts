@@ -1,5 +1,5 @@
-// Runs the web process inside a Fastify application. It uses a separate Fastify instance, which does not listen. The host hands it the raw requests, so
-// the plugins, parsers and error handlers of the two never meet.
+// Mounts the web process in a host Fastify application. The host forwards raw requests to a separate, non-listening Fastify instance, so
+// each side's plugins, parsers and error handlers stay isolated.
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -25,8 +25,8 @@ interface MountOptions {
 const START_WAIT = 10_000;
 
 /**
- * Serves the web process under the prefix of `host`, which has to be an encapsulated context. It starts in the background, so that an
- * outage of our servers does not keep the host from starting. Throws a `ConfigurationError` if settings are invalid.
+ * Mounts the web process under the host's prefix. `host` must be an encapsulated context. Startup runs in the background, so an outage on
+ * our side cannot block the host from starting. Throws a `ConfigurationError` if the settings are invalid.
  */
 export function mountWeb(host: FastifyInstance, { env, config, authorize }: MountOptions): void {
   if (typeof authorize !== 'function')
@@ -63,10 +63,10 @@ export function mountWeb(host: FastifyInstance, { env, config, authorize }: Moun
     if (raw.readableDidRead) return refuse(reply, BODY_READ);
     requests.set(raw, request);
     const { url = '/' } = raw;
-    // The prefix may have parameters, so its segments are counted.
+    // The prefix may contain route parameters, so strip it by segment count.
     const [path = ''] = url.split('?', 1);
     raw.url = withoutBase(raw, path.split('/', segments.length + 1).join('/'));
-    // The hooks and the log of the host expect the URL that it has received.
+    // Restore the original URL for the host's hooks and logs.
     reply.raw.prependOnceListener('finish', () => (raw.url = url));
     void reply.hijack();
     if (fieldsOf(raw).upgrade === true) {
@@ -75,7 +75,7 @@ export function mountWeb(host: FastifyInstance, { env, config, authorize }: Moun
       reply.raw.detachSocket(socket);
       desk.server.emit('upgrade', raw, socket, Buffer.alloc(0));
     } else {
-      // For example, the host may have renewed its session cookie.
+      // Preserve headers set by the host, such as a renewed session cookie.
       for (const [name, value] of Object.entries(reply.getHeaders()))
         if (value !== undefined) reply.raw.setHeader(name, value);
       desk.routing(raw, reply.raw);
@@ -85,7 +85,7 @@ export function mountWeb(host: FastifyInstance, { env, config, authorize }: Moun
 
   host.removeAllContentTypeParsers();
   host.addContentTypeParser('*', (_request, _body, done) => done(null));
-  // The host's own @fastify/websocket wraps every handler, and would answer the handshake of the feed itself.
+  // Restore our handler. The host's @fastify/websocket wraps every handler and would intercept the feed's handshake.
   host.addHook('onRoute', (route) => {
     route.handler = handOver;
   });
@@ -118,7 +118,7 @@ const BODY_READ = new ApiError(
 
 const refuse = (reply: FastifyReply, error: ApiError) => reply.code(error.statusCode).send(errorAnswer(error));
 
-/** The authenticator rejects unknown users instead of returning undefined, so that a password cannot take the place of the host's login. */
+/** Rejects unknown users instead of returning undefined, so that a password login cannot bypass the host's authentication. */
 function authenticatorOf(
   authorize: MountOptions['authorize'],
   requests: WeakMap<IncomingMessage, FastifyRequest>,

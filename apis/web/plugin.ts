@@ -15,29 +15,29 @@ import type { Services } from './services.ts';
 /** @internal */
 declare module '../../messages/plugin.ts' {
   interface Plugin {
-    /** Loads the plugin's routes, pages and feed lists. Its scripts register with each page's `extension.js` in `apis/pages/browser/`. */
+    /** Loads the plugin's routes, pages and feed lists. Plugin scripts register with each page's `extension.js` in `apis/pages/browser/`. */
     web?: () => Promise<WebPart>;
   }
 }
 
 /** The routes, pages and hooks that a plugin adds to the web process. */
 export interface WebPart {
-  /** The tags of its routes in the OpenAPI document, and optionally another title for the document. */
+  /** OpenAPI tags for the plugin's routes, and an optional override for the document title. */
   api?: Partial<Pick<ApiDescription, 'title' | 'tags'>>;
   routes?(app: HttpServer, context: RouteContext): void;
   pages?(kinds: Kinds): PageAdditions;
-  /** Returns a function that reads the plugin's lists for the feed, by name. It is called whenever the totals have changed. */
+  /** Returns a callback that loads the plugin's feed lists, keyed by name. The callback runs whenever the totals change. */
   feed?(pool: Pool): () => Promise<Record<string, ListContent>>;
   details?: AddedDetails;
-  /** Replaces `/v0/messages` in the `Location` of accepted requests. */
+  /** Replaces `/v0/messages` in the `Location` header returned for accepted requests. */
   messagePath?: string;
-  /** Lists the rows of the plugin's sources for the balance. */
+  /** Lets the balance list the rows in the plugin's sources. */
   sourceListing?: SourceListing;
-  /** The sources whose messages the plugin receives, so that the balance lists them before their first message. */
+  /** Declares the sources that the plugin receives from, so that they appear in the balance before any message arrives. */
   sources?(kinds: Kinds): readonly ReceivingSource[];
   /**
-   * Returns a function for one dry run, if the plugin can tell in advance why a dead letter of this kind would stay dead. That function takes a parsed
-   * body, and rejects if a server is unavailable.
+   * If the plugin can predict redrive failures for this kind, returns a checker for a single dry run. The checker takes a parsed body and
+   * resolves with the reason the message would stay dead, if any. It rejects if a server is unavailable.
    */
   checkRedrive?(kind: AnyKind, env: NodeJS.ProcessEnv): ((body: unknown) => Promise<string | undefined>) | undefined;
 }
@@ -47,7 +47,7 @@ export interface ReceivingSource {
   by: 'webhook' | 'queue';
   queue?: {
     name: string;
-    /** Counts the ready messages. Rejects if the broker is unavailable or refuses. */
+    /** Counts the ready messages. Rejects if the broker is unavailable or refuses the request. */
     readBacklog(env: NodeJS.ProcessEnv): Promise<number | 'missing' | 'unsupported'>;
   };
 }
@@ -58,7 +58,7 @@ export interface RouteContext extends Pick<
 > {
   registry: Registry;
   accept: Accept;
-  /** Runs statements in the destination, in a session like that of a handler. Rejects with an `ApiError` if the database fails. */
+  /** Queries the destination, using the same type of session as a handler. Rejects with an `ApiError` on database errors. */
   query: <T>(work: (query: Query) => T | Promise<T>) => Promise<T>;
   signUp: SignUp;
 }

@@ -52,17 +52,17 @@ import { createDeskBroker, startWorker } from './dead-letters/worker.ts';
 import { feedTotalsTask } from './totals/totals.ts';
 import { createSchedulerCounter } from './scheduler/counts.ts';
 
-/** The timeout of statements that serve requests, in milliseconds. */
+/** Statement timeout for HTTP requests, in milliseconds. */
 const STATEMENT_TIMEOUT = 5_000;
 
-/** The parts of the config that the web process reads besides the kinds. */
+/** The config options that the web process needs in addition to the kinds. */
 interface WebConfig {
   warnings?: readonly string[];
   notify?: readonly ConfiguredChannel[];
   sources?: Readonly<Record<string, ConfiguredSource>>;
 }
 
-/** Runs a web process for these kinds of messages until it is stopped. Prints invalid settings and sets exit code 1. */
+/** Runs a web process for the given kinds until it is stopped. If the settings are invalid, prints the errors and sets exit code 1. */
 export async function runWeb(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConfig = {}): Promise<void> {
   keepHeapSmall();
   try {
@@ -76,15 +76,15 @@ export async function runWeb(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebCo
 
 type Addresses = Address & { intake?: Address };
 
-/** How the web process runs inside a host application, instead of listening on a port. */
+/** Options for mounting the web process in a host application instead of listening on a port. */
 interface Mount {
-  /** Authenticates the host's users, and replaces our own login. */
+  /** Authenticates the host application's users, replacing the built-in login. */
   authenticator: Authenticator;
-  /** Called with the server once it can answer requests. */
+  /** Called once the server is ready to handle requests. */
   serve: (app: HttpServer) => void;
 }
 
-/** Describes the web process. Throws a `ConfigurationError` if settings are invalid. */
+/** Builds the web process's `Service`. Throws a `ConfigurationError` if the settings are invalid. */
 export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConfig, mount?: Mount): Service<Addresses> {
   const { warnings = [], notify: channels = [], sources = {} } = config;
   const configuration = readWebConfiguration(env);
@@ -102,12 +102,12 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
 
   const open = async (host: Host): Promise<Addresses> => {
     const { logger, closers } = host;
-    // Traces keep the released service name, like the metrics, because dashboards select it.
+    // Like metrics, traces keep the legacy service name, because dashboards filter on it.
     const tracing = await openTracing('storefront', env, host);
     const registry = createMetricsRegistry({}, host);
     const metrics = createWebMetrics(registry, kinds);
     const passwords = createPasswords();
-    // Nobody logs in with a password at a mounted desk, so it writes no secrets.
+    // A mounted desk has no password login, so there is no need to persist a signing secret.
     const signingSecret = mount
       ? randomUUID()
       : (configuration.signingSecret ?? (await readSigningSecret(secretsFolder)));
@@ -144,7 +144,7 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       await inTime(tickets.close(), stopTimeout / 4);
       await broker.close();
     });
-    // Once the totals were read, the process stays ready: during an outage of the destination the page still works and says so.
+    // The process stays ready once the totals have loaded. If the destination goes down later, the page still works and reports the outage.
     let notReady: string | undefined = 'the totals have not been read yet';
     const app = await createApp({
       ...services,
@@ -205,14 +205,14 @@ export function webService(env: NodeJS.ProcessEnv, kinds: Kinds, config: WebConf
       verifyTask({ ...comparing, sourceApis, interval: verifyInterval }),
       erasuresTask({ ...shared, pool: operatorPool, attemptLog, rabbitmq }),
       { name: 'erasures in the feed', interval: 2_000, runOnce: () => cleanFeed(pool, feed) },
-      // Patterns give new tables their kinds while this process runs.
+      // New tables can match a pattern at runtime, so keep their kinds up to date.
       {
         name: 'matched tables',
         interval: 1_000,
         runOnce: () => learnTables(countingPool, kinds).then(() => undefined),
       },
     );
-    // The notifier starts last and stops first. Otherwise, it would take our own disconnection from the broker for an outage.
+    // The notifier starts last and stops first. Otherwise, it would mistake our own broker disconnect for an outage.
     if (channels.length > 0) {
       if (configuration.deskUrl === undefined) logger.warn(NO_DESK_URL);
       const notifier = startNotifier({

@@ -14,19 +14,19 @@ import {
 import { inTime } from '../../runtime/abort.ts';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 
-/** Milliseconds to wait for a response of a server. */
+/** Server response timeout, in milliseconds. */
 const TIMEOUT = 3_000;
 
 /**
- * Reads how many messages are in the queues, over the connection of `listenToAttempts` and the management API. Except for `readQueue`, the methods
- * resolve with undefined if the broker or the API does not respond.
+ * Reads queue depths using the management API and the connection opened by `listenToAttempts`. All methods except `readQueue` resolve with
+ * undefined if the broker or the API does not respond.
  */
 export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
   let connection: BrokerConnection | undefined;
   /** The queues that consumers read. Before the first consumer has started, there is only `primary_queue`. */
   let consumed = [PRIMARY_QUEUE];
   const findConsumed = async (): Promise<Name[]> => {
-    // During an outage of the destination database, the last known queues are used.
+    // If the destination is down, fall back to the last known queues.
     const lanes = await inTime(readLanes(pool), responseTimeout(TIMEOUT)).catch(() => undefined);
     if (lanes && lanes.length > 0)
       consumed = lanes.flatMap(({ name, hasIntake }) => [
@@ -43,19 +43,19 @@ export function createQueueDepths(rabbitmq: BrokerSettings, pool: Pool) {
     onConnection: (current: BrokerConnection | undefined): void => {
       connection = current;
     },
-    /** Messages that are ready in a queue. */
+    /** Counts a queue's ready messages. */
     readyIn,
-    /** Reads a queue. Unlike the other methods, it rejects if the broker does not respond. */
+    /** Returns a queue's state. Unlike the other methods, this rejects if the broker does not respond. */
     async readQueue(queue: Name) {
       const state = connection && (await inTime(readQueue(connection, queue), responseTimeout(TIMEOUT)));
       if (!state) throw new BrokerUnavailableError('the broker does not respond');
       return state;
     },
-    /** Unacknowledged messages of a queue. */
+    /** Counts a queue's unacknowledged messages. */
     inFlightOf,
-    /** Messages that are ready in all lanes, their intake queues and their quarantines. */
+    /** Counts ready messages across all lane, intake and quarantine queues. */
     readReady: async () => sumOfDepths(await findConsumed(), readyIn),
-    /** Unacknowledged messages of all lanes, their intake queues and their quarantines. */
+    /** Counts unacknowledged messages across all lane, intake and quarantine queues. */
     readInFlight: async () => sumOfDepths(await findConsumed(), inFlightOf),
   };
 }

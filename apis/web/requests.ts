@@ -7,13 +7,13 @@ import type { AnyKind } from '../../messages/message-kind.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 import { isProgrammingError } from '../../runtime/programming-errors.ts';
 
-/** Turns errors of the destination database into an `ApiError`: 400 if it rejects a value of the request, else 503. */
+/** Maps destination database errors to an `ApiError`: 400 if the database rejects a request value, otherwise 503. */
 export async function onDestination<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work();
   } catch (error) {
     if (error instanceof ApiError || isProgrammingError(error)) throw error;
-    // The statement timeout.
+    // The statement timed out.
     if (isDatabaseError(error, 'query_canceled')) {
       const message = 'The destination database took too long to respond. Try again later, or narrow the search.';
       throw new ApiError(503, 'ENDPUT_TOO_SLOW', message, { cause: error });
@@ -31,17 +31,17 @@ export async function onDestination<T>(work: () => Promise<T>): Promise<T> {
 const MESSAGE_ID = new RegExp(`^${UUID_TEXT}$`, 'i');
 export const isMessageId = (text: string): boolean => MESSAGE_ID.test(text);
 
-/** Checks for the parts of a cursor. */
+/** Validators for each type of cursor component. */
 const SORTS = {
   id: isMessageId,
   number: (text: string) => /^-?\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)),
-  /** In PostgreSQL's format: a JavaScript date would lose the microseconds. */
+  /** Uses PostgreSQL's timestamp format, because a JavaScript date would lose the microseconds. */
   time: (text: string) => /^\d{4}-\d{2}-\d{2} \d{2}:\d{2}:\d{2}(?:\.\d{1,6})?[+-]\d{2}(?::\d{2})?$/.test(text),
 };
 
 export const writeCursor = (...parts: readonly (string | number)[]): string => parts.join('~');
 
-/** Parses `after`; undefined for the first page. Throws an `ApiError` (400) if it is not the `next` of a page. */
+/** Parses the `after` cursor. Returns undefined for the first page. Throws an `ApiError` (400) if the cursor is malformed. */
 export function readCursor<Place>(
   text: string | undefined,
   sorts: readonly (keyof typeof SORTS)[],
@@ -57,7 +57,7 @@ export function readCursor<Place>(
   );
 }
 
-/** Cuts one page from `rows`, which were read with `limit + 1` to find out whether there is another page. */
+/** Builds a page and its `next` cursor. Pass up to `limit + 1` rows: the extra row signals that there is another page. */
 export function pageOf<T>(rows: readonly T[], limit: number, write: (last: T) => string) {
   const page = rows.slice(0, limit);
   const last = page.at(-1);
@@ -72,7 +72,7 @@ export function plainText(field: string, text: string | undefined): string | nul
   );
 }
 
-/** Serializes a message. If a consumer would reject it, throws the error that `refuse` creates from the reason. */
+/** Serializes a message. If a consumer would reject the message, calls `refuse` with the reason and throws the result. */
 export function bodyOf(
   kind: Pick<AnyKind, 'read' | 'check'>,
   message: object,

@@ -3,12 +3,12 @@ import { StepRecord } from '../../messages/attempt-record.ts';
 import { nullable } from '../../runtime/nullable.ts';
 import { RELEASED } from './released/fields.ts';
 
-// Schemas that the feed and the API share. Texts are returned as stored, so a page has to escape them.
+// Schemas shared by the feed and the API. Strings are returned as stored, so pages must escape them.
 export { nullable };
 
 /** An object schema with a name for the API documentation. */
 export const named = <Fields extends TProperties>(title: string, fields: Fields) => Type.Object(fields, { title });
-/** Like `named`, but for a request: other fields are rejected. */
+/** Like `named`, but rejects unknown fields. Used for requests. */
 export const strict = <Fields extends TProperties>(title: string, fields: Fields) =>
   Type.Object(fields, { title, additionalProperties: false });
 
@@ -83,7 +83,7 @@ export const OutcomeCounts = named('OutcomeCounts', {
 });
 export type OutcomeCounts = Static<typeof OutcomeCounts>;
 
-/** Accepts upper and lower case. */
+/** Case-insensitive. */
 export const Uuid = (description: string) => Type.String({ format: 'uuid', description });
 export const MessageParams = Type.Object({ message_id: Uuid('ID of the message.') });
 export const TimeAsked = (description: string) =>
@@ -101,7 +101,7 @@ export const Limit = Type.Integer({
 });
 export const PageQuery = Type.Object({ after: After, limit: Limit }, { additionalProperties: false });
 
-/** Converts a field name to the name of its column: `messageId` to `message_id`. */
+/** Converts a field name to its column name, such as `messageId` to `message_id`. */
 type ColumnOf<Field extends string> = Field extends `${infer First}${infer Rest}`
   ? `${First extends Lowercase<First> ? First : `_${Lowercase<First>}`}${ColumnOf<Rest>}`
   : Field;
@@ -113,7 +113,7 @@ type Shown<Value> = Value extends Date | Buffer
       ? { [Field in keyof Value as ColumnOf<Field & string>]: Shown<Value[Field]> }
       : Value;
 
-/** Converts a row to a response, with fields named like their columns. Serialization drops fields that are not in the schema. */
+/** Converts a row to a response object with snake_case keys. Fields that are not in the schema are dropped during serialization. */
 export function shown<Value>(value: Value): Shown<Value>;
 export function shown(value: unknown): unknown {
   if (value instanceof Date) return value.toISOString();
@@ -124,5 +124,5 @@ export function shown(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([field, of]) => [columnOf(field), shown(of)]));
 }
 
-/** The body of a response that is a file. */
+/** Response schema for file downloads. */
 export const Binary = Type.Unsafe<Buffer>({ type: 'string', format: 'binary' });

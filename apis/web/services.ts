@@ -13,17 +13,17 @@ import type { WebMetrics } from './metrics.ts';
 import type { QueueDepths } from './queue-depths.ts';
 import type { SchedulerCounts } from './scheduler/counts.ts';
 
-/** The services that the routes and the worker of the web process use. */
+/** Dependencies shared by the web process's routes and worker. */
 export interface Services {
   kinds: Kinds;
   lanes: Lanes;
   pool: Pool;
-  /** For slow statements: counting the dead letters that a command selects. */
+  /** Used for slow queries, such as counting the dead letters that match a command. */
   deskPool: Pool;
-  /** For the statements of the functions in a kind's `http`. */
+  /** Database sessions for the callbacks in a kind's `http` option. */
   userSessions: Pick<UserSessions, 'use'>;
   attemptLog: Pick<AttemptLog, 'attemptsOf'>;
-  /** Milliseconds until the log deletes a record. */
+  /** How long attempt records are retained, in milliseconds. */
   attemptLogTtl: number;
   maxAttempts: number;
   metrics: WebMetrics;
@@ -31,18 +31,17 @@ export interface Services {
   /** Undefined if tracing is off. */
   tracing?: Tracing | undefined;
   queues: Omit<QueueDepths, 'onConnection'>;
-  /** Counts the messages in the scheduler. The result is cached, and may be a few seconds old if there are many. */
+  /** Counts the messages in the scheduler. With a large backlog, the result is cached and may be a few seconds stale. */
   readSchedulerCounts: () => Promise<SchedulerCounts>;
-  /** Makes attempt records durable. */
+  /** Persists attempt records. */
   record: RecordContext['record'];
-  /** Publishes tickets for new messages of a kind in the background. */
+  /** Publishes tickets for new messages in the background. */
   tickets: { send(messageId: string, kind: string): void };
-  /** How long a request counts as a repeat of an earlier one with the same key or, without a key, the same body. In milliseconds. */
+  /** Request deduplication windows, in milliseconds. Requests are matched by idempotency key (`keyTtl`), or by body if there is no key (`bodyTtl`). */
   repeats: { keyTtl: number; bodyTtl: number };
-  /** The sources of the config. */
   sources?: Readonly<Record<string, ConfiguredSource>> | undefined;
   sourceApis: readonly SourceApi[];
-  /** The settings with which plugins reach their own servers. Without them, the balance reads no queues. */
+  /** Plugins read their connection settings from here. If omitted, the balance skips the plugins' queues. */
   env?: NodeJS.ProcessEnv;
   guard: Guard;
 }

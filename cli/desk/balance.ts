@@ -7,7 +7,7 @@ import { createWebClient, EXIT } from './client.ts';
 import type { Balance } from '../../apis/web/balance/schema.ts';
 import { judgeBalance } from '../../apis/web/balance/verdict.ts';
 
-/** Milliseconds to wait until the system is quiet. The web process reports missing rows after 12 s without a change. */
+/** How long to wait for the system to go idle, in milliseconds. The web process only reports missing rows after 12 s of inactivity. */
 const QUIET_TIMEOUT = 30_000;
 
 const RESTING = ['scheduled', 'blocked'] as const;
@@ -22,10 +22,10 @@ const COLUMNS = [
   'filtered',
   'difference',
 ] as const;
-/** These columns are only shown if a source has such messages. */
+/** These columns are hidden when they are zero for every source. */
 const NONE = { scheduled: 0, blocked: 0, filtered: 0 };
 
-/** Asks the web process at `url`, or the one that the settings name. `code` is one of `EXIT`. */
+/** Fetches the balance from the web process at `url`, which defaults to the configured URL. The returned `code` is an `EXIT` value. */
 export async function askBalance(env: NodeJS.ProcessEnv, url?: string): Promise<{ code: number; text: string }> {
   try {
     const web = createWebClient(env, url);
@@ -42,13 +42,13 @@ export async function askBalance(env: NodeJS.ProcessEnv, url?: string): Promise<
   }
 }
 
-/** Returns the server's verdict with its exit code. A web process of release 1.3.0 or earlier sends only the numbers. */
+/** Returns the verdict and the matching exit code. Servers on release 1.3.0 or earlier send no verdict, so fall back to computing it locally. */
 export function verdictOf(balance: Balance): { code: number; text: string } {
   const { state, text } = balance.verdict ?? judgeBalance(balance);
   return { code: { ok: EXIT.ok, wrong: EXIT.wrong, in_progress: EXIT.inProgress, unknown: EXIT.failed }[state], text };
 }
 
-/** Messages that came by HTTP are stored under the name of the demonstration's web process, which would confuse other projects. */
+/** HTTP messages are stored under a source named after the demo's web process. That name is confusing outside the demo, so show "(HTTP)" instead. */
 export const titleOfSource = (source: string): string =>
   source === RELEASED_SERVICES.web && !isDemonstration() ? '(HTTP)' : source;
 

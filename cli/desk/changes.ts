@@ -1,4 +1,4 @@
-// The subcommands of `dead-letters` that start an operation.
+// The `dead-letters` subcommands that start an operation.
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Static } from 'typebox';
@@ -17,7 +17,7 @@ export interface ChangeOptions extends FilterOptions, WaitOptions {
   all?: boolean;
   dryRun?: boolean;
   comment?: string;
-  /** The share of each canary step's messages that may die again, from 0 to 1. */
+  /** The fraction of messages allowed to fail again in each canary step, from 0 to 1. */
   canary?: number;
   rate?: number;
   again?: boolean;
@@ -93,7 +93,7 @@ function printDryRun({ print, width }: Terminal, action: Action, answer: Static<
         width,
       ),
     ),
-    // A table would shorten the advice at the end of each reason.
+    // Use plain lines, because a table would truncate the advice at the end of each reason.
     ...section(
       'CANNOT BE SENT BACK',
       refusals.map(({ reason, count }) => `${counted(count, 'letter')}: ${reason}`),
@@ -111,7 +111,7 @@ export interface EditOptions extends WaitOptions {
   cycle?: number;
 }
 
-/** `file` is `-` for standard input. */
+/** Reads the new body from `file`, or from stdin if `file` is `-`. */
 export async function editLetter(terminal: Terminal, id: string, file: string, options: EditOptions): Promise<number> {
   const path = `/v0/dead-letters/${readId(id)}`;
   const body = jsonIn(await (file === '-' ? buffer(process.stdin) : readFile(file)));

@@ -1,22 +1,22 @@
-// The client of the web API, for commands.
+// The web API client used by CLI commands.
 import { readConfiguration } from '../../runtime/configuration.ts';
 import { CodedError, reasonOf } from '../../runtime/logger.ts';
 import { webSettings } from '../../runtime/settings.ts';
 import { faultOfLogin, splitLogin } from '../../runtime/url-login.ts';
 import { launcherSettings } from '../../runtime/launcher-settings.ts';
 
-/** The exit codes of all commands that ask the web process. `failed`: it is unreachable, or it has refused the command. */
+/** Exit codes for commands that call the web API. `failed` means that the server was unreachable or rejected the command. */
 export const EXIT = { ok: 0, wrong: 1, inProgress: 2, failed: 3 } as const;
 
-/** In milliseconds. Starting an operation counts its dead letters, which takes a while if there are millions. */
+/** In milliseconds. POST gets longer, because starting an operation may have to count millions of dead letters. */
 const TIMEOUTS = { GET: 60_000, POST: 240_000 };
 
-/** A request has failed. `code` is the one in the response of the API, if there is one, and the message says what to do. */
+/** A failed request. `code` is the API's error code, if available. The message tells the user what to do. */
 export class WebError extends CodedError {
   override readonly name = 'WebError';
   /** Undefined if there was no response. */
   readonly status: number | undefined;
-  /** Whether the same request may succeed later, for example after a restart. */
+  /** Whether a retry may succeed, for example after a server restart. */
   readonly isTemporary: boolean;
   constructor(code: string, message: string, status?: number) {
     super(code, message);
@@ -27,12 +27,12 @@ export class WebError extends CodedError {
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
-/** Each function rejects with a `WebError`. Paths begin with a slash. */
+/** All methods reject with a `WebError` on failure. Paths must start with a slash. */
 export interface WebClient {
   /** The base URL, without credentials or a trailing slash. */
   url: string;
   get: <Answer>(path: string, query?: Query) => Promise<Answer>;
-  /** A body that is a string is sent as it is, so that its numbers keep all their digits. */
+  /** A string body is sent verbatim, so that large numbers don't lose precision. */
   post: <Answer>(path: string, body?: unknown, options?: { timeout?: number }) => Promise<Answer>;
   download: (path: string) => Promise<Buffer>;
 }
@@ -44,14 +44,14 @@ interface Asked {
   timeout?: number;
 }
 
-/** The URL of the web process according to the settings. The default is the one on this machine. */
+/** Returns the web process URL from the settings. Defaults to localhost. */
 export function webUrlIn(env: NodeJS.ProcessEnv): string {
   const { WEB_PORT } = launcherSettings;
   return env.INGESTION_URL || env.BALANCE_URL || `http://127.0.0.1:${readConfiguration({ WEB_PORT }, env).WEB_PORT}`;
 }
 
 /**
- * Sends INGESTION_TOKEN with each request. If the web process does not accept it, or there is none, the client logs in with
+ * The client sends INGESTION_TOKEN with each request. If the token is missing or rejected, the client falls back to logging in with
  * DESK_OPERATOR_PASSWORD. Throws if the URL or the token is malformed.
  */
 export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): WebClient {
@@ -69,7 +69,7 @@ export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): 
           ...(body !== undefined && { 'content-type': 'application/json' }),
         },
         ...(body !== undefined && { body: typeof body === 'string' ? body : JSON.stringify(body) }),
-        // Following a redirect could reveal the token or the password to another server.
+        // Following a redirect could leak the token or password to another server.
         redirect: 'manual',
         signal: AbortSignal.timeout(timeout),
       });
@@ -110,7 +110,7 @@ export function createWebClient(env: NodeJS.ProcessEnv, given = webUrlIn(env)): 
   };
 }
 
-/** A user and a password in the URL are meant for a proxy. Errors never quote the URL, because it may contain them. */
+/** Parses the URL, and treats any credentials in it as a proxy login. Errors omit the URL to avoid leaking those credentials. */
 function readUrl(text: string): { url: string; proxyLogin: string | undefined } {
   const fault = faultOfLogin(text);
   if (fault) throw new CodedError('INGESTION_URL_INVALID', `The URL of the web process ${fault}.`);
@@ -123,7 +123,7 @@ function readUrl(text: string): { url: string; proxyLogin: string | undefined } 
   return { url: `${origin}${pathname.replace(/\/+$/, '')}`, proxyLogin: splitLogin(text).authorization };
 }
 
-/** `fetch` would quote a malformed token in its error. */
+/** Validates the token up front, because `fetch` would include a malformed token in its error message. */
 function readToken(text = ''): string | undefined {
   const token = text.trim();
   if (/^[!-~]*$/.test(token)) return token || undefined;
@@ -192,7 +192,7 @@ function refusalIn(answer: Received, url: string, hasToken = false): WebError {
   return refused(message || `The web process at ${url} responds with status ${status} (${code}).`);
 }
 
-/** Explains a response that does not come from our API. */
+/** Builds the error for a response that did not come from our API. */
 function foreign({ response: { status, headers } }: Received, url: string): WebError {
   const fail = (text: string) => new WebError('WEB_RESPONSE_FOREIGN', `${url} ${text}`, status);
   const atProxy = 'If a proxy asks for its own login, let it pass requests to /v0 that have a token.';

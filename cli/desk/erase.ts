@@ -1,4 +1,4 @@
-// The command `erase`: asks the web process, waits for the attempt log and the queues, and cleans the log files of this project.
+// The `erase` command. Requests an erasure, waits until the attempt log and queues are scrubbed, then scrubs the project's log files.
 import { EXIT } from './client.ts';
 import type { Erasure, ErasureProgress } from '../../apis/web/erasure/routes.ts';
 import type { Selection } from '../../apis/web/erasure/selection.ts';
@@ -24,14 +24,14 @@ export interface EraseOptions {
 
 interface Report extends Erasure {
   dry_run: boolean;
-  /** Why the content may still be in one of our stores. */
+  /** Reasons why the erasure may be incomplete. */
   problems: string[];
   log_entries: number;
 }
 
 const MAX_LISTED = 50;
 
-/** Resolves with the exit code. `logs` is the folder of the log files that `start` writes. */
+/** Resolves with the exit code. `logs` is the folder where `start` writes its log files. */
 export async function runErase(
   terminal: Terminal,
   ids: readonly string[],
@@ -58,7 +58,7 @@ export async function runErase(
   }
   for (const { reason: why, message_ids: left } of erasure.incomplete ?? [])
     report.problems.push(left.length > 0 ? `${why} Messages: ${listOf(left)}.` : why);
-  // A web process of release 1.3.0 gives no reasons.
+  // Fallback for servers on release 1.3.0, which don't send `incomplete`.
   if (!erasure.incomplete && deletions.length > 0)
     report.problems.push(
       `These deletions have not taken effect: ${listOf(deletions)}. Let them finish, and erase again.`,
@@ -81,7 +81,7 @@ function selectionOf(ids: readonly string[], { kind, table, source, key, group }
   );
 }
 
-/** Waits until the attempt log and the queues are clean. If they are not, resolves with the reason. */
+/** Waits for the attempt log and queues to be scrubbed. Resolves with undefined on success, or otherwise with the reason. */
 async function waitForStores({ web, watch, progress }: Terminal, id: number): Promise<string | undefined> {
   const goesOn = 'The web processes keep at it. Repeat the command to check.';
   const last = await watch(

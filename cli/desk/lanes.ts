@@ -1,4 +1,4 @@
-// Shows and pauses lanes, and lists the groups that wait in them.
+// Commands that list and pause lanes, and list blocked or held groups.
 import type { Static } from 'typebox';
 import { EXIT } from './client.ts';
 import type * as schemas from '../../apis/web/lanes/lanes.ts';
@@ -60,7 +60,7 @@ export const BLOCKED_COLUMNS: Column<BlockedGroup>[] = [
   { title: 'group: error', of: (one) => `${keyOf(one)}: ${one.dead_letter.error_message}`, isText: true },
 ];
 
-/** With the ID of a dead letter, it lists the messages that wait behind that one. */
+/** Lists the blocked groups or, given a dead letter's ID, the messages blocked by that dead letter. */
 export const listBlocked = (terminal: Terminal, id: string | undefined, { limit }: ListOptions): Promise<number> =>
   id === undefined
     ? list(terminal, {

@@ -1,4 +1,4 @@
-// The subcommands of `dead-letters` that only read.
+// The read-only `dead-letters` subcommands.
 import { isUtf8 } from 'node:buffer';
 import type { Static } from 'typebox';
 import { EXIT, WebError } from './client.ts';
@@ -66,10 +66,10 @@ export interface ShowOptions extends FilterOptions {
   original?: boolean;
 }
 
-/** How many characters of a body `show` prints. */
+/** `show` truncates the body to this many characters. */
 const BODY_SHOWN = 4_000;
 
-/** Without an ID, shows the newest dead letter that matches the filters. */
+/** If no ID is given, shows the newest dead letter that matches the filters. */
 export async function showLetter(terminal: Terminal, given: string | undefined, options: ShowOptions): Promise<number> {
   const { web, width } = terminal;
   let [id] = readIds(given === undefined ? [] : [given], options);
@@ -129,7 +129,7 @@ const HISTORY_COLUMNS: Column<LetterDetails['history'][number]>[] = [
   { title: 'comment', of: ({ comment }) => comment, isText: true, isOptional: true },
 ];
 
-/** Writes a line of JSON for each dead letter. The export keeps one page in memory, and resumes after a restart of the web process. */
+/** Writes one JSON line per dead letter. Holds only one page in memory at a time, and resumes if the web process restarts. */
 export async function exportLetters(
   terminal: Terminal,
   given: readonly string[],
@@ -144,7 +144,7 @@ export async function exportLetters(
     let after: string | undefined;
     do {
       const read = () => web.get<ExportPage>('/v0/dead-letters/export', { ...query, after });
-      // The first request is not retried, so that a wrong URL fails at once.
+      // Don't retry the first request, so that a wrong URL fails fast.
       const { dead_letters: letters, next } = await (count === 0 ? read() : persist(read));
       if (query.message_id !== undefined && letters.length === 0) throw notALetter(query.message_id);
       let lines = '';
@@ -167,7 +167,7 @@ export async function exportLetters(
   return EXIT.ok;
 }
 
-/** Resolves with null if the body no longer exists, so that one dead letter does not abort the export. */
+/** Resolves with null if the body no longer exists, so that one missing body does not abort the export. */
 const readLargeBody = ({ web, persist, note }: Terminal, id: string): Promise<Buffer | null> =>
   persist(() => web.download(`/v0/dead-letters/${id}/body`)).catch((error: unknown) => {
     if (!(error instanceof WebError && error.status === 404)) throw error;
@@ -175,7 +175,7 @@ const readLargeBody = ({ web, persist, note }: Terminal, id: string): Promise<Bu
     return null;
   });
 
-/** A JSON body is copied as text, so that its numbers keep all their digits. Any other body is written in Base64. */
+/** JSON bodies are embedded as raw text to preserve numeric precision. Other bodies are Base64-encoded. */
 function lineOf(letter: ExportedLetter, body: Buffer | null): string {
   const json = body ? jsonIn(body) : 'null';
   const field = json === undefined ? `"body_base64":"${body?.toString('base64') ?? ''}"` : `"body":${json}`;
@@ -191,6 +191,6 @@ export function jsonIn(bytes: Buffer): string | undefined {
   } catch {
     return undefined;
   }
-  // JSON allows line breaks only between its tokens.
+  // This is safe, because valid JSON can only have line breaks between tokens.
   return text.replace(/[\n\r]/g, ' ');
 }

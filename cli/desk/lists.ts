@@ -1,18 +1,18 @@
-// Reads and prints the lists of the API, which come in pages.
+// Fetches and prints paginated API lists.
 import { EXIT, type Query } from './client.ts';
 import { CodedError } from '../../runtime/logger.ts';
 import type { Terminal } from './terminal.ts';
 import { type Column, number, table } from './text.ts';
 
-/** The largest page that every list allows. */
+/** The largest page size that all list endpoints accept. */
 const PAGE = 100;
 
-/** An error for a command that cannot be carried out as it is written. */
+/** Creates a usage error. */
 export const mistake = (message: string): CodedError => new CodedError('COMMAND_INVALID', message);
 
 export const isId = (text: string): boolean => /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text);
 
-/** Throws unless the text is an ID, so that it is safe in a path. */
+/** Validates an ID so that it is safe to use in a URL path. Throws if it is malformed. */
 export function readId(text: string): string {
   if (isId(text)) return text.toLowerCase();
   throw mistake(`"${text}" is not an ID. Give the whole ID, with its 36 characters.`);
@@ -22,7 +22,7 @@ export type Page<Field extends string, Row> = Record<Field, Row[]> & { next: str
 
 interface Listing {
   path: string;
-  /** The field of the response that contains the rows. */
+  /** The response field that holds the rows. */
   field: string;
   query?: Query;
   limit: number;
@@ -34,7 +34,7 @@ export interface Listed<Row> {
   more: boolean;
 }
 
-/** `last` is the last page that was read. */
+/** Fetches up to `limit` rows, page by page. `last` is the final response. */
 export async function readList<Row, Answer = unknown>(
   { web }: Pick<Terminal, 'web'>,
   { path, field, query, limit }: Listing,

@@ -91,7 +91,7 @@ export const listScheduled = (terminal: Terminal, { kind, limit }: FindOptions):
     ],
   });
 
-/** Describes the position of a message in the scheduler of its lane. */
+/** Describes a message's position in the scheduler. */
 export function queuePositionOf(position: QueuePosition | undefined): string | undefined {
   if (!position) return undefined;
   const { lane, group, status, behind, waiting, service } = position;

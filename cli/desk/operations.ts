@@ -1,4 +1,4 @@
-// Lists, shows, changes and follows the operations of the desk.
+// Commands that list, show, change and watch desk operations.
 import type { Static } from 'typebox';
 import { EXIT } from './client.ts';
 import type * as schemas from '../../apis/web/dead-letters/operations.ts';
@@ -17,13 +17,13 @@ const EXPLAIN_AFTER = 10_000;
 
 const hasOutcomes = ({ kind }: Operation): boolean => kind === 'redrive' || kind === 'edit';
 
-/** The number of messages that were sent, and are neither stored nor dead again yet. */
+/** Counts the messages that were sent but have not yet been stored or dead-lettered again. */
 const pendingIn = (operation: Operation): number => {
   const { sent, stored, dead_again: dead } = operation.messages;
   return hasOutcomes(operation) ? Math.max(0, sent - stored - dead) : 0;
 };
 
-/** An operation is `done` once it has sent everything, but its messages may be processed much later. */
+/** An operation is `done` once everything is sent, but processing can take much longer. Treat it as working until no messages are pending. */
 const isWorking = (operation: Operation): boolean =>
   operation.state === 'running' || (operation.state === 'done' && pendingIn(operation) > 0);
 
@@ -76,7 +76,7 @@ export async function changeOperation(
   return reportChange(terminal, await terminal.web.post(`/v0/operations/${readId(id)}/${change}`), options);
 }
 
-/** Prints an operation that was just started or changed. Without `--wait`, that alone is a success. */
+/** Prints an operation that was just started or changed. The exit code only reflects the outcome with `--wait`, and is 0 otherwise. */
 export async function reportChange(terminal: Terminal, operation: Operation, options: WaitOptions): Promise<number> {
   const last = await report(terminal, operation, options);
   return options.wait ? exitCodeOf(last) : EXIT.ok;
@@ -104,7 +104,7 @@ async function report(terminal: Terminal, first: Operation, { wait, timeout }: W
       ],
       terminal.width,
     ),
-    // If the waiting was interrupted, standard error has already said how to go on.
+    // If the wait was interrupted, the next steps have already been printed to stderr.
     ...(wait && isWorking(operation) ? [] : ['', ...verdictOf(operation, terminal)]),
   ]);
   return operation;
@@ -113,7 +113,7 @@ async function report(terminal: Terminal, first: Operation, { wait, timeout }: W
 const percent = (share: number): string =>
   share.toLocaleString('en-US', { style: 'percent', maximumFractionDigits: 2 });
 
-/** `product` repeats the title under its earlier name. */
+/** Skips `product`, which is a legacy alias for `title`. */
 const describeFilter = (filter: NonNullable<Operation['filter']>): string =>
   Object.entries(filter)
     .flatMap(([name, value]) => (name === 'product' ? [] : `${name}=${value}`))
@@ -157,7 +157,7 @@ async function follow(terminal: Terminal, first: Operation, timeout: number | un
     if (counts !== unchanged.counts) unchanged = { counts, since: performance.now() };
     else if (performance.now() - unchanged.since > EXPLAIN_AFTER) {
       unchanged.since = performance.now();
-      // The explanation is optional, so its failure must not end the waiting.
+      // The explanation is best-effort, so keep waiting if this request fails.
       const overview = await web.get<Overview>('/v0/overview').catch(() => undefined);
       for (const [key, text] of overview ? delaysOf(operation, overview) : []) {
         if (!said.has(key)) note(text);
@@ -170,7 +170,7 @@ async function follow(terminal: Terminal, first: Operation, timeout: number | un
   return (await terminal.watch(read, (operation) => !isWorking(operation), goesOn, timeout)) ?? first;
 }
 
-/** Lists possible reasons why the messages of an operation are waiting. Each text has a key that stays the same while its numbers change. */
+/** Lists possible reasons why an operation is stalled. Each reason has a stable key for deduplication, because the numbers in its text change. */
 function delaysOf({ kinds, waits_for: waitsFor }: Operation, overview: Overview): [key: string, text: string][] {
   const own = overview.kinds.filter(({ kind }) => kinds.includes(kind));
   const problems = [...overview.problems, ...own.flatMap(({ problems }) => problems)];

@@ -1,4 +1,4 @@
-// Turns the IDs and filters of a command into parameters of the API.
+// Converts a command's IDs and filters to API parameters.
 import type { Static } from 'typebox';
 import type { LetterGroup } from '../../apis/web/dead-letters/dead-letters.ts';
 import { isId, type Listed, mistake, readId, readList } from './lists.ts';
@@ -39,13 +39,13 @@ export const readCauses = (terminal: Terminal, query: Filter, limit: number): Pr
 export const hasFilter = ({ kind, cause, source, reason, title, since, until }: FilterOptions): boolean =>
   [kind, cause, source, reason, title, since, until].some((value) => value !== undefined);
 
-/** Throws if there are both IDs and filters, because it would not be clear which dead letters are meant. */
+/** Validates and deduplicates the IDs. Throws if filters are also given, because the selection would be ambiguous. */
 export function readIds(ids: readonly string[], options: FilterOptions): string[] {
   if (ids.length > 0 && hasFilter(options)) throw mistake('Give either IDs or filters, but not both.');
   return [...new Set(ids.map(readId))];
 }
 
-/** Rejects if `--cause` does not name exactly one cause of the dead letters that the other options select. */
+/** Builds the API filter. Rejects unless `--cause`, if given, matches exactly one cause among the selected dead letters. */
 export async function readFilter(terminal: Terminal, options: FilterOptions): Promise<Filter> {
   const { kind, cause, source, reason, title, since, until, discarded } = options;
   const state = discarded ? 'discarded' : 'dead';
@@ -54,7 +54,7 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
   const { rows: causes, more } = await readCauses(terminal, filter, MAX_CAUSES.searched);
   const matching = matchingCauses(causes, cause);
   const [found] = matching;
-  // If some causes were not read, only an ID is known to be unambiguous.
+  // If the cause list was truncated, a text match could be ambiguous, so only accept an ID match.
   if (found && matching.length === 1 && (!more || found.cause_key.startsWith(cause)))
     return { ...filter, cause_key: found.cause_key };
 
@@ -70,7 +70,7 @@ export async function readFilter(terminal: Terminal, options: FilterOptions): Pr
   );
 }
 
-/** Matches by ID first, and then by text. Examples are not searched, because a value in one dead letter does not describe its whole cause. */
+/** Matches by ID prefix, falling back to the cause text. Examples aren't searched, because one dead letter's values don't represent the whole cause. */
 function matchingCauses(causes: readonly Cause[], asked: string): Cause[] {
   const piece = asked.toLowerCase();
   const byId = piece.length < 8 ? [] : causes.filter(({ cause_key: key }) => key.startsWith(piece));

@@ -10,7 +10,7 @@ import { CAUSE_COLUMNS, readCauses, shortId } from './selection.ts';
 import type { Terminal } from './terminal.ts';
 import { type Column, duration, fields, section, table, wrap } from './text.ts';
 
-/** How many causes, blocked groups and new columns are shown, and how many recent operations are searched for open ones. */
+/** Limits on the causes, blocked groups and new columns to display, and on the recent operations to scan for open operations. */
 const MAX = { causes: 10, groups: 5, additions: 10, operations: 50 };
 
 const kindColumns = (now: number): Column<KindOverview>[] => [
@@ -44,7 +44,7 @@ const additionColumns = (now: number): Column<ReturnType<typeof additionsIn>[num
   { title: 'state', of: ({ waits }) => (waits === null ? '' : 'waits for a decision'), isText: true, isOptional: true },
 ];
 
-/** Lists each addition once, although the overview repeats a table for each of its kinds. Waiting columns come first, then the newest. */
+/** Lists additions without duplicates (the overview repeats each table per kind). Columns awaiting a decision sort first, then newest to oldest. */
 const additionsIn = (tables: readonly TableOverview[]) =>
   [...new Map(tables.map((one) => [`${one.source} ${one.table}`, one])).values()]
     .flatMap(({ source, added = [] }) => added.map((one) => ({ ...one, source })))
@@ -66,7 +66,7 @@ const BALANCE_COLUMNS: Column<Balance['sources'][number]>[] = [
 
 export async function showStatus(terminal: Terminal, { kind }: { kind?: string }): Promise<number> {
   const { web, width, command } = terminal;
-  // This request comes first, so that a refusal or a login happens only once.
+  // Send this request before the parallel requests, so that we log in or get rejected only once.
   const overview = narrowed(await web.get<Overview>('/v0/overview'), kind);
   const [all, causes, blocked, latest, balance] = await Promise.all([
     web.get<{ lanes: Lane[] }>('/v0/lanes'),
@@ -85,7 +85,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   const operations = latest.rows.filter(isOpen);
   const problems = problemsIn(overview);
 
-  // The balance counts separately, because it may be seconds newer than the overview, and the overview of release 1.3.0 ignores it.
+  // Check the balance separately: it may be a few seconds fresher than the overview, and release 1.3.0 leaves it out of the overview.
   const ofBalance = balance.code === EXIT.wrong ? 'wrong' : balance.code === EXIT.failed ? 'unknown' : 'ok';
   const ofProblems = problems.map(({ severity }) => (severity === 'unknown' ? 'unknown' : 'wrong'));
   const verdict = (['wrong', 'unknown'] as const).find((one) => one === ofBalance || ofProblems.includes(one)) ?? 'ok';
@@ -125,7 +125,7 @@ export async function showStatus(terminal: Terminal, { kind }: { kind?: string }
   return { ok: EXIT.ok, wrong: EXIT.wrong, unknown: EXIT.failed }[verdict];
 }
 
-/** Leaves out the other kinds and their tables. Throws if there is no such kind. */
+/** Narrows the overview to a single kind and its tables. Throws if there is no such kind. */
 function narrowed(overview: Overview, name: string | undefined): Overview {
   if (name === undefined) return overview;
   const kinds = overview.kinds.filter(({ kind }) => kind === name);
@@ -134,8 +134,8 @@ function narrowed(overview: Overview, name: string | undefined): Overview {
 }
 
 /**
- * The overview repeats a problem for everything that it affects. This list has each one once. `kind` is null if its text names a lane, a
- * table or a source instead.
+ * Deduplicates the overview's problems, which are repeated under every affected kind and table. `kind` is null if the problem's text
+ * already names a lane, table or source.
  */
 function problemsIn({ problems, kinds, tables }: Overview): (Problem & { kind: string | null })[] {
   const isOfOnePart = ({ code }: Problem) => code !== 'broker_unavailable' && code !== 'not_watched';
@@ -144,7 +144,7 @@ function problemsIn({ problems, kinds, tables }: Overview): (Problem & { kind: s
     ...kinds.flatMap(({ kind, problems: own }) =>
       own.filter(isOfOnePart).map((problem) => ({ ...problem, kind: problem.name === undefined ? kind : null })),
     ),
-    // A table that its source cannot open belongs to no kind.
+    // Check the tables too, because a table has no kind if the source cannot open it.
     ...tables.flatMap(({ problems: own }) =>
       own.flatMap((problem) => (isOfOnePart(problem) && problem.name !== undefined ? { ...problem, kind: null } : [])),
     ),
@@ -152,7 +152,7 @@ function problemsIn({ problems, kinds, tables }: Overview): (Problem & { kind: s
   return [...new Map(all.map((problem) => [`${problem.kind ?? ''} ${problem.text}`, problem])).values()];
 }
 
-/** The rest of the status is useful even if the balance cannot be read. */
+/** Reports API errors instead of throwing, because the rest of the status is still useful without the balance. */
 async function readBalance({ web }: Terminal): Promise<{ code: number; text: string; balance: Balance | null }> {
   try {
     const balance = await web.get<Balance>('/v0/balance');

@@ -1,4 +1,4 @@
-// Gives commands a client of the web process, and prints their results as text or JSON.
+// Provides commands with a web API client, and prints their results as text or JSON.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createWebClient, EXIT, type WebClient, WebError, webUrlIn } from './client.ts';
 import { printEnvWarnings, readProjectSettings } from '../../config/project-settings.ts';
@@ -13,7 +13,7 @@ export interface WebOptions {
   json?: boolean;
 }
 
-/** How often a waiting command polls, and how long it tolerates an unavailable web process, in milliseconds. */
+/** In milliseconds. Waiting commands poll every `POLL_INTERVAL`, and give up if the web process is down for longer than `OUTAGE_TIMEOUT`. */
 const POLL_INTERVAL = 500;
 const OUTAGE_TIMEOUT = 5 * 60_000;
 
@@ -23,12 +23,12 @@ export interface Streams {
   stderr: Output;
 }
 
-/** Resolves with the exit code. Prints only the message of an error that has a code, and the stack of any other error. */
+/** Runs `action` and resolves with the exit code. On failure, prints just the message if the error has a `code`, or the stack trace otherwise. */
 export async function runInTerminal(
   options: WebOptions,
   action: (terminal: Terminal) => Promise<number>,
 ): Promise<number> {
-  // A reader such as `head` closes the pipe once it has enough.
+  // Exit quietly on EPIPE, because readers such as `head` close the pipe early.
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
     if (error.code === 'EPIPE') process.exit();
     process.stderr.write(`Writing the output failed: ${error.message}\n`);
@@ -44,7 +44,7 @@ export async function runInTerminal(
   }
 }
 
-/** The settings of the project in the current folder, if there is one. The token of its running system is not sent to any other system. */
+/** Loads the current project's settings, if any. Drops the local system's token if the command targets a different system. */
 export function settingsFor(url: string | undefined): NodeJS.ProcessEnv {
   printEnvWarnings();
   const env = overriding(readProjectSettings(process.env), process.env);
@@ -59,7 +59,7 @@ export function createTerminal(web: WebClient, { json = false, url }: WebOptions
   const progress = createProgress(stderr);
   const note = (text: string): void => progress.say(linesOf(text.split('\n')).trimEnd());
 
-  /** Retries a read-only request while the web process is unavailable, for example because it restarts. */
+  /** Retries a read-only request while the web process is unavailable, for example during a restart. */
   async function persist<Answer>(read: () => Promise<Answer>, stop?: AbortSignal): Promise<Answer> {
     let giveUpAt: number | undefined;
     for (;;) {
@@ -77,29 +77,29 @@ export function createTerminal(web: WebClient, { json = false, url }: WebOptions
   return {
     web,
     json,
-    /** In characters. Lines in a pipe are not wrapped, unless COLUMNS is set. */
+    /** In characters. Piped output is not wrapped unless COLUMNS is set. */
     width: (stdout.isTTY ? stdout.columns : Number(process.env.COLUMNS)) || Infinity,
     progress,
-    /** Writes to standard error, which is for people even with --json. */
+    /** Writes to stderr, which stays human-readable even with --json. */
     note,
     persist,
-    /** A command line to suggest, for the same web process. */
+    /** Formats a suggested command that targets the same web process. */
     command: (words: string): string => `npx order-ingestion ${words}${url === undefined ? '' : ` --url ${web.url}`}`,
-    /** Prints the answer with --json, and otherwise the lines, without control characters. */
+    /** Prints `answer` as JSON if --json is set. Otherwise, prints `lines` with control characters stripped. */
     print: (answer: unknown, lines: () => readonly string[]): void => {
       progress.clear();
       stdout.write(json ? `${escapedJson(answer, 2)}\n` : linesOf(lines()));
     },
-    /** Resolves once the output has taken the text, so that a slow reader does not fill the memory. */
+    /** Resolves once the data is flushed, so that a slow reader applies backpressure. */
     write: (data: string | Buffer): Promise<void> => {
       if (stdout.isTTY) progress.clear();
-      // A file or a program gets the exact bytes.
+      // Only sanitize for a TTY. Files and pipes get the raw bytes.
       const safe = stdout.isTTY ? linesOf(data.toString().trimEnd().split('\n')) : data;
       return new Promise((resolve) => stdout.write(safe, () => resolve()));
     },
     /**
-     * Reads until `isOver`, and resolves with the last answer. Ctrl-C and the `timeout` in milliseconds only end the waiting, and
-     * the last answer may be undefined then. `onInterrupt` is printed in these cases and after an error.
+     * Polls `read` until `isOver` returns true, and resolves with the last response, if any. Ctrl-C or `timeout` (in milliseconds) stops
+     * the polling, but not the work on the server. Prints `onInterrupt` on Ctrl-C, timeout or error.
      */
     watch: async <Answer>(
       read: () => Promise<Answer>,

@@ -1,16 +1,16 @@
-// Lays out text for a terminal. Nothing is cut off: what does not fit continues in the next line.
+// Lays out text for a terminal. Long text is wrapped, never truncated.
 import { stripVTControlCharacters } from 'node:util';
 
-/** Characters that control a terminal, break a line, or change the direction of text. */
+/** Matches terminal control characters, line separators and bidirectional controls. */
 const CONTROLS = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
 
-/** Anyone who can send a message chooses its title and parts of its error, so such text must not control the terminal. */
+/** Strips escape sequences and control characters. Titles and errors are untrusted, because any sender can influence them. */
 export const plain = (text: string): string =>
   stripVTControlCharacters(text)
     .replace(/[\t\n\r]+/g, ' ')
     .replace(CONTROLS, '');
 
-/** Escapes the control characters that JSON allows in strings. The value stays the same. */
+/** Escapes the control characters that JSON allows unescaped in strings. The parsed value is unchanged. */
 export const escapeControls = (json: string): string =>
   json.replace(CONTROLS, (one) => (one < ' ' ? one : `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`));
 
@@ -33,10 +33,10 @@ export function duration(seconds: number): string {
 
 export const ago = (time: string, now = Date.now()): string => `${duration((now - Date.parse(time)) / 1_000)} ago`;
 
-/** A time in UTC, without its fraction of a second. */
+/** Strips the fractional seconds from a UTC timestamp. */
 export const moment = (time: string): string => time.replace(/\.\d+Z$/, 'Z');
 
-/** Lines under a heading and above an empty line, or nothing if there are none. */
+/** Adds a heading and a trailing blank line. Empty sections are omitted. */
 export const section = (heading: string, lines: readonly string[]): string[] =>
   lines.length === 0 ? [] : [heading, ...lines, ''];
 
@@ -44,11 +44,11 @@ const WIDE = /[\p{Emoji_Presentation}\p{sc=Han}\p{sc=Hangul}\u3000-\u30ff\uff01-
 const COMBINING = /[\p{Mn}\p{Cf}]/gu;
 const countOf = (pattern: RegExp, text: string): number => text.match(pattern)?.length ?? 0;
 
-/** The number of cells that a text takes in a terminal. */
+/** Returns a string's display width in terminal cells. */
 const widthOf = (text: string): number =>
   /^[ -~]*$/.test(text) ? text.length : countOf(/./gsu, text) + countOf(WIDE, text) - countOf(COMBINING, text);
 
-/** Breaks a text between words. A word that is longer than a line, such as a URL, stays whole, so that it can be copied. */
+/** Word-wraps text. Overlong words such as URLs are never split, so that they can be copied. */
 export function wrap(text: string, width: number, indent = ''): string[] {
   const lines: string[] = [];
   for (const word of plain(text).split(' ')) {
@@ -60,7 +60,7 @@ export function wrap(text: string, width: number, indent = ''): string[] {
   return lines;
 }
 
-/** Appends a text to the start of a line, and indents its further lines to the same column. */
+/** Appends `text` to `start`, and wraps it with a hanging indent. */
 function hanging(start: string, text: string, width: number): string[] {
   const indent = ' '.repeat(widthOf(start));
   return text
@@ -71,7 +71,7 @@ function hanging(start: string, text: string, width: number): string[] {
 
 const GAP = '  ';
 
-/** Shows labels and their values. Labels without a value are left out. */
+/** Formats label/value pairs, skipping empty values. */
 export function fields(pairs: readonly (readonly [string, string | null | undefined])[], width: number): string[] {
   const given = pairs.flatMap(([label, value]) => (value ? [[label, value] as const] : []));
   const longest = Math.max(...given.map(([label]) => label.length));
@@ -81,18 +81,18 @@ export function fields(pairs: readonly (readonly [string, string | null | undefi
 export interface Column<Row> {
   title: string;
   of: (row: Row) => string | number | null | undefined;
-  /** Aligns the column to the right. Numeric columns are always aligned to the right. */
+  /** Right-aligns the column. Numeric columns are always right-aligned. */
   isRight?: boolean;
-  /** The column is left out if it is empty or 0 in every row. */
+  /** Hides the column if every value is empty or 0. */
   isOptional?: boolean;
-  /** Marks one of the last columns as long text, which is wrapped, or printed below its row if there is little room. */
+  /** Marks a trailing column as long text. The text is wrapped, or moved below the row if space is tight. */
   isText?: boolean;
 }
 
 /** The minimum width of a wrapped column, in cells. */
 const NARROWEST = 40;
 
-/** If even the short columns do not fit into the width, each row becomes a list of fields. */
+/** Renders a table. If even the short columns don't fit in `width`, falls back to printing each row as a list of fields. */
 export function table<Row>(all: readonly Column<Row>[], rows: readonly Row[], width: number): string[] {
   if (rows.length === 0) return [];
   const columns = all

@@ -4,7 +4,7 @@ import { copyOf } from '../../messages/source-table.ts';
 
 const OPTIONS = "create: true, record: 'failures'";
 
-/** Our processes, servers or settings have these names. */
+/** Names already taken by our processes, servers or settings. */
 const RESERVED = /^(source|destination|endput|web|storefront|consumer(_\d+)?|rabbitmq|attempt_log|kafka_relay)$/;
 
 export function sourceNameOf(database: string): string {
@@ -19,20 +19,20 @@ export const isReservedName = (source: string): boolean => RESERVED.test(source)
 
 export const variableOf = (source: string): string => `${source.toUpperCase()}_DATABASE_URL`;
 
-/** The schema of a listed table, as in SQL. */
+/** Extracts the schema from a qualified table name, preserving any SQL quoting. */
 export const schemaOf = (table: string): string => /^("(?:[^"]|"")*"|[^.]*)\./s.exec(table)?.[1] ?? '';
 
 /** Formats a string as a TypeScript literal. */
 const literal = (text: string): string =>
   `'${JSON.stringify(text).slice(1, -1).replaceAll('\\"', '"').replaceAll("'", "\\'")}'`;
 
-/** A line of `tables` in the config. */
+/** Generates one `tables` entry for the config. */
 export const entryOf = (name: string, except: readonly string[] = []): string => {
   const more = except.length > 0 ? `, except: [${except.map(literal).join(', ')}]` : '';
   return `${literal(name)}: { kind: copyOf({ ${OPTIONS}${more} }), deletes: 'follow' },`;
 };
 
-/** Marks a table as unusable if its kind would get the same name as another table's, as with `"a b"` and `a_b`. */
+/** Marks a table as unusable if its kind name would collide with an earlier table's, as with `"a b"` and `a_b`. */
 export function withNameConflicts(tables: readonly ListedTable[]): ListedTable[] {
   const owners = new Map<string, string>();
   return tables.map((table) => {
@@ -46,7 +46,7 @@ export function withNameConflicts(tables: readonly ListedTable[]): ListedTable[]
   });
 }
 
-/** The text of a config with a pattern for each schema that has a table to copy. It leaves out the other tables of these schemas. */
+/** Generates a config with one pattern per schema that has tables to copy. Tables that cannot be copied are explicitly excluded. */
 export function configOf(source: string, tables: readonly ListedTable[]): string {
   const schemas = new Set(tables.flatMap(({ name, obstacle }) => (obstacle ? [] : schemaOf(name))));
   const lines = [

@@ -36,7 +36,7 @@ const WITH_INTAKE = `environment:
       # This port serves only webhooks. Point your proxy or tunnel here.
       - '127.0.0.1:\${INTAKE_PORT:-${INTAKE_IN_DOCKER}}:${INTAKE_IN_DOCKER}'`;
 
-/** The parts of the Compose file that depend on the config. Services and variables have the names that the launcher expects. */
+/** Builds the config-dependent parts of the Compose file. Service and variable names must match what the launcher expects. */
 function partsOf(project: Project) {
   const { sources } = project;
   const { web, intake, destination, systems, attached, shared } = servicesOf(project);
@@ -103,7 +103,7 @@ const postgres = ({ name: service, database, variable }: Database, port = 0): st
       start_interval: 1s
 `;
 
-/** Passes on the variables that the text of a config reads, such as the URL of a source. Those that are already set are left out. */
+/** Forwards environment variables referenced in the config's code, such as source URLs. Skips variables that the Compose file already sets. */
 function variablesOf(config: string, destinationUrl: string): string {
   const names = [...config.matchAll(/process\.env(?:\.|\[['"])([A-Za-z_]\w*)/g)].map(([, name = '']) => name);
   const alreadySet =
@@ -191,16 +191,16 @@ npx order-ingestion start does both if ingestion.config.ts contains compose: 'do
 After you add a source to the config, rename docker-compose.yml to docker-compose.old.yml and run this command again.
 `;
 
-/** Writes what a project needs for Docker into `folder`. Existing files stay as they are. Returns what to tell the user. */
+/** Writes the project's Docker files to `folder`, without overwriting existing files. Resolves with the message to print. */
 export async function initDocker(folder: string, project: Project): Promise<string> {
-  // Kinds read variables, too, such as the secrets of their webhooks.
+  // Scan the kinds too, because they also read environment variables, such as webhook secrets.
   const inKinds = await readdir(join(folder, 'kinds'), { recursive: true }).catch(() => []);
   const code = [
     ...CONFIG_NAMES,
     ...inKinds.filter((name) => /(?<!\.test)\.m?[jt]s$/.test(name)).map((name) => join('kinds', name)),
   ];
   const configs = await Promise.all(code.map((name) => readFile(join(folder, name), 'utf8').catch(() => '')));
-  // A Compose file that was moved aside names the volume with the data, which the new one has to use, too.
+  // If an old Compose file was moved aside, reuse its service names so that the new file keeps the same data volume.
   const others = (await readdir(folder)).filter((name) => name.includes('compose'));
   const earlier = await Promise.all(others.map((name) => readFile(join(folder, name), 'utf8').catch(() => '')));
   const names = chooseNames(project, (name) => earlier.some((text) => text.includes(`\n  ${name}:`)));

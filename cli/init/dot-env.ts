@@ -7,12 +7,12 @@ import { appendToEnvFile } from '../../runtime/env-file.js';
 
 export const savedSettings = (folder: string): NodeJS.ProcessEnv => readDotEnv(join(folder, '.env')).values;
 
-/** `.env` cannot escape a quote, so it is percent-encoded. */
+/** Percent-encodes single quotes, because `.env` has no way to escape them. */
 const escaped = (url: string): string => url.replaceAll("'", '%27');
 
 /**
- * Resolves with a function that adds URLs to `.env`, and makes the file readable by its owner only. Rejects with a `ConfigurationError` if one
- * of the variables has another value, or if Git would publish the file.
+ * Resolves with a function that appends the URLs to `.env` and makes the file readable only by its owner. Rejects with a
+ * `ConfigurationError` if a variable is already set to a different value, or if Git tracks the file.
  */
 export async function planSecrets(folder: string, urls: Readonly<Record<string, string>>): Promise<() => void> {
   const saved = savedSettings(folder);
@@ -30,7 +30,7 @@ export async function planSecrets(folder: string, urls: Readonly<Record<string, 
   return () => appendToEnvFile(join(folder, '.env'), lines.join(''));
 }
 
-/** Adds a token for the APIs of sources to `.env`, unless there is one or Git would publish it. Resolves with what to tell the user. */
+/** Generates a source API token in `.env`, unless a token exists or Git tracks the file. Resolves with the message to print, if any. */
 export async function saveSourceToken(folder: string): Promise<string | undefined> {
   if (savedSettings(folder).SOURCE_API_TOKEN) return undefined;
   if (await isTracked(folder))

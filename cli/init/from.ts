@@ -1,4 +1,4 @@
-// `init --from`: inspects a database, says what it will do, attaches the tables, and writes a project that copies them.
+// `init --from` inspects a database, prints a plan, attaches the tables, and generates a project that copies them.
 import { createInterface } from 'node:readline/promises';
 import type pg from 'pg';
 import { SOURCE_NAME } from '../../config/define.ts';
@@ -39,9 +39,9 @@ export interface FromOptions {
   docker?: boolean;
 }
 
-/** The oldest major versions of PostgreSQL that work. */
+/** Minimum supported PostgreSQL major versions. */
 const OLDEST = { source: 13, destination: 15 };
-/** How many tables a sentence lists before "and n more". */
+/** How many table names to list before "and n more". */
 const MAX_LISTED = 5;
 
 const NEXT = `
@@ -50,7 +50,7 @@ Start the copy:
   npx order-ingestion start
 `;
 
-/** Resolves with true if it has written the project. The config is written last, so the command can be repeated after any failure. */
+/** Resolves with true if the project was created. The config is written last, so the command is safe to rerun after any failure. */
 export async function initFrom(folder: string, options: FromOptions): Promise<boolean> {
   const existing = findConfig(folder);
   if (existing !== undefined && !options.dryRun)
@@ -85,7 +85,7 @@ export async function initFrom(folder: string, options: FromOptions): Promise<bo
   });
 }
 
-/** Changes nothing. Rejects with a `ConfigurationError` if the copy could not work. */
+/** Builds the plan without making changes. Rejects with a `ConfigurationError` if the copy can't work. */
 async function makePlan(
   folder: string,
   client: pg.Client,
@@ -153,7 +153,7 @@ async function makePlan(
   };
 }
 
-/** Resolves with the name of the database. */
+/** Checks that the source meets the requirements, and resolves with its database name. */
 async function examineSource(client: pg.Client, url: string): Promise<string> {
   await requireSession(client, url);
   const { database, version, isStandby, mayCreate, grant } = await discoverDatabase(client);
@@ -201,7 +201,7 @@ function inSchemas(tables: readonly ListedTable[], schemas: readonly string[] | 
 async function adviseOnSecrets(client: pg.Client, tables: readonly ListedTable[]): Promise<string[]> {
   const keys = new Map(tables.map(({ name, key }) => [name, key]));
   const entries = (await readTextColumns(client, [...keys.keys()])).flatMap(({ table, columns }) => {
-    // A copy always needs its key.
+    // Never suggest excluding key columns, because a copy needs them.
     const secrets = columns.filter((column) => looksSecret(column) && !keys.get(table)?.includes(column));
     return secrets.length > 0 ? `  ${copyConfig.entryOf(table, secrets)}` : [];
   });

@@ -6,12 +6,12 @@ import { CONFIG_NAMES } from '../../config/import-file.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { saveSourceToken } from './dot-env.ts';
 
-/** The project that a new user starts with. */
+/** The starter project template. */
 const EXAMPLE = fileURLToPath(new URL('../../examples/own-kind/', import.meta.url));
 const CONFIG = 'ingestion.config.ts';
 const KIND = ['kinds/reading.ts', 'kinds/reading.sql'];
 
-/** Works with every `type` in package.json. */
+/** Works regardless of the `type` field in package.json. */
 const TSCONFIG = {
   compilerOptions: {
     ...{ target: 'es2023', module: 'preserve', noEmit: true, strict: true, skipLibCheck: true },
@@ -37,7 +37,7 @@ Then send a first message from another terminal:
 export const findConfig = (folder: string): string | undefined =>
   CONFIG_NAMES.find((name) => existsSync(join(folder, name)));
 
-/** Creates a project in `folder`, or adds what is missing. Existing files stay as they are. Returns what to tell the user. */
+/** Creates a project in `folder`, or adds any missing files without overwriting existing ones. Resolves with the message to print. */
 export async function initProject(folder: string): Promise<string> {
   const { done, kept, create, createTsconfig, createToken, ignore, report } = createWriter(folder);
   const config = findConfig(folder);
@@ -53,7 +53,7 @@ export async function initProject(folder: string): Promise<string> {
   return `${report()}\n${config === undefined ? NEXT : ''}`;
 }
 
-/** Like `initProject`, for a project that copies a database. The folder may be that of the application, so its module type stays as it is. */
+/** Like `initProject`, but for a database copy. Leaves the module type alone, because `folder` may hold an existing application. */
 export async function initCopyProject(folder: string, config: string, saveSecrets: () => void): Promise<string> {
   const { done, create, createTsconfig, createToken, ignore, report } = createWriter(folder);
   if (!existsSync(join(folder, 'package.json'))) await create('package.json', declareModules);
@@ -89,7 +89,7 @@ function createWriter(folder: string) {
   };
 }
 
-/** Node treats files as CommonJS modules unless package.json has a type. Resolves with true if it had none. */
+/** Sets `"type": "module"` if package.json has no `type`, because Node defaults to CommonJS. Resolves with true if the file was changed. */
 async function declareModules(path: string): Promise<boolean> {
   const text = existsSync(path) ? await readFile(path, 'utf8') : '{ "private": true }';
   let manifest: object;

@@ -1,4 +1,4 @@
-// The part of `start` that concerns copies of tables.
+// Table-copy checks and progress reporting for `start`.
 import Type from 'typebox';
 import { TableState } from '../../tables/read/table-state.ts';
 import { ask, StoppedTable } from '../../apis/web/balance/source-apis.ts';
@@ -18,14 +18,14 @@ import { createLogger } from '../../runtime/logger.ts';
 import { onDatabase } from '../connection.ts';
 import { createFirstCopy, type Reading } from './first-copy.ts';
 
-/** Milliseconds between two readings while rows arrive, and while they do not. */
+/** Polling intervals in milliseconds: `moving` while rows are arriving, and `idle` otherwise. */
 const INTERVALS = { moving: 500, idle: 2_000 };
-/** Counting slows down the copy, so each pause is this many times as long as the last count, within `INTERVALS`. */
+/** Counting slows down the copy, so pause for this multiple of the last count's duration, clamped to `INTERVALS`. */
 const REST_FACTOR = 5;
 
 const SourceState = Type.Object({ tables: Type.Array(TableState), stopped: Type.Array(StoppedTable) });
 
-/** The sources that copy tables. Each pattern is represented by a table that it matches. */
+/** Returns the sources that copy tables. A placeholder table name stands in for each pattern. */
 const copyingSourcesOf = ({ sources }: Config) =>
   Object.entries(sources).flatMap(([name, { attached }]) => {
     if (!attached) return [];
@@ -34,13 +34,13 @@ const copyingSourcesOf = ({ sources }: Config) =>
     return copies.length > 0 ? { name, url: attached.url, copies } : [];
   });
 
-/** Rejects if a table would be copied onto itself, where a late message would overwrite what the application has written since. */
+/** Rejects if a table would be copied onto itself, because a late message could then overwrite the application's newer writes. */
 export async function refuseCopyOntoItself(config: Config, destination: string | undefined): Promise<void> {
   if (!destination) return;
   for (const { name, url, copies } of copyingSourcesOf(config)) {
     if (!url || !copies.some(({ table, kind }) => identityOf(kind.table ?? table) === identityOf(table))) continue;
     const comparing = onDatabase(url, (one) => onDatabase(destination, (other) => isSameDatabase(one, other)));
-    // The processes report a database that is unavailable.
+    // Ignore connection errors here. The processes will report them once they start.
     if (await comparing.catch(() => false))
       throw new ConfigurationError(
         `DESTINATION_DATABASE_URL is the database of source ${name}, so its tables would be copied onto themselves. Name another database`,
@@ -48,14 +48,14 @@ export async function refuseCopyOntoItself(config: Config, destination: string |
   }
 }
 
-/** Shows how far the copies have come, until they are complete or the system stops. */
+/** Displays progress until the copies are complete or the system stops. */
 export async function showFirstCopy(config: Config, { settings, screen, stop }: ReadySystem): Promise<void> {
   const names = copyingSourcesOf(config).map(({ name }) => name);
   const apis = listSourceApis(settings.SOURCE_API_URLS ?? '', settings.SOURCE_API_TOKEN).filter(({ system }) =>
     names.includes(system),
   );
   const url = settings.DESTINATION_DATABASE_URL;
-  // A Compose file need not publish these ports.
+  // A Compose file might not publish the source API or destination ports. If so, skip the progress display.
   if (names.length === 0 || apis.length < names.length || !url) return;
   const logger = createLogger('start', { LOG_LEVEL: 'error', LOG_FORMAT: 'auto' });
   const pool = createPool(url, { name: 'start', logger, max: 1 });
@@ -63,7 +63,7 @@ export async function showFirstCopy(config: Config, { settings, screen, stop }: 
   screen.hideRoutine(true);
   for (;;) {
     const beganAt = performance.now();
-    // The logs of the processes say why a server is unavailable.
+    // Ignore errors, because the processes already log why a server is unavailable.
     const reading = await readCopies(config, apis, pool, stop).catch(() => undefined);
     if (stop.aborted) break;
     const { lines = [], bar, isComplete } = reading ? report(reading) : {};
@@ -90,7 +90,7 @@ async function readCopies(
   const settled = await countSettled(pool);
   const descriptions = await listDescriptions(pool);
   learnFrom(descriptions, kinds);
-  // The kind of a matched table is unknown until its description has arrived.
+  // A pattern-matched table's kind is unknown until its description arrives, so assume that unknown kinds are copies.
   const isCopy = (kind: string) => !kinds.has(kind) || kinds.get(kind)?.sink === 'copy';
   const isCreated = (kind: string) =>
     (kinds.has(kind) && !kinds.get(kind)?.copying?.create) ||

@@ -1,14 +1,14 @@
-// Decides what `start` says about the first copy of tables.
+// Builds the progress messages that `start` prints during the initial copy.
 import type { StoppedTable } from '../../apis/web/balance/source-apis.ts';
 import { counted } from '../../runtime/progress.ts';
 
-/** The state of a table that is copied. */
+/** The progress of one table copy. */
 export interface Copy {
   /** Identifies the copy. */
   kind: string;
   /** An estimate until the source has published all rows. */
   rows: number;
-  /** Undefined until the source has published all rows, and the destination has the table. */
+  /** Undefined until the source has published all rows and the destination table exists. */
   published: number | undefined;
   stored: number;
   /** Dead letters, including discarded ones. */
@@ -16,7 +16,7 @@ export interface Copy {
 }
 
 export interface Reading {
-  /** The time of the reading, in milliseconds on a monotonic clock. */
+  /** Monotonic timestamp, in milliseconds. */
   at: number;
   /** Excludes the stopped tables. */
   copies: readonly Copy[];
@@ -24,16 +24,16 @@ export interface Reading {
 }
 
 export interface Report {
-  /** Messages that were not reported before. */
+  /** Messages that haven't been printed yet. */
   lines: string[];
-  /** Undefined while nothing moves. */
+  /** Undefined while the copy is idle or stalled. */
   bar?: { text: string; share: number };
   isComplete: boolean;
 }
 
-/** Milliseconds over which the rate is averaged. */
+/** The window for averaging the rate, in milliseconds. */
 const RATE_WINDOW = 10_000;
-/** Milliseconds without a settled row, after which the user gets advice. */
+/** Print troubleshooting advice if no row settles for this many milliseconds. */
 const STALLED_AFTER = 60_000;
 
 const STALLED =
@@ -43,9 +43,8 @@ const STALLED =
 const sum = (copies: readonly Copy[], valueOf: (copy: Copy) => number): number =>
   copies.reduce((total, copy) => total + valueOf(copy), 0);
 
-/** Returns a function that turns each reading into a report. */
 export function createFirstCopy(): (reading: Reading) => Report {
-  /** The number of rows at which a copy is complete. It never grows, because a busy table always has newer rows in flight. */
+  /** Maps each copy to its target row count. Targets never increase, or a busy table that always has rows in flight would never finish. */
   const goals = new Map<string, number>();
   let history: { at: number; settled: number }[] = [];
   let movedAt: number | undefined;

@@ -1,5 +1,5 @@
-// Reports to the destination what this consumer does with each kind, for the overview. The reports are written in the background, and an idle consumer
-// writes none. The totals cannot show this: a message from the broker has no row before its first attempt, and updates change no total.
+// Reports this consumer's per-kind activity to the destination, for the overview. Reports are written in the background and skipped while
+// idle. The totals can't provide this data: a broker message has no row before its first attempt, and updates don't change the totals.
 import type { ConsumeMessage } from 'amqplib';
 import { type Activity, pruneActivity, reportActivity } from '../../db/destination/activity.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -11,21 +11,21 @@ import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { inTime } from '../../runtime/abort.ts';
 import type { Task } from '../../runtime/tasks.ts';
 
-/** Milliseconds between two reports, and the periods that the rate and the counts cover. */
+/** In milliseconds. Reports are sent every `INTERVAL`. Rates cover the last `RATE_PERIOD`, and counts cover the last `COUNTED_PERIOD`. */
 const INTERVAL = 2_000;
 const RATE_PERIOD = 10_000;
 const COUNTED_PERIOD = 60_000;
-/** In milliseconds. Other publishers can put anything into the timestamp of a message, so an older one is ignored. */
+/** Ignore message timestamps older than this many milliseconds, because third-party publishers can set arbitrary values. */
 const OLDEST_PLAUSIBLE = 365 * 86_400_000;
 
 type Outcomes = Record<AttemptOutcome, number>;
-/** The attempts of each kind that were settled after `from` on a monotonic clock, and before the next period. */
+/** Per-kind counts of the attempts settled between `from` (a monotonic timestamp) and the start of the next period. */
 interface Period {
   from: number;
   kinds: Map<string, Outcomes>;
 }
 
-/** An unacknowledged delivery, and the number of its messages that are unfinished and do not wait in the destination. */
+/** An unacknowledged delivery. `messages` counts its unfinished messages that have no waiting row in the destination. */
 export interface Held {
   delivery: Pick<ConsumeMessage, 'properties'>;
   messages: number;
@@ -42,7 +42,7 @@ export function createActivity(kinds: Kinds, clock = () => performance.now()) {
       for (const { message, outcome, endedAt } of attempts) {
         let outcomes = current.kinds.get(message.kind);
         if (!outcomes) {
-          // The names of unknown kinds come from messages, so there may be any number of them.
+          // Skip unknown kinds. Their names come from messages, so the map could grow without bound.
           if (!kinds.get(message.kind)) continue;
           outcomes = { succeeded: 0, advanced: 0, retrying: 0, dead: 0 };
           current.kinds.set(message.kind, outcomes);
@@ -60,7 +60,7 @@ export function createActivity(kinds: Kinds, clock = () => performance.now()) {
     return stamped < seen && stamped > seen - OLDEST_PLAUSIBLE ? stamped : seen;
   }
 
-  /** Ends the current period, and returns the activity of each kind. Aliases keep their own numbers. */
+  /** Ends the current period and returns each kind's activity. Aliases are counted separately. */
   function take(held: readonly Held[]): Activity[] {
     const now = clock();
     periods = [...periods.filter(({ from }) => from > now - COUNTED_PERIOD), current];
@@ -71,7 +71,7 @@ export function createActivity(kinds: Kinds, clock = () => performance.now()) {
     const inFlight = new Map<string, { messages: number; oldest: number }>();
     for (const { delivery, messages } of held) {
       const type: unknown = delivery.properties.type;
-      // The messages of a ticket have rows, which say when they became due.
+      // Skip tickets, because their messages already have rows that record the due time.
       if (type === TICKET_TYPE || messages === 0) continue;
       const name = (typeof type === 'string' && type !== '' ? kinds.get(type) : primaryKindOf(kinds))?.name;
       if (name === undefined) continue;
@@ -125,7 +125,7 @@ export function activityTask(
       if (isFirst) await pruneActivity(pool).finally(() => (isFirst = false));
       await report(readHeld());
     },
-    // If this fails, the last report expires.
+    // Best effort: if this fails, the last report expires on its own.
     close: () => inTime(report([]), INTERVAL / 2),
   };
 }

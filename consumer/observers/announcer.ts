@@ -6,26 +6,26 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { RecordListener } from './events.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 
-/** How long announcements of an outcome pause, in milliseconds: if no queue is bound for it, and if a listener's queue hangs. */
+/** How long to stop announcing an outcome, in milliseconds: `SILENCE` if no queue is bound, or `LONG_SILENCE` if a listener's queue hangs. */
 const SILENCE = 500;
 const LONG_SILENCE = 10_000;
-/** Minimum milliseconds between warnings about listeners that miss attempts. */
+/** Minimum interval between warnings about missed attempts, in milliseconds. */
 const WARNING_INTERVAL = 10_000;
-/** Milliseconds without a confirm after which a listener's queue may be hanging. */
+/** If no confirm arrives within this many milliseconds, a listener's queue may be hung. */
 const CONFIRM_TIMEOUT = 2_000;
 
 /**
- * Returns the listener that announces attempts on the exchange `attempts`, from which the feed and the Kafka relay get them. `ttl` is how long
- * the attempt log keeps a record, in milliseconds. An outcome is skipped while no queue is bound for it, which halves the broker's work per
- * attempt. A queue that is full or hangs misses attempts and delays nothing. The listener rejects only if the broker itself fails.
+ * Returns a listener that publishes attempts to the `attempts` exchange, for the feed and the Kafka relay. `ttl` is the attempt log's
+ * retention in milliseconds. Outcomes with no bound queue are skipped, which halves the broker's work per attempt. A full or hung queue
+ * misses attempts rather than blocking the consumer. The listener only rejects if the broker itself fails.
  */
 export function createAnnouncer(options: { ttl: number; logger: Logger; metrics: ConsumerMetrics }): RecordListener {
   const { logger, metrics } = options;
-  /** Outcomes that are currently not announced. `isMissed` is true if a listener misses them. */
+  /** Outcomes that are currently muted. `isMissed` is true if a listener is missing attempts as a result. */
   const silences = new Map<string, { until: number; isMissed: boolean }>();
   let warnedAt = -Infinity;
 
-  /** Whether attempts with this outcome are announced now. If not, counts those that a listener misses. */
+  /** Whether this outcome should be announced now. If not, adds any missed attempts to the metric. */
   const isAnnounced = (outcome: string, attempts: number): boolean => {
     const silence = silences.get(outcome);
     if (silence === undefined || Date.now() >= silence.until) return true;
@@ -54,7 +54,7 @@ export function createAnnouncer(options: { ttl: number; logger: Logger; metrics:
         },
       );
       if ((await inTime(announcing, CONFIRM_TIMEOUT)) !== undefined) return;
-      // Publishing the records to our own queue, where they do no harm, shows whether the broker or only the listener's queue hangs.
+      // To tell a hung broker from a hung listener queue, publish the records to our own queue, where duplicates are harmless.
       const ours = publish(logPublications(all, options.ttl)).then(() => 'hangs');
       if ((await Promise.race([announcing, ours])) !== 'hangs') return;
       silences.set(outcome, { until: Date.now() + LONG_SILENCE, isMissed: true });
@@ -63,7 +63,7 @@ export function createAnnouncer(options: { ttl: number; logger: Logger; metrics:
     const announceOutcome = async ([outcome, texts]: [AttemptOutcome, string[]]): Promise<void> => {
       const silence = silences.get(outcome);
       if (silence && Date.now() >= silence.until) {
-        // Probe for a listener with a single record, because the broker returns everything that it cannot route.
+        // Probe for a listener with just one record, because the broker sends unroutable messages back in full.
         await Promise.all(announcements(outcome, texts.splice(0, 1)).map((one) => announce(outcome, one)));
         if (silences.get(outcome) === silence) silences.delete(outcome);
       }

@@ -5,16 +5,16 @@ import { written, type WrittenRecords } from '../../rabbitmq/attempt-records.ts'
 import type { Publish } from '../../rabbitmq/publisher.ts';
 import type { Logger } from '../../runtime/logger.ts';
 
-/** Minimum milliseconds between two log lines about the same listener and event. */
+/** Error logs are throttled to this interval per listener and event, in milliseconds. */
 const ERROR_INTERVAL = 10_000;
 
 /**
- * A listener that the consumer waits for, because a message must not move on before its last attempt is on record. After a crash, it gets
- * the records again that it may have missed. If it rejects, their deliveries are not acknowledged.
+ * A listener that the consumer awaits, because a message must not advance until its last attempt is recorded. After a crash, any records
+ * that may have been missed are replayed. If the listener rejects, the affected deliveries are not acknowledged.
  */
 export type RecordListener = (records: WrittenRecords, publish: Publish) => Promise<void>;
 
-/** Returns a function for each event, which passes it to all listeners. Only `record` can fail. It goes to the `awaited` ones. */
+/** Returns an emitter for each event, which calls all `listeners`. `record` calls the `awaited` listeners instead, and is the only one that can fail. */
 export function createEvents(listeners: readonly Listener[], logger: Logger, awaited: readonly RecordListener[]) {
   function emitterOf<Event extends keyof Listener>(event: Event) {
     type Subject = Parameters<Required<Listener>[Event]>[0];

@@ -8,11 +8,11 @@ import { outcomeOf } from '../../messages/record.ts';
 import type { Logger } from '../../runtime/logger.ts';
 import type { Listener } from '../../messages/listener.ts';
 
-/** Milliseconds between two summaries. */
+/** In milliseconds. */
 const SUMMARY_INTERVAL = 1_000;
 const nothing = (): Record<AttemptOutcome, number> => ({ succeeded: 0, advanced: 0, retrying: 0, dead: 0 });
 
-/** Logs a warning for each dead letter, a debug line for each other attempt, and a summary every second. */
+/** Logs dead letters as warnings and all other attempts at debug level, plus a summary every second. */
 export function createAttemptsLog(logger: Logger) {
   let summary = nothing();
   let timer: NodeJS.Timeout | undefined;
@@ -39,18 +39,18 @@ export function createAttemptsLog(logger: Logger) {
       }
       if (attempts.length > 0) timer ??= setTimeout(summarize, SUMMARY_INTERVAL);
     },
-    /** Logs the last summary. */
+    /** Flushes the final summary. */
     close: summarize,
   } satisfies Listener & { close: () => void };
 }
 
-/** A log cannot be erased, so it does not get the values of a message that its error quotes. The desk shows the whole error. */
+/** Redacts payload values from an error, because logs can't be erased later. The desk still shows the full error. */
 function withoutValues({ kind, message, stack }: Failure, failed: Message): Failure {
   const mask = maskOfPayload(failed);
   return { kind, message: mask(message), ...(stack !== undefined && { stack: framesOf(stack, mask) }) };
 }
 
-/** These fields of a body hold our own metadata and the names of queues. The others are payload, because a kind may have its own format. */
+/** Body fields that hold our own metadata and queue names. All other fields count as payload, because a kind may use a custom format. */
 const ENVELOPE = new Set([
   'message_id',
   'schema_version',
@@ -74,15 +74,15 @@ function maskOfPayload({ messageId, asciiBody, body, content, progress }: Messag
   const mask = maskOfValues([
     Object.keys(fields).map((name) => !ENVELOPE.has(name) && fields[name]),
     typeof text === 'string' && valuesOfText(text),
-    // After a redrive, the kind may have decoded the original.
+    // After a redrive, the kind may have decoded the original bytes, so redact the decoded values too.
     original !== undefined && read?.data,
     progress?.results,
   ]);
-  // A decoder that fails may quote any part of the payload.
+  // If decoding failed, redact more aggressively, because the decoder's error may quote any part of the payload.
   return original !== undefined && !read && !jsonIn(original) ? (error) => mask(maskUnknown(error)) : mask;
 }
 
-/** Keeps the frames and the type of each error. The error messages are logged separately. */
+/** Reduces a stack trace to its frames and error types. The error messages are logged separately. */
 const framesOf = (stack: string, mask: Mask): string =>
   stack
     .split('\n')

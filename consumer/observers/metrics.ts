@@ -19,7 +19,7 @@ export function createConsumerMetrics(registry = createMetricsRegistry(), kinds:
   const metrics = {
     registry,
     attempts: counter('consumer_attempts_total', 'Attempts settled, by outcome.', 'outcome'),
-    // Separate series, because another label would change the results of existing queries.
+    // These are separate metrics, because adding a `kind` label would change the results of existing queries.
     kindAttempts: counter('consumer_kind_attempts_total', 'Attempts settled, by kind and outcome.', 'kind', 'outcome'),
     kindSeconds: counter('consumer_kind_handler_seconds_total', 'Time that handlers spent on these attempts.', 'kind'),
     labelOf: (kind: string): string => kinds.get(kind)?.name ?? UNKNOWN_KIND,
@@ -92,7 +92,7 @@ export function createConsumerMetrics(registry = createMetricsRegistry(), kinds:
       '1 while the attempt log is unavailable and records wait in their queue, otherwise 0.',
     ),
   };
-  // A series that only starts with its first event would hide that event from rate() and increase().
+  // Initialize the counters to zero, or rate() and increase() would miss the first event.
   for (const outcome of OUTCOMES) metrics.attempts.inc({ outcome }, 0);
   for (const reason of REASONS) metrics.deadLetters.inc({ reason }, 0);
   for (const { name: kind, standsFor } of kinds.values()) {
@@ -104,7 +104,6 @@ export function createConsumerMetrics(registry = createMetricsRegistry(), kinds:
 }
 export type ConsumerMetrics = ReturnType<typeof createConsumerMetrics>;
 
-/** Counts attempts. */
 export const metricsListener = (metrics: ConsumerMetrics): Listener => ({
   started: ({ dueAt, attempt }) => {
     if (dueAt && attempt > 0) metrics.retryLateness.observe(Math.max(0, Date.now() - dueAt.getTime()) / 1000);

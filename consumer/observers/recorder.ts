@@ -13,19 +13,18 @@ import type { Logger } from '../../runtime/logger.ts';
 import { isProgrammingError, logFailure } from '../../runtime/programming-errors.ts';
 import type { ConsumerMetrics } from './metrics.ts';
 
-/** How many queued deliveries are written to the log together, and how many may be unacknowledged. */
+/** The batch size and prefetch limit for draining the queue into the attempt log, in deliveries. */
 const MESSAGES_AT_ONCE = 20;
 const PREFETCH = 60;
-/** Milliseconds that an incomplete batch waits for more deliveries. */
+/** How long a partial batch waits for more deliveries, in milliseconds. */
 const BATCH_WAIT = 50;
-/** If the log takes longer than `LOG_TIMEOUT` ms for a batch, records go through the queue for the next `DETOUR` ms. */
+/** If writing a batch takes longer than `LOG_TIMEOUT` ms, fall back to the queue for the next `DETOUR` ms. */
 const LOG_TIMEOUT = 1_000;
 const DETOUR = 2_000;
 
 /**
- * Records attempts. Records normally go directly to the attempt log. While it is unavailable they are published to the queue
- * `attempt_log`, and `run` writes them once the log is back, so ingestion continues during the outage. Writing a record twice
- * stores it once.
+ * Writes records directly to the attempt log. If the log is unavailable, falls back to the `attempt_log` queue so that ingestion can
+ * continue. `run` drains that queue once the log recovers. Writes are idempotent.
  */
 export function createRecorder(options: {
   attemptLog: AttemptLog;
@@ -42,7 +41,7 @@ export function createRecorder(options: {
 
   const write = async (records: readonly AttemptRecord[], texts?: readonly string[]): Promise<void> => {
     let refused = await attemptLog.write(records, texts);
-    // The log may reject the content of a message, but it accepts every record without content.
+    // Retry rejected records without their message content, which is the only part that the log can reject.
     if (refused.length > 0) refused = await attemptLog.write(refused.map(({ record }) => withoutContent(record)));
     for (const { record, reason } of refused) {
       const { message_id, processing } = record;
@@ -65,7 +64,7 @@ export function createRecorder(options: {
     }
   };
 
-  /** Repeats an operation on the log until it succeeds. Rejects with its error if it was stopped first. */
+  /** Retries an attempt log operation until it succeeds. If `stop` aborts first, rejects with the last error. */
   const untilDone = async (operation: () => Promise<void>, stop: AbortSignal): Promise<void> => {
     let failed = 0;
     const onFailure = (error: unknown, failures: number) => {
@@ -116,7 +115,7 @@ export function createRecorder(options: {
   };
 
   return {
-    /** Resolves when the records are durable, either in the log or in the queue. Rejects with the error of `publish`. */
+    /** Resolves once the records are durable, either in the log or in the queue. Rejects if `publish` fails. */
     listener: async (records: WrittenRecords, publish: Publish): Promise<void> => {
       if (await isWritten(records)) return;
       detourUntil = Math.max(detourUntil, Date.now() + DETOUR);

@@ -3,16 +3,16 @@ import { type RecordContext, recordOfAttempt } from '../../messages/record.ts';
 import { type Tally, tallyAnnouncement } from '../../rabbitmq/attempt-records.ts';
 import type { Publish } from '../../rabbitmq/publisher.ts';
 
-/** How long attempts are counted before they are announced, in milliseconds. */
+/** How long to accumulate counts before publishing them, in milliseconds. */
 const INTERVAL = 200;
 
 /**
- * Returns a function that counts successful attempts without a record, and announces their number for each source and kind, so that the rates of the
- * feed include them. Nothing waits for that. The counts are lost if no web process listens, or if the consumer ends first.
+ * Returns a function that counts successful but unrecorded attempts by source and kind, and publishes the counts so that the feed's rates
+ * include them. This is fire-and-forget: the counts are lost if no web process is listening, or if the consumer exits first.
  */
 export function createTally(publish: Publish, context: Omit<RecordContext, 'record'>) {
   const tallies = new Map<string, Tally>();
-  /** True until the broker has answered, so that a listener that hangs cannot make announcements pile up. */
+  /** Stays true until the broker responds, so that announcements can't pile up behind a hung listener. */
   let isBusy = false;
 
   function schedule(): void {
@@ -36,7 +36,7 @@ export function createTally(publish: Publish, context: Omit<RecordContext, 'reco
       const key = `${source}\n${kind}`;
       let tally = tallies.get(key);
       if (!tally) {
-        // The record of a deletion has no origin.
+        // Set the origin explicitly, because deletion records don't have one.
         const record = recordOfAttempt(attempt, messageAfter(attempt), context);
         tally = { attempts: 0, first: 0, example: { ...record, origin: { system: source } } };
         tallies.set(key, tally);

@@ -6,16 +6,13 @@ import { nextStep } from '../../messages/steps.ts';
 import { idsOf, type SpanOptions, type Tracing } from '../../runtime/tracing.ts';
 import type { Listener } from '../../messages/listener.ts';
 
-/**
- * Records a span for each attempt, from the start of its handler until its outcome is committed. `queueOf` returns the queue of a kind. Does
- * nothing if tracing is off.
- */
+/** Records a span for each attempt, from handler start to commit. `queueOf` maps a kind to its queue. No-op if tracing is off. */
 export const createTraces = (tracing: Tracing | undefined, queueOf: (kind: string) => string): Listener =>
   tracing ? { settled: (attempts) => attempts.forEach((attempt) => recordSpan(attempt, tracing, queueOf)) } : {};
 
 /**
- * Returns a function that names the span of a running attempt, which its follow-ups continue. That span is only recorded after the commit.
- * So this starts one with the same IDs to learn whether it will be sampled, and never ends it.
+ * Returns a function that computes a running attempt's traceparent, for use by follow-ups. The real span is only recorded after the commit,
+ * so we get the sampling decision by starting a throwaway span with the same IDs and never ending it.
  */
 export const spanOfAttempt =
   (tracing: Tracing) =>
@@ -45,7 +42,7 @@ function recordSpan(
     'ingestion.kind': kind,
     'ingestion.source': message.source,
     'ingestion.step': step,
-    // Each attribute takes time, and most messages are never redriven.
+    // Omit cycle 0, because each attribute adds overhead and most messages are never redriven.
     'ingestion.cycle': cycle || undefined,
     'ingestion.attempt': message.attempt + 1,
     'ingestion.outcome': outcomeOf(outcome),
@@ -61,14 +58,14 @@ const stepOf = ({ content, progress }: Message): string | undefined =>
     : undefined;
 
 /**
- * Chooses the parent or link of an attempt's span. As long as nothing has failed, attempts are children of the sender's span. After a failure and after
- * a redrive, each attempt starts a trace with a link to that span. If the sender records no spans, the first attempt is the span that `traceparentOf`
- * names, so the links and the header of a dead letter lead there.
+ * Chooses the parent or link for an attempt's span. Until a failure or redrive, attempts are children of the sender's span. After that,
+ * each attempt starts a new trace that links to the sender's span. If the sender isn't traced, the first attempt takes its IDs from
+ * `traceparentOf`, so that links and dead-letter headers point to that attempt.
  */
 function placeOf(message: Message): Pick<SpanOptions, 'parent' | 'link' | 'ids'> {
   const { messageId, traceparent, cycle, attempt, error } = message;
   if (cycle > 0 || error) return { link: traceparent ?? traceparentOf(messageId) };
-  // Most traceparents differ in the first characters, and comparing the rest would be slower.
+  // Check the prefix first as a fast path, because most traceparents differ in the first few characters.
   const isDerived =
     !traceparent || (traceparent.startsWith(messageId.slice(0, 8), 3) && traceparent === traceparentOf(messageId));
   if (!isDerived) return { parent: traceparent };
@@ -76,7 +73,7 @@ function placeOf(message: Message): Pick<SpanOptions, 'parent' | 'link' | 'ids'>
   return { ids: { traceId, spanId: attempt === 0 ? spanId : undefined } };
 }
 
-/** Like `placeOf`, but IDs that would be random are derived from the position of the message. */
+/** Like `placeOf`, but derives IDs from the message's position instead of generating random ones. */
 function fixedPlaceOf(message: Message): ReturnType<typeof placeOf> {
   const place = placeOf(message);
   const derived = hash('sha256', `${message.messageId} ${message.cycle} ${message.attempt}`, 'hex');

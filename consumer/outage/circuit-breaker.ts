@@ -13,21 +13,21 @@ import { createRuleKeeper } from '../scheduler/rules.ts';
 import { runSession, type SessionContext } from '../session.ts';
 import { createTables } from '../tables.ts';
 
-/** Size of the first batch of a process. After an outage, batches start smaller. */
+/** The initial batch size at startup. After an outage, batches start smaller. */
 const FIRST_BATCH = 300;
 
-/** The parts of a session's context that the circuit breaker adds. */
+/** The `SessionContext` fields that the circuit breaker provides. */
 type Provided = 'firstBatch' | 'onSettled' | 'onOutage' | 'tables' | 'strays' | 'wakeUps' | 'keeper' | 'claims';
 
 /**
- * The circuit breaker opens a session only while the destination database accepts writes and the broker responds. Nothing is fetched between sessions.
- * `stop` ends it once everything in flight is settled, `cutOff` ends it immediately. Rejects only with a `RetryTransportUnavailableError`, if the
- * broker does not support the configured transport, with a `WrongPrefixError`, or with a programming error before it has first consumed. A later one
- * only ends its session, because a single message may have caused it.
+ * The circuit breaker. Runs a session only while the destination accepts writes and the broker responds, and fetches nothing between
+ * sessions. `stop` drains in-flight work first, whereas `cutOff` stops immediately. Only rejects on a `RetryTransportUnavailableError`
+ * (unsupported transport), a `WrongPrefixError`, or a programming error during startup. Once consuming has begun, a programming error only
+ * ends the current session, because a single message may have caused it.
  */
 export function consumeWhilePossible(
   context: Omit<SessionContext, Provided> & {
-    /** Called when either reason changes. `outage` says why nothing is being stored, and `blocked` why some tables accept no rows. */
+    /** Called when either value changes. `outage` explains why nothing is being stored. `blocked` explains why some tables aren't accepting rows. */
     onState: (outage: string | undefined, blocked: string | undefined) => void;
   },
 ): Promise<void> {
@@ -43,7 +43,7 @@ export function consumeWhilePossible(
   const rules = createRuleKeeper(context);
   const claims = createClaims(context);
   const acrossSessions = { tables, keeper, claims, strays: createStrays(), wakeUps: createWakeUps() };
-  // These tasks also run between sessions. Otherwise, an outage of the broker would let another config loosen the rules.
+  // These tasks keep running between sessions. Otherwise, a consumer with a different config could loosen the rules during a broker outage.
   const tasks = createTasks(logger);
   tasks.start(rules.task, claims.task);
   let hasStarted = false;
@@ -54,14 +54,14 @@ export function consumeWhilePossible(
     outage = reason;
     onChange();
   };
-  // Database errors such as a refused connection do not name the database.
+  // Prefix for error messages, because errors such as a refused connection don't say which server failed.
   let prefix = '';
   let firstBatch: number | undefined = FIRST_BATCH;
   return keepRunning(
     async (works) => {
       prefix = 'destination: ';
-      // After an outage, this may be a different database.
-      // A table that was dropped must neither stop the other kinds here, nor come back empty without an operator.
+      // Repeat the setup after an outage, because the database may have been replaced. Skip blocked kinds, so that a dropped table doesn't
+      // stop the other kinds or get recreated empty without an operator's involvement.
       const working = new Map([...kinds].filter(([name]) => !tables.isBlocked(name)));
       await prepareDestination(configuration.destinationUrl, working, logger, migrates);
       await probeDestination(pool);
@@ -69,7 +69,7 @@ export function consumeWhilePossible(
       await tables.check(served, context.attached);
       await rules.register();
       prefix = '';
-      // A session that opens but always fails at its first messages still needs a backoff.
+      // Only reset the backoff once messages settle, because a session may open successfully and then always fail on its first messages.
       await runSession({ ...context, ...acrossSessions, firstBatch, onSettled: works, onOutage: report });
     },
     {

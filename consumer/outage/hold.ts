@@ -2,21 +2,21 @@ import { classifyDestinationError, TableError } from '../../db/errors.ts';
 import { retry } from '../../runtime/keep-running.ts';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
 
-/** The outage lasted longer than a batch is held. The batch returns to the broker without using up an attempt. */
+/** Thrown when an outage outlasts the hold limit. The batch is requeued without using up an attempt. */
 export class DestinationOutageError extends Error {
   readonly code = 'ENDPUT_OUTAGE';
   override readonly name = 'DestinationOutageError';
 }
 
-/** The first pauses are short, because a conflict with another transaction is over at once. */
+/** The backoff starts short, because transaction conflicts clear almost immediately. */
 const BACKOFF = { shortest: 20, longest: 2_000 };
 
 const isPermanent = (error: unknown): boolean =>
   error instanceof TableError || ['row_refused', 'bug'].includes(classifyDestinationError(error));
 
 /**
- * Retries operations on the destination database with backoff, for up to `limit` ms. Operations must be idempotent, because the answer to a
- * commit can get lost. An error about a rejected row, a programming error and a `TableError` are rethrown.
+ * Retries destination database operations with backoff, for up to `limit` ms. Operations must be idempotent, because the response to a
+ * commit can be lost. Rejected rows, programming errors and `TableError`s are not retried.
  */
 export function createOutageHold(options: {
   limit: number;

@@ -23,7 +23,7 @@ import { runWorker } from './worker.ts';
 import { createTables } from '../tables.ts';
 import { createTraces } from '../observers/traces.ts';
 
-/** Empties the quarantine of a lane in a separate process, which a consumer has started, and then exits. */
+/** Entry point for the consumer's quarantine child process. Drains a lane's quarantine queue, then exits. */
 export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, env: NodeJS.ProcessEnv): Promise<void> {
   const { configuration } = setup;
   const queue = realName(configuration.rabbitmq, quarantineQueue(lane));
@@ -31,7 +31,7 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
   const closers = createClosers(logger);
   const stop = new AbortController();
   const end = () => stop.abort();
-  // The consumer sends SIGTERM. If it was killed, the channel to it closes.
+  // The parent normally sends SIGTERM. If the parent is killed, the IPC channel disconnects instead.
   for (const signal of ['SIGTERM', 'SIGINT', 'disconnect']) process.on(signal, end);
   // The consumer may have died while this process was loading.
   if (!process.connected) end();
@@ -57,7 +57,7 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
     };
     const events = createEvents([log, createTraces(tracing, () => queue), reporter, ...setup.listeners], logger, [
       createAnnouncer({ ttl, logger, metrics: createConsumerMetrics() }),
-      // The consumer writes the records to the attempt log.
+      // Just queue the records. The consumer will write them to the attempt log.
       (records, publish) => publish(logPublications(records, ttl)),
     ]);
     const shared = {
@@ -91,6 +91,6 @@ export async function runQuarantineProcess(lane: string, setup: ConsumerSetup, e
   } finally {
     await closers.closeAll();
   }
-  // The consumer starts this process again if messages are left.
+  // The consumer restarts this process if any messages remain.
   process.exit(exitCode);
 }

@@ -5,8 +5,8 @@ import type { StartWorker } from './watch.ts';
 import { runWorker } from './worker.ts';
 
 /**
- * Empties the quarantine of a lane in this process, because the program of an application must not be started a second time. A message that
- * crashes its process takes the application down, until the counter in its row makes it a dead letter.
+ * Drains a lane's quarantine queue in-process, because we must not fork the host application. A poison message therefore crashes the
+ * application repeatedly, until the message reaches its crash limit and is dead-lettered.
  */
 export const embeddedWorker =
   (lane: string, shared: SharedContext & { stop: AbortSignal }): StartWorker =>

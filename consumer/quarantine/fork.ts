@@ -7,7 +7,7 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 import type { StartWorker } from './watch.ts';
 
-/** Tells a program that it was started to empty a quarantine. The value is the name of the lane. */
+/** The environment variable that marks a quarantine child process. Its value is the lane name. */
 export const QUARANTINE_VARIABLE = 'ORDER_INGESTION_QUARANTINE';
 
 /** A report from the child process: the start of a handler, the outcome of an attempt, or an empty object as a heartbeat. */
@@ -17,18 +17,18 @@ export interface Report {
   reason?: DeadLetterReason | undefined;
 }
 
-/** The exit code of a process that gave up because of an error, rather than being crashed by a message. */
+/** The exit code for an ordinary error, as opposed to a crash caused by a message. */
 export const EXIT_FAILED = 75;
 
-/** Milliseconds between heartbeats, and without one until the process counts as hung, for example in an endless loop. */
+/** In milliseconds. A child that sends no heartbeat for `HEARTBEAT_TIMEOUT` is considered hung, for example in an infinite loop. */
 export const HEARTBEAT_INTERVAL = 1_000;
 const HEARTBEAT_TIMEOUT = 60_000;
-/** Milliseconds that the process gets to return its message when the consumer stops. */
+/** Grace period for the child to requeue its message when the consumer stops, in milliseconds. */
 const STOP_TIMEOUT = 1_500;
 
 /**
- * Empties the quarantine of a lane in a child process, so that the consumer survives if a message crashes it. The child runs the same program
- * as this process, which calls `runConsumer` again.
+ * Drains a lane's quarantine queue in a child process, so that a poison message can't crash the consumer. The child reruns the current
+ * program, which calls `runConsumer` again.
  */
 export const forkedWorker =
   (lane: string, { metrics, logger }: { metrics: ConsumerMetrics; logger: Logger }): StartWorker =>
@@ -58,7 +58,7 @@ export const forkedWorker =
     child.on('exit', onExit);
     child.on('error', (err) => {
       logger.error({ err }, 'the process for the quarantine could not be started');
-      // A process that never existed does not exit.
+      // No `exit` event fires if the spawn itself failed.
       if (child.pid === undefined) onExit(null, null);
     });
     return async () => {

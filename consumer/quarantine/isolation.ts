@@ -1,16 +1,16 @@
-// Inside an application, suspects share their process with all lanes of all its consumers. A crash ends the whole process, so the state in
-// this file belongs to the process, too.
+// When embedded in an application, suspect messages run in the same process as every consumer's lanes. A crash takes down the whole
+// process, so the state in this file is process-wide.
 import { pause, unlessAborted } from '../../runtime/abort.ts';
 
-/** The pipeline of a lane. */
+/** A lane's pipeline. */
 interface Neighbor {
   /** While a lane is suspended, it starts no handlers. */
   suspend(isSuspended: boolean): void;
-  /** True if none of its handlers and stores is running. */
+  /** True if the lane has no handlers or `store` callbacks running. */
   isQuiet(): boolean;
 }
 
-/** How long a suspect waits for other handlers to end, and how often it checks, in milliseconds. */
+/** In milliseconds. A suspect waits up to `LONGEST_WAIT` for other handlers to finish, polling every `INTERVAL`. */
 const LONGEST_WAIT = 30_000;
 const INTERVAL = 20;
 
@@ -19,7 +19,7 @@ let areSuspended = false;
 /** Resolves when all queued suspects are done. */
 let lastTurn: Promise<unknown> = Promise.resolve();
 
-/** Registers a running lane, and returns a function that removes it again. */
+/** Registers a running lane. Returns an unregister function. */
 export function addNeighbor(neighbor: Neighbor): () => void {
   neighbors.add(neighbor);
   neighbor.suspend(areSuspended);
@@ -32,8 +32,8 @@ function suspendNeighbors(isSuspended: boolean): void {
 }
 
 /**
- * Runs `work` while no other suspect runs in this process. With `isAlone`, the lanes are suspended as well, so that a crash can only be the
- * fault of this suspect. Resolves with undefined if `stop` is aborted before the work begins.
+ * Runs `work` under a process-wide lock, so that only one suspect runs at a time. If `isAlone` is set, also suspends the lanes, so that any
+ * crash can be attributed to this suspect. Resolves with undefined if `stop` is aborted before the work begins.
  */
 export async function isolate<T>(work: () => Promise<T>, isAlone: boolean, stop: AbortSignal): Promise<T | undefined> {
   const before = lastTurn;

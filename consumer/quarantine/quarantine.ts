@@ -23,15 +23,15 @@ import { createSuspectLeases } from '../scheduler/suspects.ts';
 import { supersede } from '../supersede.ts';
 import { aloneInQuarantine, originalOf } from './suspects.ts';
 
-/** A message that crashed its process this often while it ran alone is dead-lettered without another run. */
+/** A message is dead-lettered once it has crashed the process this many times while running alone. */
 const CRASHES_ALLOWED = 3;
-/** If the handlers of a delivery take more than this many milliseconds, its remaining messages are settled one by one. */
+/** Time budget for a delivery's handlers, in milliseconds. Any messages left after that are settled one by one. */
 const TIME_FOR_DELIVERY = 2_000;
 
 export interface QuarantineHooks {
   /** Called before each handler starts. */
   onHandler?: () => void;
-  /** Wraps the work on each delivery. `work` and the guard resolve with false if the delivery has to return to the queue, which ends the run. */
+  /** Wraps the processing of each delivery. Both `work` and the guard resolve with false to requeue the delivery and stop draining. */
   guard?: (work: () => Promise<boolean>, mayHaveCrashed: boolean) => Promise<boolean>;
 }
 
@@ -39,28 +39,27 @@ interface QuarantineContext extends AttemptsContext, QuarantineHooks {
   lane: Pick<Lane, 'name'>;
   keeper: LeaseKeeper;
   subscription: Pick<Subscription, 'next' | 'acknowledge'>;
-  /** Ends the pause between two deliveries. Defaults to `cutOff`. */
+  /** Interrupts the backoff between deliveries. Defaults to `cutOff`. */
   stop?: AbortSignal;
 }
 
-/** The attempt sequence for one message at a time. A message with too many `crashes` fails without running. */
+/** A variant of `Attempts` that runs one message at a time. A message with too many `crashes` fails without running. */
 interface Sequence extends Omit<Attempts, 'run'> {
   run(message: Message, crashes?: number): Promise<End>;
 }
 
 /**
- * Runs the messages in the quarantine of a lane one at a time, to find the one that crashes its process. The row of a message counts
- * the crashes: the counter goes up before the handler starts and is reset once the attempt is settled. Resolves when the subscription
- * is closed.
+ * Runs a lane's quarantined messages one at a time, to find which message crashes the process. Each message's row has a crash counter,
+ * which is incremented before the handler starts and reset once the attempt is settled. Resolves when the subscription is closed.
  */
 export async function emptyQuarantine(context: QuarantineContext): Promise<void> {
   const { subscription, kinds, publish, events, cutOff, trust, stop = cutOff } = context;
   const guard: NonNullable<QuarantineContext['guard']> = context.guard ?? ((work) => work());
   const suspects = createSuspectLeases(context);
   const attempts = createAttempts(context, suspects.leases);
-  /** How many handlers in a row have found a service unavailable. */
+  /** The number of consecutive handlers that hit an unavailable service. */
   let refusals = 0;
-  /** The messages of the current delivery whose handlers have started. */
+  /** Messages in the current delivery whose handlers have started. */
   let started: Message[] = [];
   const stopClaiming = context.claims?.add(() => started);
   const sequence: Sequence = {
@@ -91,13 +90,13 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
     }
     await receiveChunk(delivery, context);
     if (delivery.members.length > 1) {
-      // A redelivery may have crashed the previous process.
+      // Skip the fast path for a redelivery, because it may have crashed the previous process.
       const rest = raw.fields.redelivered ? delivery.members : await clearInnocent(delivery, sequence, context);
       await suspects.release(rest);
       await publish(rest.map((member) => aloneInQuarantine(member, context)));
       return true;
     }
-    // If a lease is lost, its message comes in another ticket.
+    // Skip a message whose lease was lost. It will come back in another ticket.
     const isOurs = ({ messageId, lease }: Member) => lease === undefined || !suspects.leases.isLost(messageId);
     let isDone = false;
     while (!isDone && !cutOff.aborted)
@@ -113,7 +112,7 @@ export async function emptyQuarantine(context: QuarantineContext): Promise<void>
       if (raw === undefined || !(await guard(() => processDelivery(raw), mayHaveCrashed(raw)))) return;
       started = [];
       subscription.acknowledge([raw]);
-      // Suspects probe the service, so they use the backoff of a held lane.
+      // Each suspect acts as a probe of the unavailable service, so use the same backoff as a held lane.
       if (refusals > refusalsBefore) await pause(backoffDelay(refusals, PROBES), stop);
     }
   } finally {
@@ -129,8 +128,8 @@ const mayHaveCrashed = ({ fields, properties }: ConsumeMessage): boolean =>
 const endOf = (_message: Message, end: End): End => end;
 
 /**
- * Runs the messages of a delivery one after the other without counting crashes, and settles them together. Most suspects are innocent, and
- * this is many times faster than `processAlone`. Resolves with the members that are left for that function.
+ * Fast path: runs a delivery's messages sequentially without counting crashes, and settles them in one batch. Most suspects are innocent,
+ * so this is much faster than `processAlone`. Resolves with the members that still need `processAlone`.
  */
 async function clearInnocent(delivery: Delivery, sequence: Sequence, context: QuarantineContext): Promise<Member[]> {
   const { pool, hold, lanes, cutOff } = context;
@@ -140,7 +139,7 @@ async function clearInnocent(delivery: Delivery, sequence: Sequence, context: Qu
   const paused = await hold(() => readPausedLanes(pool));
   const attempts: Attempt[] = [];
   const until = performance.now() + TIME_FOR_DELIVERY;
-  // Large bodies would add up in memory.
+  // Skip large bodies, which would accumulate in memory until the batch is settled.
   for (const message of run.filter(
     ({ kind, largeBytes = 0 }) => !paused.has(lanes.of(kind)) && largeBytes <= MAX_BODY_BYTES,
   )) {
@@ -159,7 +158,7 @@ async function clearInnocent(delivery: Delivery, sequence: Sequence, context: Qu
   return delivery.members.filter(({ messageId }) => left.has(messageId));
 }
 
-/** Resolves with false if the message has moved on and has to be judged again, or if its handler was interrupted. */
+/** Resolves with false if the message's row has changed and must be judged again, or if the handler was interrupted. */
 async function processAlone(delivery: Delivery, sequence: Sequence, context: QuarantineContext): Promise<boolean> {
   const { pool, hold } = context;
   const { members } = delivery;
@@ -169,7 +168,7 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
   if (accept.length > 0) return (await sequence.accept(accept)).length === 0;
   if (newer.length > 0) {
     await supersede(newer, context);
-    // The message is judged again, and its ticket leads to its lane.
+    // Judge the message again, which sends a ticket to its lane.
     return false;
   }
   const [message] = run;
@@ -179,10 +178,10 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
   }
   const lane = context.lanes.of(message.kind);
   const { cycle, attempt } = message;
-  // A message in the scheduler returns when its lease is released.
+  // Messages in the scheduler need no ticket, because releasing the lease requeues them.
   const due = message.placement ? [] : [{ id: messageId, cycle, attempt, lane, redelivered: true }];
   const returnToLane = () => context.publish(ticketsNow(due, context.trust.user));
-  // A paused lane keeps its messages unacknowledged, so two crashes of their consumer bring them here.
+  // A paused lane holds unacknowledged messages, which end up here after two consumer crashes. Send them back without running them.
   if ((await hold(() => readPausedLanes(pool))).has(lane)) {
     if (message.state === 'new' && (await hold(() => insertAllWaiting(pool, [message]))).length === 0) return false;
     await returnToLane();
@@ -202,7 +201,7 @@ async function processAlone(delivery: Delivery, sequence: Sequence, context: Qua
     isSettled = (await sequence.conclude([end])).settled.length > 0;
     return isSettled;
   } finally {
-    // The process survived, so undo the crash count, unless the message has advanced. During an outage, retry until shutdown.
+    // The process survived, so decrement the crash counter, unless the attempt was settled. During an outage, retry until shutdown.
     const how = { stop: context.cutOff, onFailure: () => undefined };
     if (!isSettled) await retry(() => takeCrashBack(pool, message), how).catch(() => undefined);
   }

@@ -8,30 +8,30 @@ import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { laneQueue, quarantineQueue } from '../../rabbitmq/topology.ts';
 import type { Member, Properties, Trust } from '../deliveries.ts';
 
-/** The lane whose quarantine takes the suspects, and the users whom the consumer trusts. */
+/** `lane` selects the quarantine queue for suspects. `trust` lists the trusted RabbitMQ users. */
 interface Quarantine {
   lane: Pick<Lane, 'name'>;
   trust: Trust;
 }
 
-/** After this many earlier deliveries, a delivery is suspected of crashing its consumer. */
+/** A delivery is suspected of crashing its consumer once it has been redelivered this many times. */
 const SUSPICIOUS_DELIVERIES = 2;
 
 /**
- * True if a delivery may have crashed consumers. The broker's count is only a hint, because it also rises for other deliveries of the same
- * consumer and with every restart.
+ * True if a delivery may have crashed a consumer. The broker's delivery count is only a hint, because any crash or restart increments the
+ * count for all of that consumer's unacknowledged deliveries.
  */
 const isSuspect = ({ properties: { headers } }: ConsumeMessage): boolean =>
   readCount(headers, HEADERS.suspect) > 0 || readCount(headers, HEADERS.deliveries) >= SUSPICIOUS_DELIVERIES;
 
-/** Caps the delivery count just below the threshold for suspects, so that `spareFromSuspicion` replaces this delivery, too. */
+/** Caps the delivery count just below the suspect threshold, so that `spareFromSuspicion` also republishes this delivery. */
 function lowerCount({ properties: { headers = {} } }: ConsumeMessage): void {
   headers[HEADERS.deliveries] = Math.min(readCount(headers, HEADERS.deliveries), SUSPICIOUS_DELIVERIES - 1);
 }
 
 /**
- * Returns a subscription without suspect deliveries. They go to the quarantine of their lane unread, because even reading one may have
- * crashed the consumer. `onMoved` is called with their number. `isExplained` says whether a lost connection has caused the redeliveries.
+ * Wraps a subscription to divert suspect deliveries to the lane's quarantine queue. Suspects aren't parsed, because parsing itself may have caused
+ * the crash. `onMoved` receives the number of deliveries moved. `isExplained` checks whether a lost connection caused the redeliveries.
  */
 export function withoutSuspects(
   subscription: Pick<Subscription, 'next' | 'acknowledge' | 'fail'>,
@@ -59,8 +59,8 @@ export function withoutSuspects(
 }
 
 /**
- * Call this before a subscription is closed on purpose. The broker counts the return of a delivery like a crash, so two restarts, or one outage
- * of two consumers, would make messages suspect. Deliveries that are one return away from that are replaced by copies with a new count.
+ * Call this before deliberately closing a subscription. The broker counts every requeue as it would a crash, so two restarts, or an outage that hits
+ * two consumers, would quarantine healthy messages. Deliveries that are one requeue short of the threshold are republished to reset their count.
  */
 export async function spareFromSuspicion(
   subscription: Pick<Subscription, 'cancel' | 'acknowledge'>,
@@ -76,10 +76,10 @@ export async function spareFromSuspicion(
 }
 
 export function copyInLane({ properties, content }: ConsumeMessage, { lane, trust }: Quarantine): Publication {
-  // Without an ID, the publisher would make one up, which differs from that in the body.
+  // Fall back to the ID in the body. Otherwise, the publisher would generate an ID that doesn't match.
   const { type, messageId = claimedMessageId(parsedOf(content)), userId, headers } = properties as Properties;
   const traceparent = readTraceparent(headers);
-  // The copy is published under the consumer's user, which must not make an untrusted version or ticket trusted.
+  // We republish as the consumer's own user, so make sure that an untrusted version or ticket doesn't become trusted.
   const isTrusted = trust.sources.has(userId);
   const counts = [
     HEADERS.members,
@@ -115,7 +115,7 @@ function inQuarantine({ properties, content }: ConsumeMessage, quarantine: Quara
   return quarantined(original, content, quarantine);
 }
 
-/** A ticket in the quarantine for members of one delivery. With `mayHaveCrashed`, it is treated like one that the quarantine has seen before. */
+/** Builds a quarantine ticket for members of one delivery. If `mayHaveCrashed` is set, the ticket is marked as a redelivery. */
 export function ticketInQuarantine(
   members: readonly Member[],
   quarantine: Quarantine,
@@ -140,12 +140,12 @@ export function aloneInQuarantine(member: Member, quarantine: Quarantine): Publi
   return quarantined(original, message.body() ?? Buffer.alloc(0), quarantine);
 }
 
-/** The delivery as it was before it came into the quarantine. It counts as redelivered. */
+/** Reconstructs the original delivery from its quarantined form, and marks it as redelivered. */
 export function originalOf(delivery: ConsumeMessage, { sources }: Trust): ConsumeMessage {
   const { headers, userId } = delivery.properties as Properties;
   const text = headers?.[HEADERS.original];
   const original = typeof text === 'string' ? (JSON.parse(text) as Properties) : {};
-  // Anyone could forge this header, so the user in it only counts if the publisher is trusted.
+  // Anyone could forge this header, so only honor its user ID if the publisher is trusted.
   if (!sources.has(userId)) delete original.userId;
   return {
     ...delivery,

@@ -7,20 +7,20 @@ import type { Task } from '../../runtime/tasks.ts';
 import type { Broker } from '../broker.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 
-/** Starts a worker that empties a quarantine. Returns a function that stops it, or undefined if no worker can be started. */
+/** Starts a worker to drain a quarantine queue. Returns a stop function, or undefined if no worker can be started. */
 export type StartWorker = (listeners: {
-  /** Called when the worker has dealt with a message. */
+  /** Called each time the worker finishes a message. */
   onProgress: () => void;
-  /** Called once. The other fields are logged. */
+  /** Called once. All fields except `how` are logged. */
   onEnd: (end: { how: 'finished' | 'failed' | 'crashed'; [field: string]: unknown }) => void;
 }) => (() => Promise<void>) | undefined;
 
-/** Milliseconds until a worker that failed is replaced. A new process loads the whole program, which takes a core for about a second. */
+/** Restart delay for a failed worker, in milliseconds. Each new process loads the whole program, which costs about a second of CPU time. */
 const BACKOFF = { shortest: 1_000, longest: 60_000 };
 
 /**
- * Starts a worker whenever there are messages in the quarantine of a lane. If a message crashes the worker, it is replaced at once, because a
- * message only gets a few crashes. Any other failure can repeat forever, so the replacement starts with backoff.
+ * Starts a worker whenever the lane's quarantine has messages. If a message crashes the worker, the worker restarts immediately, because
+ * crashes per message are capped. Any other failure could repeat forever, so it triggers a restart with backoff.
  */
 export function watchQuarantine(options: {
   lane: string;
@@ -34,7 +34,7 @@ export function watchQuarantine(options: {
   const { lane, startWorker, broker, metrics, logger, interval, backoff = BACKOFF } = options;
   let stopWorker: ReturnType<StartWorker>;
   let isClosed = false;
-  /** The number of workers that have failed since one last made progress. */
+  /** Consecutive worker failures. Reset whenever a worker makes progress. */
   let failures = 0;
   let restart: NodeJS.Timeout | undefined;
 

@@ -8,10 +8,10 @@ import { createOutageHold } from '../outage/hold.ts';
 import { unlessFrozen } from '../tasks/retention.ts';
 import { emptyQuarantine, type QuarantineHooks } from './quarantine.ts';
 
-/** Milliseconds without a message after which a worker ends. */
+/** A worker exits after this many milliseconds without a message. */
 const IDLE_TIMEOUT = 10_000;
 
-/** Consumes the quarantine of a lane until it stays empty or `stop` is aborted. Rejects if a server is unavailable for too long. */
+/** Consumes a lane's quarantine until the idle timeout expires or `stop` is aborted. Rejects if a server is unavailable for too long. */
 export async function runWorker(
   lane: string,
   context: SharedContext & QuarantineHooks & { stop: AbortSignal },

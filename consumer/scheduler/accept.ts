@@ -1,4 +1,4 @@
-// Messages that belong in the scheduler can also arrive through the queue of a lane. The consumer then only accepts them, and runs them later.
+// Messages meant for the scheduler can also arrive on a lane's queue. The consumer adds them to the scheduler instead of running them right away.
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { adoptMessages, withLargeBody } from '../../db/destination/messages/messages.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -21,11 +21,11 @@ export interface AcceptContext extends Pick<PublishContext, 'kinds' | 'lanes' | 
   hold: OutageHold;
   wakeUps: WakeUps;
   logger: Logger;
-  /** Called for each message of an ordered kind that has joined its group without a defined order. */
+  /** Called when a message of an ordered kind joins its group with no ordering guarantee. */
   onUnordered?: (kind: string) => void;
 }
 
-/** Whether a message that is not in the scheduler has to join it before it runs. */
+/** Whether the message must be moved into the scheduler before it can run. */
 export function isForScheduler(message: Message, kinds: Kinds, lanes: Lanes): boolean {
   if (message.state === 'new') {
     const content = contentOf(message, kinds);
@@ -33,26 +33,26 @@ export function isForScheduler(message: Message, kinds: Kinds, lanes: Lanes): bo
   }
   const kind = kinds.get(message.kind);
   if (!kind) return false;
-  // A consumer that lacks the kind stores a scheduled message outside the scheduler.
+  // A scheduled message may have been stored outside the scheduler by a consumer that did not know its kind.
   if (!usesScheduler(kind, lanes))
     return isBeforeFirstAttempt(message) && sendTimeOf(contentOf(message, kinds)) !== undefined;
   return message.largeBytes !== undefined || 'kind' in contentOf(message, kinds);
 }
 
-/** False for large messages, whose bodies have not been read. They stay outside the scheduler, and a ticket brings them back when they are due. */
+/** False for large messages, since their bodies are not loaded. They stay outside the scheduler and are redelivered by ticket when due. */
 const isBeforeFirstAttempt = ({ attempt, largeBytes }: Message) => attempt === 0 && largeBytes === undefined;
 const sendTimeOf = (content: ReturnType<typeof contentOf>) => ('message' in content ? content.sendAt : undefined);
 
 /**
- * Returns a function that accepts messages into the scheduler: it inserts new ones, and adopts those that have waited since before their kind
- * used the scheduler. It resolves with the IDs of those that another process has inserted or moved meanwhile, which have to be judged again.
+ * Returns a function that adds messages to the scheduler. It inserts new messages and adopts any stored before their kind used the scheduler. It
+ * resolves with the IDs of messages that another process inserted or moved concurrently. The caller must judge those messages again.
  */
 export function createAccept(context: AcceptContext) {
   const { pool, hold, kinds, lanes, wakeUps, logger } = context;
   const mayWarn = createWarningLimit();
 
   async function place(message: Message): Promise<Message & { placement: Placement }> {
-    // Large bodies are read one at a time, and freed at once.
+    // Load large bodies one at a time and release them immediately.
     const whole = message.largeBytes === undefined ? message : await hold(() => withLargeBody(pool, message));
     const content = contentOf(whole, kinds);
     const at = message.attempt === 0 ? sendTimeOf(content) : undefined;
@@ -80,13 +80,13 @@ export function createAccept(context: AcceptContext) {
       ...(known.length > 0 ? await hold(() => adoptMessages(pool, known)) : []),
       ...(fresh.length > 0 ? await hold(() => insertAllWaiting(pool, fresh)) : []),
     ]);
-    /** One message of each lane, for its wake-up. */
+    /** The first accepted message per lane, used to build that lane's wake-up. */
     const firsts = new Map<string, Message>();
     for (const message of placed) {
       const { lane, group, at } = message.placement;
       if (!accepted.has(message.messageId)) continue;
       if (!firsts.has(lane)) firsts.set(lane, message);
-      // A scheduled message has no order until it is due.
+      // Ordering does not apply to a scheduled message until it is due.
       if (kinds.get(message.kind)?.ordered && group !== NO_GROUP && !at) reportUnordered(message);
     }
     for (const lane of firsts.keys()) wakeUps.wakeUp(lane);

@@ -28,8 +28,8 @@ export const replaceCanceledMessages = (context: CanceledContext, others: OtherK
 });
 
 /**
- * Handles delivered messages that have the ID of a canceled one. A message that was issued after the cancel replaces it. The others are
- * duplicates, so a redelivery never revives a canceled message.
+ * Handles incoming messages that reuse a canceled message's ID. A message issued after the cancellation replaces the canceled one. Anything
+ * older is a duplicate, so a redelivery never revives a canceled message.
  */
 export async function replaceIfNewer(
   members: readonly Member[],
@@ -44,7 +44,7 @@ export async function replaceIfNewer(
       'message' in content ? placeInScheduler(message.kind, content, lanes, content.sendAt) : placeUnread(message);
     const isReplaced = await hold(() => replaceCanceled(pool, message, issued, placement));
     if (isReplaced && others.has(message.kind)) {
-      // The replacement may have started a new cycle, which the ticket has to name.
+      // Reread the row: the replacement may have started a new cycle, and the ticket must carry the current one.
       const rows = await hold(() => readMessages(pool, [message.messageId]));
       await others.sendTickets([...rows.values()]);
     }

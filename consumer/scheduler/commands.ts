@@ -1,4 +1,4 @@
-// Carries out the commands of an intake queue, each after the messages ahead of it have been accepted.
+// Executes commands from an intake queue. Each command runs only after the messages ahead of it have been accepted.
 import type { ConsumeMessage } from 'amqplib';
 import pLimit from 'p-limit';
 import { cancelMessage, findCanceled, type LaterContext, runMessageNow } from '../../db/destination/scheduler/later.ts';
@@ -18,12 +18,12 @@ import { acceptDeliveries, type IntakeContext } from './intake-batch.ts';
 
 export type CommandsContext = IntakeContext & Omit<LaterContext, 'lanes'> & { reply: (reply: Publication) => void };
 
-/** Resolves when the deliveries may be acknowledged. A command that is invalid or not allowed goes on like any unreadable message. */
+/** Resolves once the deliveries are safe to acknowledge. Invalid or unauthorized commands are treated like any other unreadable message. */
 export async function acceptWithCommands(raws: readonly ConsumeMessage[], context: CommandsContext): Promise<void> {
   let next = 0;
   for (const [n, raw] of raws.entries()) {
     const command = raw.properties.type === COMMAND_TYPE ? readCommand(raw.content) : undefined;
-    // Only trusted users may name an ID, which can be that of any message. A key only reaches messages that were sent with it.
+    // An ID can target any message, so only trusted users may pass one. A key can only target messages sent with that key.
     if (!command || ('id' in command && !context.trust.sources.has(raw.properties.userId))) continue;
     await acceptMessages(raws.slice(next, n), context);
     await carryOut(command, raw, context);
@@ -32,10 +32,10 @@ export async function acceptWithCommands(raws: readonly ConsumeMessage[], contex
   await acceptMessages(raws.slice(next), context);
 }
 
-/** A message that replaces a canceled one gets its place behind those that are ahead of it in the queue. */
+/** Accepts messages in queue order, including messages that replace canceled ones. */
 async function acceptMessages(raws: readonly ConsumeMessage[], context: CommandsContext): Promise<void> {
   const { pool, hold, kinds, trust, otherKinds } = context;
-  // Only a message that says when it was issued can replace another one.
+  // Only a message with an `issued` timestamp can replace a canceled message.
   const ids = raws.map(({ properties }) =>
     readCount(properties.headers, HEADERS.issued) > 0
       ? claimedMessageId({ message_id: properties.messageId as unknown })
@@ -70,7 +70,7 @@ async function carryOut(command: Command, raw: ConsumeMessage, context: Commands
   const outcome = await context.hold<string>(() => action(messageId, actor, { ...context, lanes }, issued));
 
   const { replyTo, correlationId } = raw.properties as { replyTo?: unknown; correlationId?: unknown };
-  // Any other address would let the sender publish to our queues as the consumer's user.
+  // Allow only direct reply-to addresses. Otherwise the sender could publish to our queues as the consumer's user.
   if (typeof replyTo !== 'string' || !replyTo.startsWith(`${DIRECT_REPLY}.`)) {
     if (outcome !== 'canceled' && outcome !== 'due')
       context.logger.warn(
@@ -93,8 +93,8 @@ async function carryOut(command: Command, raw: ConsumeMessage, context: Commands
 const REPLY_TIMEOUT = 30_000;
 
 /**
- * Publishes replies one at a time, on a connection that is opened for the first one. RabbitMQ 3.10 closes a connection that publishes to a
- * malformed reply address, which must affect neither the lanes nor other replies. Nothing waits for them: a sender that gets none asks again.
+ * Publishes replies one at a time on a dedicated, lazily opened connection. RabbitMQ 3.10 closes the connection if a reply address is
+ * malformed, and that must not affect the lanes or other replies. Replies are fire-and-forget, since senders retry if they get no reply.
  */
 export function createReplier(open: () => Promise<BrokerConnection>) {
   const { use, close } = reconnecting(async () => {
@@ -104,7 +104,7 @@ export function createReplier(open: () => Promise<BrokerConnection>) {
   const oneAtATime = pLimit(1);
   function reply(publication: Publication): void {
     const send = () => use(({ publisher }) => publisher.publishAll([publication], REPLY_TIMEOUT));
-    // The connection may have ended while it was idle.
+    // Retry once, in case the connection dropped while idle.
     oneAtATime(() => send().catch(send)).catch(() => undefined);
   }
   async function closeAfterReplies(): Promise<void> {

@@ -1,4 +1,4 @@
-// Places the messages of an intake queue in the scheduler, in the order of their deliveries. No handler runs here.
+// Moves messages from an intake queue into the scheduler, in delivery order. No handlers run here.
 import type { ConsumeMessage } from 'amqplib';
 import { insertAllWaiting } from '../../db/destination/messages/accept.ts';
 import { noteHeartbeat } from '../../db/destination/retention/horizons.ts';
@@ -26,13 +26,13 @@ export interface IntakeContext extends Pick<SharedContext, 'kinds' | 'lanes' | '
   hold: OutageHold;
   publish: Publish;
   otherKinds: OtherKinds;
-  /** Called with the kind of each readable message that continues without an order. */
+  /** Called with the message's kind whenever a readable message is forwarded with no ordering guarantee. */
   onUnordered: (kind: string) => void;
 }
 
 /**
- * Resolves when the deliveries may be acknowledged. A delivery with a message that cannot join the scheduler is copied to its lane's queue,
- * where an invalid message becomes a dead letter as usual. The accepted messages in that copy do not run twice.
+ * Resolves once the deliveries are safe to acknowledge. If a message cannot enter the scheduler, its whole delivery is copied to the lane's
+ * queue, where invalid messages are dead-lettered as usual. Messages in the copy that were already accepted do not run twice.
  */
 export async function acceptDeliveries(raws: readonly ConsumeMessage[], context: IntakeContext): Promise<void> {
   const { kinds, lanes, trust, publish, pool, hold, otherKinds } = context;
@@ -40,7 +40,7 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
     const heartbeat = properties.type === TICKET_TYPE && trust.sources.has(properties.userId) && heartbeatIn(content);
     if (heartbeat) await hold(() => noteHeartbeat(pool, heartbeat));
   }
-  // Senders publish other tickets only to find out whether a kind is ordered.
+  // Skip tickets. Apart from heartbeats, they are just probes that senders use to check whether a kind is ordered.
   const deliveries = raws
     .filter(({ properties }) => properties.type !== TICKET_TYPE)
     .flatMap(partsOf)
@@ -53,7 +53,7 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
     return messages.filter((message, n) => place(message, times[n] ?? timestampOf(raw), context));
   });
   const { accepted, inserted } = await insertInOrder(placed, context);
-  // A duplicate needs no second ticket. If a crash has prevented the first one, the sweeper finds the message.
+  // Do not send tickets for duplicates. If the original ticket was lost in a crash, the sweeper recovers the message.
   const passedOn = placed.filter(({ kind, messageId }) => otherKinds.has(kind) && inserted.has(messageId));
   if (passedOn.length > 0) await otherKinds.sendTickets(passedOn);
   await publish(
@@ -67,7 +67,7 @@ export async function acceptDeliveries(raws: readonly ConsumeMessage[], context:
   publish(wakeUpsFor(inScheduler, trust.user)).catch(() => undefined);
 }
 
-/** Splits a list whose messages have different kinds into a delivery for each. */
+/** Splits a list of mixed kinds into one delivery per message. */
 export function partsOf(raw: ConsumeMessage): ConsumeMessage[] {
   const header: unknown = raw.properties.headers?.[HEADERS.types];
   if (typeof header !== 'string') return [raw];
@@ -92,7 +92,7 @@ export function partsOf(raw: ConsumeMessage): ConsumeMessage[] {
 const isType = (type: unknown): type is string =>
   typeof type === 'string' && type !== TICKET_TYPE && Buffer.byteLength(type) <= 255;
 
-/** Gives a message its placement, and returns whether it has one. Versions of rows get none, because the lane has to compare them first. */
+/** Sets `message.placement` and returns true if the message can be placed. Versioned rows cannot: the lane must compare versions first. */
 function place(
   message: Message,
   sentAt: number | undefined,
@@ -110,7 +110,7 @@ function place(
   return message.placement !== undefined;
 }
 
-/** Resolves with the messages that are in the destination now, and the IDs of the new ones. A refused one does not stop those behind it. */
+/** Resolves with the messages now in the destination and the newly inserted IDs. A rejected message does not block later messages. */
 async function insertInOrder(messages: Message[], { pool, hold, logger }: IntakeContext) {
   const inserted = new Set<string>();
   const insert = async (some: readonly Message[]) => {

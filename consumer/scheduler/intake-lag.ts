@@ -7,13 +7,13 @@ import { parsedOf } from '../../messages/body.ts';
 import { HEADERS, readCount } from '../../rabbitmq/headers.ts';
 import type { OutageHold } from '../outage/hold.ts';
 
-/** A queue lags once its messages are older than this, in milliseconds. */
+/** A queue counts as lagging once its messages are older than this many milliseconds. */
 const TOLERATED_LAG = 1_000;
 
-/** How long a report lasts, in milliseconds. Reports expire, because their consumer may crash, or may be on standby. */
+/** TTLs for lag reports, in milliseconds. Reports expire because the reporting consumer may crash or be on standby. */
 const REPORT_LASTS = { atStart: 10_000, duringBatch: 30_000, afterBatch: 2_000 };
 
-/** Returns when the messages of a delivery were sent, in milliseconds since 1970. Only our publisher and the outbox provide this. */
+/** Returns each message's send time, in epoch milliseconds. Only our publisher and the outbox provide send times. */
 export function sendTimesOf({ properties: { headers } }: ConsumeMessage): (number | undefined)[] {
   const header: unknown = headers?.[HEADERS.sentAt];
   const times =
@@ -21,14 +21,14 @@ export function sendTimesOf({ properties: { headers } }: ConsumeMessage): (numbe
   return Array.isArray(times) ? times.map(pastTimeOf) : [];
 }
 
-/** The fallback for other senders. AMQP timestamps are in whole seconds, so this is the latest time that one can stand for. */
+/** The fallback send time for other senders. AMQP timestamps have one-second resolution, so use the end of that second. */
 export const timestampOf = ({ properties: { timestamp } }: ConsumeMessage): number | undefined =>
   typeof timestamp === 'number' && timestamp > 0 ? pastTimeOf((timestamp + 1) * 1_000) : undefined;
 
 const pastTimeOf = (time: unknown): number | undefined =>
   typeof time === 'number' && time > 0 ? Math.min(Math.floor(time), Date.now()) : undefined;
 
-/** Call it before the lane polls. Resolves with a function that runs `accept` for a batch, and reports any lag to the scheduler. */
+/** Must be called before the lane's first poll. Resolves with a wrapper that runs `accept` for a batch and reports any lag to the scheduler. */
 export async function trackIntakeLag(
   lane: string,
   hasBacklog: boolean,

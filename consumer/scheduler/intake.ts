@@ -1,5 +1,5 @@
-// Consumes the intake queues. The broker delivers each one to a single consumer, which accepts a batch at a time and then acknowledges it.
-// A successor begins at the first unacknowledged delivery and skips duplicates, so the order holds even if its predecessor still commits.
+// Consumes the intake queues. Each queue has a single active consumer, which accepts and acknowledges one batch at a time. After a failover, the new
+// consumer resumes at the first unacknowledged delivery and skips duplicates, so order is preserved even if the old consumer commits late.
 import type { ConsumeMessage } from 'amqplib';
 import { readLanes, registerIntake } from '../../db/destination/lanes.ts';
 import { type Lane, PRIMARY_LANE } from '../../messages/lanes.ts';
@@ -20,14 +20,14 @@ import { acceptWithCommands, type CommandsContext, createReplier } from './comma
 /** How often to check whether a subscription has stalled, in milliseconds. */
 const STALL_CHECK_INTERVAL = 10_000;
 
-/** Milliseconds until a consumer that has left a queue to the others subscribes again. */
+/** How long to wait before resubscribing after yielding a queue to other consumers, in milliseconds. */
 const RESUBSCRIBE_DELAY = 1_000;
 
 type Context = SharedContext & { hold: OutageHold; stop: AbortSignal; onSettled: () => void };
 
 /**
- * Subscribes to the intake queues of these lanes, and returns a function for each that consumes it until `stop` or `cutOff` is aborted. It
- * does so while the lane is paused, too, and after the lane has stopped being ordered. It rejects if a server fails.
+ * Subscribes to these lanes' intake queues and returns one consume loop per queue. Each loop runs until `stop` or `cutOff` is aborted, even
+ * if the lane is paused or no longer ordered. A loop rejects if a server fails.
  */
 export async function openIntakes(
   served: readonly Lane[],
@@ -39,7 +39,7 @@ export async function openIntakes(
   const wanted = served.filter(({ name, ordered }) => ordered || name === PRIMARY_LANE || earlier.has(name));
   const opened = wanted.map(async (lane) => {
     const run = await openIntake(lane, context, closers).catch((error: unknown) => {
-      // A project without ordered kinds may have a user who has permissions only for the queues of earlier releases.
+      // Tolerate a 403 on unordered lanes: the RabbitMQ user's permissions may cover only the queues that earlier releases used.
       if (lane.ordered || replyCodeOf(error) !== 403) throw error;
       const queue = realName(context.configuration.rabbitmq, intakeQueue(lane.name));
       logger.warn(
@@ -50,7 +50,7 @@ export async function openIntakes(
     if (run && !earlier.has(lane.name)) await registerIntake(pool, lane.name);
     return run ?? [];
   });
-  // Even if one intake fails, the others must register their connections before the session closes them.
+  // Wait for all intakes even if one fails, so that every connection is registered for cleanup before the session closes.
   await Promise.allSettled(opened);
   return (await Promise.all(opened)).flat();
 }
@@ -67,7 +67,7 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
   closers.push(`signal of the intake of ${name}`, release);
   const queue = intakeQueue(name);
   const depth = () => readQueueDepth(connection, queue);
-  // The depth leaves out delivered messages, so it has to be read before subscribing.
+  // Queue depth excludes delivered messages, so read it before subscribing.
   const withLag = ordered ? await trackIntakeLag(name, (await depth()) !== 0, context) : undefined;
   let subscription = await subscribeInOrder(connection, queue, stop);
 
@@ -92,7 +92,7 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
       try {
         await consumeUntilStalled(subscription, depth, accept, accepting);
       } finally {
-        // The next consumer takes over at once, while the lanes of this one finish their work.
+        // Unsubscribe now so that another consumer can take over while our lanes drain.
         await subscription.close();
       }
       await pause(RESUBSCRIBE_DELAY, stop);
@@ -104,9 +104,9 @@ async function openIntake({ name, ordered }: Lane, context: Context, closers: Cl
 }
 
 /**
- * Resolves when the subscription is stopped, or if the queue has a backlog that does not shrink while nothing arrives. RabbitMQ 4.3 can be left
- * without an active consumer until one subscribes again. A consumer on standby cannot tell that from a busy queue, and loses nothing by leaving.
- * It also leaves if another consumer of the queue has an ordered kind that this one lacks, because only that one can keep the order.
+ * Resolves when the subscription stops or stalls (nothing arrives and the backlog does not shrink). RabbitMQ 4.3 can leave a queue with no
+ * active consumer until someone resubscribes. A standby consumer may mistake a busy queue for a stall, which is harmless. Also resolves on
+ * an ordered kind that only another consumer of this queue handles, because only that consumer can preserve the order.
  */
 async function consumeUntilStalled(
   subscription: OrderedSubscription,

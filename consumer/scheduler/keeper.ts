@@ -1,30 +1,30 @@
 import type { Lease, ReleasedLease, PollRequest } from '../../db/destination/scheduler/poll.ts';
 
-/** How often a consumer reads the state of the lanes, in milliseconds. This is also how it notices expired leases. */
+/** How often a consumer reads lane state, in milliseconds. The same read detects expired leases. */
 export const POLL_INTERVAL = 1_000;
 
-/** Leases that have ended in this process, and that the next poll has to report to the destination. */
+/** Leases that have ended locally. The next poll must report them to the destination. */
 export interface Ended {
   release: ReleasedLease[];
   giveBack: Lease[];
 }
 
-/** Keeps what a process knows about its leases across sessions: those that it still has to end, and when the last outage was. */
+/** Tracks lease state that outlives a session: ended leases that are not yet reported, and the time of the last outage. */
 export function createLeaseKeeper(times: Record<'leaseTime' | 'handlerTimeout' | 'outageHold', number>) {
   const { leaseTime } = times;
   const ended = new Map<string, Ended>();
-  /** Infinity while an outage lasts. */
+  /** Infinity during an outage. */
   let outageEnd = -Infinity;
   let answeredAt = Infinity;
   const noteOutage = () => (outageEnd = Math.max(outageEnd, performance.now()));
-  /** A long silence means that the destination or this whole machine has been frozen, so other consumers may have missed their renewals. */
+  /** Treats a long gap between responses as an outage. The destination or this machine was frozen, so other consumers may have missed renewals. */
   const noteSilence = (): void => {
     if (performance.now() - answeredAt > POLL_INTERVAL + leaseTime / 3) noteOutage();
   };
 
   return {
     leaseTime,
-    /** Milliseconds from the start of a handler after which its lease is given back. Its attempt should be settled by then. */
+    /** A lease is given back this many milliseconds after its handler starts. The attempt should have settled by then. */
     longestRun: times.handlerTimeout + times.outageHold,
     endedIn(lane: string): Ended {
       const known = ended.get(lane) ?? { release: [], giveBack: [] };
@@ -35,7 +35,7 @@ export function createLeaseKeeper(times: Record<'leaseTime' | 'handlerTimeout' |
       if (isUnavailable) outageEnd = Infinity;
       else if (outageEnd === Infinity) outageEnd = performance.now();
     },
-    /** Runs a statement that shows whether the destination is available. The process has to run one about every second. */
+    /** Runs a statement and uses its outcome to track the destination's availability. Must be called about once a second. */
     async watch<T>(statement: () => Promise<T>): Promise<T> {
       const result = await statement().catch((error: unknown) => {
         noteOutage();
@@ -46,9 +46,8 @@ export function createLeaseKeeper(times: Record<'leaseTime' | 'handlerTimeout' |
       return result;
     },
     /**
-     * How a poll treats leases that have run out. After an outage, their consumers first get some time to renew them, and no lease that
-     * began before its end counts as a crash. `now` is the time of the database. A poll that runs much later counts nothing either, because
-     * the server has been frozen.
+     * Decides how a poll treats expired leases. After an outage, consumers get a grace period to renew, and expired leases that predate the recovery do not
+     * count as crashes. `now` is the database time. If the poll executes long after `now`, the server was frozen, so no expiry counts as a crash.
      */
     expiryRules(now: number): Pick<PollRequest, 'takesBack' | 'countsExpiriesUntil'> {
       noteSilence();

@@ -6,22 +6,22 @@ import type { Extension } from '../extension.ts';
 import type { LeaseKeeper } from './keeper.ts';
 
 /**
- * Time is counted in ticks, so a process that has stalled tries to renew its leases before it gives them up. They are renewed after a third
- * of their time, and their handlers are interrupted shortly before it is over.
+ * Time is counted in ticks, so a stalled process tries to renew its leases before giving up on them. A lease is renewed a third of the way
+ * through its lifetime. If it is about to expire, its handler is interrupted.
  */
 const TICKS = { perLease: 6, perRenewal: 2, untilLost: 5 };
 
 /** A lease that this process holds. */
 export interface Held extends GrantedLease {
-  /** Aborted when the lease is lost. The leases of one poll share it, because they expire together and a signal is expensive. */
+  /** Aborted when the lease is lost. Shared by all leases from the same poll, because they expire together and signals are expensive. */
   lost: AbortController;
-  /** The beginning of the poll that last granted or renewed it. */
+  /** The start time of the poll that last granted or renewed this lease. */
   confirmed: { tick: number; time: number };
-  /** From this time on, it is no longer renewed. */
+  /** The lease is not renewed past this time. */
   endsAt: number;
-  /** True if the quarantine is in charge of ending it. */
+  /** True if the quarantine is responsible for ending this lease. */
   isHandedOver: boolean;
-  /** The hold that its release puts on the group of its message. */
+  /** The hold to apply to the message's group when the lease is released. */
   hold: GroupHold | undefined;
 }
 
@@ -29,11 +29,11 @@ interface LeasesOptions {
   lane: string;
   pool: Pool;
   keeper: LeaseKeeper;
-  /** Called when a poll has become necessary because time has passed. */
+  /** Called from the timer when a poll is due. */
   onDue: () => void;
 }
 
-/** Holds the leases of a lane. It collects renewals, releases and returns, and sends them with the next poll. */
+/** Manages a lane's leases. Renewals, releases and returned leases are batched into the next poll. */
 export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   const { leaseTime } = keeper;
   const held = new Map<string, Held>();
@@ -45,7 +45,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   /** When all leases were last known to be fresh. After a stall, a poll may come before the next tick. */
   let freshAt = 0;
   let isClosed = false;
-  /** The clock of the database minus `performance.now()`. */
+  /** The database clock minus `performance.now()`. */
   let clockOffset: number | undefined;
 
   function onTick(): void {
@@ -83,7 +83,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
     });
   }
 
-  /** Stops renewing a lease. Returns false if that has happened before. */
+  /** Stops renewing a lease. Returns false if the lease was already forgotten. */
   const forget = (lease: Held): boolean => held.get(lease.messageId) === lease && held.delete(lease.messageId);
 
   function giveBack(lease: Held): void {
@@ -117,18 +117,18 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
   }
 
   return {
-    /** Polls for up to `room` leases. If it rejects, the next poll reports the same ended leases again. */
+    /** Polls for up to `room` leases. On failure, the ended leases are requeued for the next poll. */
     poll: (room: number) => oneAtATime(poll, room),
     needsPoll,
     get: (messageId: string): Held | undefined => held.get(messageId),
     all: (): Held[] => [...held.values()],
-    /** Call it when the handler of a message starts. Returns the signal that is aborted if its lease is lost. */
+    /** Call when a message's handler starts. Returns a signal that aborts if the lease is lost. */
     start: (messageId: string): AbortSignal => {
       const lease = held.get(messageId);
       if (!lease) return AbortSignal.abort();
       const now = performance.now();
       lease.endsAt = now + keeper.longestRun;
-      // After a stall, another consumer may already have finished this message and those behind it.
+      // After a stall, treat the lease as lost: another consumer may already have finished this message and later ones.
       if (now - lease.confirmed.time > leaseTime) {
         lease.lost = new AbortController();
         lease.lost.abort();
@@ -136,24 +136,24 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
       return lease.lost.signal;
     },
     isLost: (messageId: string): boolean => held.get(messageId)?.lost.signal.aborted !== false,
-    /** Makes the group of a message wait, as soon as its lease is released. */
+    /** Puts the message's group on hold once the lease is released. */
     holdGroup(messageId: string, hold: GroupHold): void {
       const lease = held.get(messageId);
       if (lease) lease.hold = hold;
     },
-    /** Holds leases that another process was granted. The next poll renews them, and forgets those that are lost. */
+    /** Adopts leases granted to another process. The next poll renews them and drops any that were lost. */
     takeOver(leases: readonly Lease[]): void {
       for (const lease of leases)
         add([{ ...lease, redelivered: true, expiries: 0 }], { tick, time: performance.now() });
       isRenewalDue = true;
     },
-    /** Call it once the attempt is settled and recorded, and its dead letter is published. */
+    /** Call after the attempt is settled and recorded, and any dead letter is published. */
     release(lease: Held): void {
       if (forget(lease)) ended.release.push({ messageId: lease.messageId, number: lease.number, hold: lease.hold });
     },
     giveBack,
     forget,
-    /** Ends the renewals. */
+    /** Stops renewing leases. */
     close(): void {
       isClosed = true;
       clearInterval(ticks);
@@ -162,7 +162,7 @@ export function createLeases({ lane, pool, keeper, onDue }: LeasesOptions) {
 }
 export type Leases = ReturnType<typeof createLeases>;
 
-/** Holds the group of a message whose handler or `store` has asked for that. */
+/** Puts a message's group on hold when the handler or `store` requests it. */
 export const holdGroups = (leases: Pick<Leases, 'holdGroup'>): Extension => ({
   afterInterruption(message, end) {
     if (end?.holdsGroup) leases.holdGroup(message.messageId, { service: end.unavailable });

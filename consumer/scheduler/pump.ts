@@ -27,34 +27,34 @@ export interface PumpContext extends SuspectsContext {
 interface Pipeline {
   limiter: Limiter<Message>;
   activities: Activities;
-  /** Resolves when the messages have been judged, and those that have to run are in the limiter. */
+  /** Resolves once the messages are judged and the runnable ones are queued in the limiter. */
   receive: (deliveries: readonly Delivery<Held>[]) => Promise<void>;
-  /** Notes that messages are no longer in flight. */
+  /** Marks messages as no longer in flight. */
   done: (messageIds: readonly string[]) => void;
 }
 
-/** How many batches of leased messages may be waiting for a handler or for their release. */
+/** Maximum number of leased batches waiting to be handled or released. */
 const BATCHES_AHEAD = 5;
-/** The longest timer for a poll, in milliseconds. Work that is due later is found by the check that runs every second. */
+/** Upper bound for the poll timer, in milliseconds. Work due later than this is picked up by the once-a-second check. */
 const LONGEST_SLEEP = 60_000;
-/** How long a stopping lane waits for its last poll, in milliseconds. If that poll fails, the next session ends the leases. */
+/** Timeout for a lane's final poll at shutdown, in milliseconds. If that poll fails, the next session ends the leases. */
 const LAST_POLL_TIMEOUT = 1_500;
 
 /**
- * Feeds a lane's pipeline from the scheduler. A lease is a delivery, and its release is the acknowledgment. The pump runs one poll at a time:
- * after a wake-up, when leases end or need renewal, at the time that the last poll suggested, and when there is room again. A lane that does not
- * use the scheduler never polls.
+ * Feeds a lane's pipeline from the scheduler. A lease acts as a delivery, and releasing it acts as the acknowledgment. Polls run one at a
+ * time: after a wake-up, when leases end or need renewal, when the previous poll's `wakeIn` elapses, and when capacity frees up. Lanes that
+ * do not use the scheduler never poll.
  */
 export function createPump(context: PumpContext, { limiter, activities, receive, done }: Pipeline) {
   const { lane, pool, hold, wakeUps, keeper, batchSize, isBlocked } = context;
   const leases = createLeases({ lane: lane.name, pool, keeper, onDue: wake });
-  /** Leases in the pipeline, and those of them that have not reached the limiter yet. */
+  /** `open` counts the leases in the pipeline. `unjudged` counts the subset that has not reached the limiter yet. */
   let [open, unjudged] = [0, 0];
   let isWakeUpPending = false;
-  /** True if the last poll might have granted more leases, had there been room. */
+  /** True if the last poll used all available capacity, so more work may be waiting. */
   let wantsRoom = false;
   let isAwake = false;
-  /** While a lane ends, it only renews and ends the leases that it has. */
+  /** A stopping lane takes no new leases, but still renews and ends its existing ones. */
   let isStopping = false;
   let alarm: NodeJS.Timeout | undefined;
   let noAlarmUntil = 0;
@@ -79,7 +79,7 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
 
   async function keepPolling(): Promise<void> {
     for (;;) {
-      // Leases that end in the same iteration of the event loop share a poll.
+      // Yield so that leases ending in the same event loop iteration are batched into one poll.
       await new Promise(setImmediate);
       const excess = limiter.excess();
       if (excess.length > 0) giveBack(limiter.takeBack(new Set(excess)));
@@ -116,7 +116,7 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
     wake();
   }
 
-  /** Ends the leases of messages whose handlers have not run, or were interrupted. */
+  /** Gives back the leases for messages whose handlers never ran or were interrupted. */
   function giveBack(messages: readonly Message[]): void {
     for (const { messageId } of messages) {
       const lease = leases.get(messageId);
@@ -126,17 +126,17 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
   }
 
   const stopListening = wakeUps.listen(lane.name, wakeUp);
-  // An earlier session may have left leases to end.
+  // A previous session may have ended leases without reporting them.
   if (leases.needsPoll()) wake();
 
   return {
     leases,
     giveBack,
-    /** Call it after postponing messages for other consumers. Otherwise, the timer of this one would take them again before those poll. */
+    /** Call after postponing messages for other consumers. Delays our poll timer so that we do not lease the messages again before they can. */
     yieldToOthers: (): void => void (noAlarmUntil = performance.now() + 3 * POLL_INTERVAL),
     /** The number of leases in the pipeline. */
     size: (): number => open,
-    /** Call it when the limiter may have room, or leased messages that will not start. */
+    /** Call when the limiter may have free capacity, or may hold leased messages that it will not start. */
     onLimiterChange(): void {
       if (wantsRoom || open > 0) wake();
     },
@@ -147,23 +147,23 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
       wake();
     },
     /**
-     * Removes the messages that this lane has leased from a delivery, unless they carry a row version. Otherwise, the delivery would wait for
-     * their handlers and use up the prefetch limit.
+     * Filters out messages already leased by this lane, unless they carry a row version. Otherwise the delivery would wait for their
+     * handlers and tie up a prefetch slot.
      */
     withoutLeased(delivery: Delivery): Delivery {
       if (open === 0) return delivery;
       const members = delivery.members.filter(({ messageId, message }) => message?.version ?? !leases.get(messageId));
-      // A wake-up may stand for more messages than it names.
+      // Poll anyway, because a wake-up may cover more messages than it lists.
       if (members.length < delivery.members.length) wakeUp();
       return { ...delivery, members };
     },
-    /** Asks for no more leases. */
+    /** Stops requesting new leases. */
     stop(): void {
       isStopping = true;
       clearTimeout(alarm);
       stopListening();
     },
-    /** Gives back the remaining leases. Call it when nothing is running anymore. Never rejects. */
+    /** Gives back the remaining leases. Call after all work has stopped. Never rejects. */
     async close(): Promise<void> {
       leases.close();
       for (const lease of leases.all()) leases.giveBack(lease);
@@ -172,7 +172,7 @@ export function createPump(context: PumpContext, { limiter, activities, receive,
   };
 }
 
-/** No message is at cycle -1, so this delivery cannot start a message that has left the scheduler. */
+/** Cycle -1 never matches a real message, so this delivery cannot start a message that has left the scheduler. */
 const deliveryOf = (lease: Held): Delivery<Held> => ({
   raw: lease,
   redelivered: lease.redelivered,

@@ -1,5 +1,5 @@
-// Keeps the stored rules of lanes consistent with the config. During a rolling restart, consumers with different configs run side by side. The
-// limits of the one that started last apply, and the strictest order that any of them has.
+// Keeps the stored lane rules in sync with the config. During a rolling restart, consumers with different configs run side by side. For
+// limits, the most recently started consumer wins. For ordering, the strictest setting wins.
 import { isDeepStrictEqual } from 'node:util';
 import { strictnessOf, warnOfOrderChanges } from '../../db/destination/scheduler/changes.ts';
 import { findMoves, kindsOf, moveMessages, placeAgain, sampleMoves } from '../../db/destination/scheduler/regroup.ts';
@@ -21,9 +21,9 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { Task } from '../../runtime/tasks.ts';
 import { createWarningLimit } from './warnings.ts';
 
-/** Milliseconds between two rounds, in which a consumer confirms the rules that its config has. */
+/** Milliseconds between rounds. In each round, a consumer confirms the stored rules that match its config. */
 const INTERVAL = 3_000;
-/** After this many rounds without a confirmation, no consumer has those rules any more. Rounds are counted, because an outage stops them. */
+/** Rules count as abandoned after this many unconfirmed rounds. We count rounds instead of time because rounds stop during an outage. */
 export const SILENT_ROUNDS = 4;
 
 interface Context {
@@ -34,11 +34,11 @@ interface Context {
   stop: AbortSignal;
 }
 
-/** Create it once for each process, and call `register` before each session. */
+/** Create one per process, and call `register` before each session. */
 export function createRuleKeeper(context: Context) {
   const { pool, lanes, logger } = context;
   const startedAt = performance.now();
-  /** The lanes that have rules in the config or in the destination. A project that has none runs no rounds. */
+  /** Lanes with rules in the config or the destination. If there are none, `round` is a no-op. */
   const watched = new Set<Lane>();
   const isOrderAbandoned = createSilence();
   const areLimitsAbandoned = createSilence();
@@ -51,7 +51,7 @@ export function createRuleKeeper(context: Context) {
     await registerRules(pool, changed);
     for (const lane of lanes.all.values())
       if (changed.includes(lane) || !hasRulesOf(lane, undefined)) watched.add(lane);
-    // A consumer that only reconnects may have an older config than the messages.
+    // Regroup only at startup. A reconnecting consumer's config may be older than the messages.
     if (!hasStarted) await regroup(context, stored);
     hasStarted = true;
   }
@@ -97,12 +97,12 @@ export function createRuleKeeper(context: Context) {
   };
 }
 
-/** A lane without a row has no order and no limits. */
+/** A lane with no stored rules is unordered and unlimited. */
 const hasRulesOf = (lane: Lane, stored: StoredRules | undefined): boolean =>
   strictnessOf(lane) === (stored ? strictnessOf(stored) : 0) &&
   isDeepStrictEqual(limitsOf(lane), stored?.limits ?? limitsOf(laneOf(lane.name)));
 
-/** Returns a function that is true whenever a lane's confirmation has stayed the same for another `SILENT_ROUNDS` calls. */
+/** Returns a predicate that is true once every `SILENT_ROUNDS` calls while a lane's confirmation stays unchanged. */
 function createSilence() {
   const seen = new Map<Lane, { confirmation: string | null; rounds: number }>();
   return (lane: Lane, confirmation: string | null): boolean => {
@@ -126,7 +126,7 @@ async function regroup({ pool, kinds, lanes, logger, stop }: Context, stored: Ma
   logger.info({ messages: moves.length }, 'moved the waiting messages to their new groups and lanes');
 }
 
-/** Returns a listener that warns if an ordered message has run in another group or lane than the config gives it, or none if no kind is ordered. */
+/** Returns a listener that warns when an ordered message ran outside its configured group or lane. Returns [] if no kind is ordered. */
 export function warnOfMisplaced({ kinds, lanes, logger }: Pick<Context, 'kinds' | 'lanes' | 'logger'>): Listener[] {
   const mayWarn = createWarningLimit();
   const placing = { kinds, lanes, stored: lanes.all };

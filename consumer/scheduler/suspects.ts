@@ -1,6 +1,5 @@
-// A message whose leases keep expiring may be crashing its consumers, so it runs in the quarantine. It stays under a lease, which keeps its
-// place and makes its group wait. A ticket carries the lease number to the quarantine, and the lane renews the lease until the quarantine
-// releases it.
+// A message whose leases keep expiring may be crashing its consumers, so it runs in quarantine. It stays leased, so it keeps its position
+// and its group waits. A ticket carries the lease number to the quarantine, and the lane renews the lease until the quarantine releases it.
 import type { ConsumeMessage } from 'amqplib';
 import type { Pool } from '../../db/pool.ts';
 import type { Lane } from '../../messages/lanes.ts';
@@ -16,7 +15,7 @@ import type { LeaseKeeper } from './keeper.ts';
 import { createLeases, type Held, type Leases } from './leases.ts';
 
 const SUSPICIOUS_EXPIRIES = 2;
-/** Milliseconds for which a lane renews the lease of a suspect. If its ticket was lost, the lease expires then, and it gets another. */
+/** How long a lane renews a suspect's lease, in milliseconds. If the ticket was lost, the lease then expires and a new ticket is sent. */
 const LONGEST_WAIT = 10 * 60_000;
 
 export const isSuspect = ({ expiries }: Held): boolean => expiries >= SUSPICIOUS_EXPIRIES;
@@ -29,13 +28,13 @@ export interface SuspectsContext {
   onQuarantined: (deliveries: number) => void;
 }
 
-/** Sends the suspects of one poll to the quarantine, without reading them. */
+/** Sends a poll's suspects to the quarantine without loading the messages. */
 export async function handOver(suspects: readonly Held[], context: SuspectsContext): Promise<void> {
-  // The release in the quarantine must not interrupt the other handlers of this poll.
+  // Use a separate signal, so that releasing a suspect's lease does not interrupt other handlers from the same poll.
   const lost = new AbortController();
   for (const lease of suspects) lease.lost = lost;
   const members = suspects.map(({ messageId, number }) => ({ messageId, cycle: 0, attempt: 0, lease: number }));
-  // Messages that have been in the quarantine before may have crashed it, so they come one by one.
+  // Previously quarantined messages may have crashed the quarantine worker, so send them one per ticket.
   const isRepeated = suspects.some(({ expiries }) => expiries > SUSPICIOUS_EXPIRIES);
   const parts = inParts(members, isRepeated ? 1 : MAX_NAMED);
   await context.publish(parts.map((some) => ticketInQuarantine(some, context, isRepeated)));
@@ -50,21 +49,21 @@ interface SuspectLeasesContext extends Pick<SuspectsContext, 'lane' | 'trust'> {
   keeper: LeaseKeeper;
 }
 
-/** Holds the leases of the delivery that a quarantine is working on. */
+/** Manages the leases for the quarantine's current delivery. */
 export function createSuspectLeases({ lane, pool, hold, trust, wakeUps, keeper }: SuspectLeasesContext) {
   const poll = () => leases.poll(0);
   const leases: Leases = createLeases({
     lane: lane.name,
     pool,
-    // Only the lane takes back expired leases.
+    // Only the lane reclaims expired leases.
     keeper: { ...keeper, endedIn: () => ({ release: [], giveBack: [] }), expiryRules: () => ({ takesBack: false }) },
-    // If renewals keep failing, the handler is interrupted.
+    // Errors are safe to ignore: if renewals keep failing, the handler is interrupted.
     onDue: () => void poll().catch(() => undefined),
   });
 
   return {
     leases,
-    /** Returns a delivery without the members whose leases are lost. They have been leased again, and come in another ticket. */
+    /** Adopts the delivery's leases and drops members whose lease was lost. Those members are leased again and arrive in another ticket. */
     async takeOver(delivery: Delivery): Promise<Delivery> {
       const number = leaseIn(delivery.raw, trust);
       if (number === 0) return delivery;
@@ -73,10 +72,10 @@ export function createSuspectLeases({ lane, pool, hold, trust, wakeUps, keeper }
       const held = delivery.members.filter(({ messageId }) => leases.get(messageId));
       return { ...delivery, members: held.map((member) => ({ ...member, lease: number, mayHaveRun: false })) };
     },
-    /** Ends the leases of the delivery, except for those of `unfinished` members, which continue in other tickets. */
+    /** Ends the delivery's leases. `unfinished` members stay leased, because other tickets will deliver them again. */
     async release(unfinished: readonly Member[]): Promise<void> {
       for (const lease of leases.all()) {
-        // The lane may have managed to renew it. Giving it back brings another ticket at once.
+        // The lane may still be renewing a lease that we lost. Giving the lease back triggers a new ticket immediately.
         if (lease.lost.signal.aborted) leases.giveBack(lease);
         else if (unfinished.some(({ messageId }) => messageId === lease.messageId)) leases.forget(lease);
         else leases.release(lease);
@@ -88,6 +87,6 @@ export function createSuspectLeases({ lane, pool, hold, trust, wakeUps, keeper }
   };
 }
 
-/** Returns 0 unless a consumer has given the delivery the number of a lease. */
+/** Returns the delivery's lease number, or 0 if the header is missing or the sender is untrusted. */
 const leaseIn = ({ properties }: ConsumeMessage, { sources }: Trust): number =>
   sources.has(properties.userId) ? readCount(properties.headers, HEADERS.lease) : 0;

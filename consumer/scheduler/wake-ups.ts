@@ -3,7 +3,7 @@ import type { Arrived } from '../../messages/message.ts';
 import type { Publication } from '../../rabbitmq/publisher.ts';
 import { ticketsNow } from '../../rabbitmq/tickets.ts';
 
-/** Returns a wake-up for each lane in which one of these new messages is due. `user` is the consumer's RabbitMQ user. */
+/** Returns one wake-up per lane, ignoring messages that are not due yet. `user` is the consumer's RabbitMQ user. */
 export function wakeUpsFor(messages: Iterable<Pick<Arrived, 'messageId' | 'placement'>>, user: string): Publication[] {
   const lastByLane = new Map<string, string>();
   for (const { messageId, placement } of messages)
@@ -14,13 +14,13 @@ export function wakeUpsFor(messages: Iterable<Pick<Arrived, 'messageId' | 'place
   );
 }
 
-/** Lets any part of a process ask for a poll of a lane. Nothing depends on a wake-up, because consumers also look for work every second. */
+/** Lets any code in the process ask a lane to poll. Wake-ups are only an optimization, since consumers also check for work every second. */
 export function createWakeUps() {
   const listeners = new Map<string, () => void>();
   return {
-    /** It does nothing if this process does not serve the lane. */
+    /** No-op if this process does not serve the lane. */
     wakeUp: (lane: string): void => listeners.get(lane)?.(),
-    /** Replaces the listener of a lane, and returns a function that removes it. */
+    /** Sets the lane's listener, replacing any previous one. Returns an unsubscribe function. */
     listen(lane: string, onWakeUp: () => void): () => void {
       listeners.set(lane, onWakeUp);
       return () => void listeners.delete(lane);

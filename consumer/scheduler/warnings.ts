@@ -1,7 +1,7 @@
-/** Minimum milliseconds between two warnings about the same kind. */
+/** Minimum interval between warnings for the same kind, in milliseconds. */
 const WARNING_INTERVAL = 60_000;
 
-/** Returns a function that is true if it is time for another warning about a kind. The caller then has to log it. */
+/** Creates a per-kind warning throttle, which returns true when the caller should log the warning. */
 export function createWarningLimit(): (kind: string) => boolean {
   const warnedAt = new Map<string, number>();
   return (kind) => {

@@ -23,11 +23,11 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 import type { OutageHold } from '../outage/hold.ts';
 
-/** The shortest pause before checking a pass that is not due, or that another consumer works on, in milliseconds. */
+/** Minimum delay before rechecking a pass that is not due or is running on another consumer, in milliseconds. */
 const SHORTEST_PAUSE = 1_000;
 /** How long retention may be stuck before a warning, and how often the warning repeats, in milliseconds. */
 const WARNING_INTERVAL = 600_000;
-/** A pass begins ten times within the shortest retention, and at least once a day. */
+/** Run ten passes per retention period (using the shortest period), and at least one a day. */
 const PASSES = { perRetention: 10, longestInterval: 24 * 3_600_000 };
 
 interface RetentionContext {
@@ -41,7 +41,7 @@ interface RetentionContext {
   logger: Logger;
 }
 
-/** Deletes what is older than `keep` allows, taking turns with the other consumers. */
+/** Deletes data older than `keep` allows. Consumers take turns doing the work. */
 export function retentionTask(context: RetentionContext): Task | undefined {
   const { pool, kinds, attached, metrics } = context;
   if (!hasRetention(kinds)) return undefined;
@@ -88,7 +88,7 @@ function createHorizonCheck(pass: Pass, context: RetentionContext): () => Promis
   };
 }
 
-/** A message may be in the queues of its lane, of an earlier lane of its kind, or of the primary lane. */
+/** Checks every queue a message could be in: its current lane, its kind's former lanes, and the primary lane. */
 export async function readPassages({
   pool,
   kinds,
@@ -117,8 +117,8 @@ export async function readPassages({
 }
 
 /**
- * Refuses all work in the destination once the process was frozen for longer than the shortest retention. Other consumers may have finished and
- * deleted its messages meanwhile, so only a new session can tell which of them are left.
+ * Rejects all destination operations once the process has been frozen for longer than the shortest retention period. Other consumers may
+ * have finished and deleted our in-flight messages by then, and only a new session can tell which remain.
  */
 export function unlessFrozen(hold: OutageHold, kinds: Kinds, closers: Closers): OutageHold {
   if (!hasRetention(kinds)) return hold;
@@ -140,13 +140,13 @@ export function unlessFrozen(hold: OutageHold, kinds: Kinds, closers: Closers): 
       : hold(operation);
 }
 
-/** Rejects with the error, and adds the remedy if a permission is missing. */
+/** Rethrows the error, adding the required grant if the cause is a missing permission. */
 async function explain(cause: unknown, pool: Pool): Promise<never> {
   const grant = await withClient(pool, (client) => grantFor(cause, client));
   throw grant === undefined ? cause : new Error(`retention lacks a permission: ${grant}`, { cause });
 }
 
-/** A change of the config begins a new pass at once. A table that a pattern has matched does not. */
+/** A config change starts a new pass immediately, but a newly pattern-matched table does not. */
 export function passOf(kinds: Kinds, attached: readonly AttachedTable[]): Pass {
   const configured = [...kinds.values()].filter(({ matched }) => !matched);
   let matched: AttachedTable[] | undefined;
@@ -182,8 +182,8 @@ function rulesOf(kinds: Kinds, some: readonly AnyKind[], targets: readonly Attac
 }
 
 /**
- * If the table of a kind keeps a row after its deletion, so must `messages`. Otherwise, `verify` would report the row as extra, and a new row with the
- * same key would collide with it.
+ * If a kind's table keeps rows that were deleted at the source, `messages` must keep them too. Otherwise `verify` would report such a row
+ * as extra, and a new row with the same key would collide with it.
  */
 function keepsDeletedRows(kind: AnyKind, targets: readonly AttachedTable[]): boolean {
   const own = targets.filter((target) => target.kind.name === kind.name);

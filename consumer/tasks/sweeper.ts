@@ -14,7 +14,7 @@ import type { Logger } from '../../runtime/logger.ts';
 import { type PublishContext, ticketsOf } from '../after-settling.ts';
 import type { ConsumerMetrics } from '../observers/metrics.ts';
 
-/** Longest time in milliseconds that the body of a stored message is kept, in case its consumer crashed before publishing. */
+/** Maximum time to keep a stored message's body in case its consumer crashed before publishing, in milliseconds. */
 const LONGEST_KEPT = 60 * 60_000;
 /** Minimum milliseconds between cleanups. */
 const CLEANUP_INTERVAL = 10 * 60_000;
@@ -24,7 +24,7 @@ interface SweeperContext extends PublishContext {
   publishing: BrokerConnection;
   interval: number;
   overdue: number;
-  /** Replaces `overdue` in lanes whose messages wait for their turn in a consumer, where the depth of the queue does not show them. */
+  /** Used instead of `overdue` for lanes with a backlog inside a consumer, which queue depth does not reflect. */
   overdueInBacklog: number;
   /** How long the attempt log keeps a record, in milliseconds. */
   ttl: number;
@@ -33,9 +33,8 @@ interface SweeperContext extends PublishContext {
 }
 
 /**
- * Recovers messages whose ticket was lost. Every `interval` ms it publishes new tickets for messages that are more than
- * `overdue` ms late, unless their lane explains the delay. It records their last attempt first, in case the
- * consumer crashed before doing so.
+ * Recovers messages whose ticket was lost. Every `interval` ms, publishes new tickets for messages more than `overdue` ms late, unless the
+ * lane's state accounts for the delay. Each message's last attempt is recorded first, in case the consumer crashed before recording it.
  */
 export const sweeperTask = (context: SweeperContext): Task => ({
   name: 'sweeper',
@@ -51,7 +50,7 @@ export const sweeperTask = (context: SweeperContext): Task => ({
   },
 });
 
-/** Deletes the bodies and chunks that crashed consumers have left behind. `ttl` is that of the attempt log. */
+/** Deletes bodies and chunks left behind by crashed consumers. `ttl` is the attempt log's TTL. */
 export function leftoversTask(pool: Pool, ttl: number): Task {
   const kept = Math.min(LONGEST_KEPT, ttl);
   return {
@@ -75,8 +74,8 @@ async function sweep(context: SweeperContext, overdue: number, except: readonly 
 }
 
 /**
- * Finds the kinds of messages that have a reason to be late. A second ticket would let two consumers run the same attempt. Resolves with
- * undefined if the primary lane has suspects, because they can be of any kind.
+ * Finds kinds that are legitimately late. Sweeping them would issue a second ticket and let two consumers run the same attempt. Resolves
+ * with undefined if the primary lane has suspects, since those could be of any kind.
  */
 async function findLateKinds({ pool, publishing, lanes, overdue }: SweeperContext) {
   /** Kinds not to sweep: their lane is paused or held, has a long queue or suspects, or belongs to consumers with another config. */
@@ -91,7 +90,7 @@ async function findLateKinds({ pool, publishing, lanes, overdue }: SweeperContex
   for (const { name, pausedAt, service, sinceBacklog, kinds } of await readLanes(pool)) {
     if (!lanes.all.has(name)) skipped.push(...lanes.unknownAmong(kinds));
     else if (pausedAt || service) skipped.push(...lanes.namesIn(name));
-    // The last message of a backlog still has to run.
+    // A recently cleared backlog still counts, because its last message may not have finished.
     else if (sinceBacklog !== null && sinceBacklog < overdue) inBacklog.push(...lanes.namesIn(name));
   }
   return { skipped, inBacklog };

@@ -3,7 +3,7 @@ import type { Pool } from '../../db/pool.ts';
 import type { Kinds } from '../../messages/message-kind.ts';
 import type { Task } from '../../runtime/tasks.ts';
 
-/** Adds recent changes to the totals, including those of plugins, so that they do not pile up in a system without a web process. */
+/** Folds recent changes into the core and plugin totals, so that changes do not pile up when no web process is running. */
 export const totalsTask = ({ pool, kinds }: { pool: Pool; kinds: Kinds }, interval: number): Task => ({
   name: 'fold totals',
   interval,

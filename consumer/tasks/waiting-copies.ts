@@ -15,7 +15,7 @@ import type { PublishContext } from '../after-settling.ts';
 import { attemptOf } from '../handlers.ts';
 import { recordBeforeNewCycle } from '../supersede.ts';
 
-/** Tracks when the copies last made progress in this consumer. Its start counts as progress. */
+/** Tracks when table copying last made progress in this consumer. Startup counts as progress. */
 export function createCopyProgress() {
   let movedAt = Date.now();
   let snapshotAt = movedAt;
@@ -30,9 +30,9 @@ export function createCopyProgress() {
         if (message.version?.isWalk) snapshotAt = now;
       }
     },
-    /** When the last attempt of a copy was settled, even if it failed. */
+    /** When a copy attempt was last settled, whether or not it succeeded. */
     settledAt: (): number => settledAt,
-    /** Milliseconds without progress. A source may never be idle, so after many attempts only the rows of a snapshot count. */
+    /** Milliseconds since the last progress. A busy source may never go idle, so from `MAX_ATTEMPTS` on, only snapshot rows count as progress. */
     idleFor: (attempt: number): number => Date.now() - (attempt < MAX_ATTEMPTS ? movedAt : snapshotAt),
   };
 }
@@ -47,17 +47,17 @@ interface WaitingCopiesContext extends Pick<PublishContext, 'kinds' | 'lanes' | 
   stop: AbortSignal;
 }
 
-/** The time between searches in milliseconds: while copies are active, and while they are idle. */
+/** Milliseconds between searches: `INTERVAL` while copies are active, `LONGEST_INTERVAL` while they are idle. */
 const INTERVAL = 1_000;
 const LONGEST_INTERVAL = 60_000;
-/** After a search that achieved nothing, the pause is at least this many times as long as the search. Dead letters may stay for weeks. */
+/** Minimum pause after a search that wrote nothing, as a multiple of its duration. Higher for dead letters, which can linger for weeks. */
 const REST = { waiting: 4, dead: 20 };
-/** The number of rows per transaction. Rows that depend on each other are never split, so it can be exceeded. */
+/** Soft limit on rows per transaction. Interdependent rows are never split across transactions. */
 const ROWS_AT_ONCE = 2_000;
 
 /**
- * Rows of copies that need each other can arrive in different groups or at different consumers, and would then fail in turns forever. So
- * after attempts of copies, one consumer checks all rows that wait for others, and writes those that have become possible.
+ * Interdependent copied rows can land in different batches or on different consumers, where they would keep failing forever. To resolve
+ * this, one consumer scans all waiting rows after any copy activity and writes the rows whose dependencies can now be met.
  */
 export function waitingCopiesTask(context: WaitingCopiesContext, progress: CopyProgress): Task | undefined {
   const { pool, kinds } = context;
@@ -88,7 +88,7 @@ export function waitingCopiesTask(context: WaitingCopiesContext, progress: CopyP
 
 const namesOfCopies = (kinds: Kinds): string[] => copiesAmong(kinds).flatMap(namesOf);
 
-/** Retries the rows that a table has rejected, after the table has been altered to match its source. */
+/** Retries rejected rows once their table has been altered to match the source. */
 async function retryAfterChanges(context: WaitingCopiesContext): Promise<void> {
   const { pool, kinds, stop } = context;
   const names = copiesAmong(kinds).flatMap((kind) => (kind.copying?.create ? namesOf(kind) : []));
@@ -99,7 +99,7 @@ async function retryAfterChanges(context: WaitingCopiesContext): Promise<void> {
   }
 }
 
-/** Starts the next cycle of messages. If these tickets are lost, the sweeper replaces them. */
+/** Publishes tickets for each message's next cycle. The sweeper replaces any lost tickets. */
 async function publishTickets(
   { lanes, trust, publish }: WaitingCopiesContext,
   begun: readonly Message[],
@@ -113,7 +113,7 @@ async function publishTickets(
   await publish(ticketsNow(due, trust.user));
 }
 
-/** Runs one search. Resolves with the number of rows that it wrote, whether it saw all messages, and whether those were all dead. */
+/** Runs one search. `written` is the row count, `isAll` means every waiting message was read, and `areDead` means only dead letters were found. */
 export async function writeWaitingCopies(
   context: WaitingCopiesContext,
   turn = 0,
@@ -134,23 +134,23 @@ export async function writeWaitingCopies(
     for (const some of inTransactions(groups)) await isolateRefused(some, write, refusalOf);
   };
   const successes = messages.flatMap((message) => successOf(message, kinds) ?? []);
-  // A row that the database refuses goes on waiting, and its own next attempt reports the error.
+  // Rejected rows keep waiting. Each row's next regular attempt reports the error.
   await isolateRefused(await inWorkingTables(pool, successes), writeInOrder, refusalOf);
   return { written, isAll, areDead: messages.every(({ state }) => state === 'dead') };
 }
 
-/** The attempt that would store or delete the row of a message. It is never settled. */
+/** Builds a synthetic attempt that stores or deletes the message's row. This attempt is never settled. */
 export function successOf(message: Message, kinds: Kinds): Attempt | undefined {
   const content = contentOf(message, kinds);
   if ('unreadable' in content) return undefined;
   if ('deletion' in content) return attemptOf(message, { state: 'deleted', ...content });
   const { kind } = content;
-  // The handler of a copy only picks the columns, so it needs no context.
+  // A copy's handler only picks columns, so it needs no context.
   const row = kind.handle(content.message, undefined as never) as Row;
   return attemptOf(message, { state: 'stored', kind, row });
 }
 
-/** A table that lacks a column or a permission must not hold up the others. The attempts of its messages report the error. */
+/** Skips tables with a missing column or permission, so they cannot block other tables. Regular attempts report those errors. */
 async function inWorkingTables(pool: Pool, attempts: readonly Attempt[]): Promise<Attempt[]> {
   const kindOf = ({ outcome }: Attempt) => ('kind' in outcome && usesCopySink(outcome.kind) ? outcome.kind : undefined);
   const broken = new Set<unknown>();

@@ -4,18 +4,18 @@ import { reasonOf } from '../../runtime/logger.ts';
 /** Keeps every attempt for `ATTEMPT_LOG_TTL`. Its methods reject with an `AttemptLogUnavailableError` during an outage. */
 export interface AttemptLog {
   readonly store: string;
-  /** Rejects with a `CodedError` if only newer releases can open the log. Changes nothing. */
+  /** Rejects with a `CodedError` if the log's format requires a newer release. Read-only. */
   check(): Promise<void>;
   /** Creates missing tables and indexes, and applies a changed TTL. */
   prepare(): Promise<void>;
   /**
-   * Writes records, ignoring duplicate keys, and resolves with the records that the store refuses permanently. If it rejects, some records may have
-   * been written. Pass the JSON of the records as `texts` if you already have it.
+   * Writes records, ignoring duplicate keys. Resolves with any records that the store permanently refused. On failure, some records may
+   * still have been written. If the records are already serialized, pass their JSON as `texts`.
    */
   write(records: readonly AttemptRecord[], texts?: readonly string[]): Promise<RefusedRecord[]>;
   /** Sorted by cycle and attempt. */
   attemptsOf(messageId: string): Promise<AttemptRecord[]>;
-  /** Replaces each record of these messages with the result of `change`. To leave a record unchanged, `change` returns the same object. */
+  /** Replaces each of these messages' records with the result of `change`. Return the same object from `change` to skip a record. */
   rewrite(messageIds: readonly string[], change: (record: AttemptRecord) => AttemptRecord): Promise<void>;
   close(): Promise<void>;
 }
@@ -49,7 +49,7 @@ export interface Entry<Document> {
   document: Document;
 }
 
-/** Converts records to the documents of a store. Records are refused if `toDocument` throws. */
+/** Converts records to store-specific documents. If `toDocument` throws, the record is added to `refused`. */
 export function toEntries<Document>(
   records: readonly AttemptRecord[],
   toDocument: (record: AttemptRecord, index: number) => Document,

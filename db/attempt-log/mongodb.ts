@@ -32,23 +32,21 @@ const DEEPEST_NESTING = 100;
 
 type AttemptDocument = Dated<Date> & { _id: string };
 
-/**
- * The attempt log in MongoDB, where a TTL index expires the documents. To change the TTL, the user needs the `collMod` privilege.
- */
+/** The MongoDB attempt log. A TTL index expires old documents. Changing the TTL requires the `collMod` privilege. */
 export function createMongodbAttemptLog(url: string, ttl: number, logger: Logger): AttemptLog {
   const client = new MongoClient(url, {
     appName: 'attempt-log',
     maxPoolSize: 5,
     serverSelectionTimeoutMS: responseTimeout(3_000),
     connectTimeoutMS: responseTimeout(5_000),
-    // Handles a server that hangs like one that refuses connections.
+    // Treat a hung server as unavailable.
     socketTimeoutMS: 30_000,
     // Omits undefined fields, as JSON does.
     ignoreUndefined: true,
   });
   const db = client.db(databaseIn(url));
   const collection = db.collection<AttemptDocument>(COLLECTION, {
-    // The consumer does not keep records after writing them, so they have to survive a crash of the server.
+    // The consumer discards records once they are written, so writes must survive a server crash.
     writeConcern: { w: 'majority', journal: true, wtimeoutMS: 10_000 },
   });
   let closed = false;
@@ -57,7 +55,7 @@ export function createMongodbAttemptLog(url: string, ttl: number, logger: Logger
     try {
       // A closed client would silently reconnect.
       if (closed) throw new Error('it has been closed');
-      // The driver also connects automatically, but does not recover if its first attempt fails.
+      // Connect explicitly. The driver's auto-connect never recovers if the first attempt fails.
       await client.connect();
       return await work();
     } catch (error) {
@@ -79,7 +77,7 @@ export function createMongodbAttemptLog(url: string, ttl: number, logger: Logger
     async prepare() {
       await check();
       await whenConnected(async () => {
-        // MongoDB counts expiry in whole seconds, so documents expire late rather than early.
+        // MongoDB TTLs are in whole seconds. Round up so that documents never expire early.
         await ensureIndexes(db, COLLECTION, Math.ceil(ttl / 1000), logger);
         const { format = 0 } = (await readFormat()) ?? {};
         if (format < FORMAT.format) await formats.replaceOne({ _id: 'format' }, FORMAT, { upsert: true });
@@ -117,14 +115,14 @@ export function createMongodbAttemptLog(url: string, ttl: number, logger: Logger
   };
 }
 
-/** Returns the name of the database. A MongoDB URL may list several hosts, which `URL` cannot parse. */
+/** Extracts the database name. Uses a regex because `URL` cannot parse MongoDB URLs with multiple hosts. */
 export const databaseIn = (url: string): string =>
   decodeURIComponent(/^[^:]+:\/\/[^/?]+\/([^?]+)/.exec(url)?.[1] ?? 'attempt_log');
 
 const documentsOf = (entries: readonly Entry<AttemptDocument>[]) => entries.map((entry) => entry.document);
 
 function toDocument(record: AttemptRecord): AttemptDocument {
-  // A document that the server cannot parse would make the whole insert fail, with various errors.
+  // Check up front: a document that the server cannot parse fails the whole insert, and the error code varies.
   if (isDeeperThan(record, DEEPEST_NESTING)) throw new RangeError(`nested deeper than ${DEEPEST_NESTING} levels`);
   return { _id: attemptKey(record), ...withDates(record, instantOf) };
 }
@@ -147,8 +145,8 @@ async function insert(
 }
 
 /**
- * Error codes for a single document of an insert: a bad value or field name, nesting that is too deep, a failed validator, or a
- * document or key that is too large. Every other code is an outage.
+ * Per-document insert error codes: bad value or field name, excessive nesting, failed validation, or oversized document or key. Any other
+ * code is treated as an outage.
  */
 const REFUSED_DOCUMENT = new Set([2, 9, 14, 15, 22, 52, 56, 57, 121, 10334, 17280]);
 /** Error codes for an insert that failed as a whole because the server could not parse a document. */
@@ -161,16 +159,16 @@ const LARGEST_DOCUMENT = 16 * 1024 * 1024;
 export function refusedDocuments(error: unknown): { index: number; reason: string }[] | undefined {
   if (!(error instanceof MongoBulkWriteError)) return undefined;
   const writeErrors: WriteError[] = [error.writeErrors].flat();
-  // When some documents fail, the driver reports a write concern error only in `result`. The other writes may then not be durable.
+  // On a partial failure, the driver reports write concern errors only in `result`. Such an error means the other writes may not be durable.
   if (writeErrors.length === 0 || error.result.getWriteConcernError() !== undefined) return undefined;
   const failed = writeErrors.filter((writeError) => writeError.code !== DUPLICATE_KEY);
   if (!failed.every((writeError) => REFUSED_DOCUMENT.has(writeError.code))) return undefined;
   return failed.map(({ index, code, errmsg }) => ({ index, reason: `${errmsg ?? 'refused'} (code ${code})` }));
 }
 
-/** Returns why one of `documents` made the whole insert fail, or undefined if the documents are not the cause. */
+/** If one of `documents` caused the whole insert to fail, returns the reason. Otherwise returns undefined. */
 export function refusalOf(error: unknown, documents: readonly object[]): string | undefined {
-  // The driver throws these before sending: a key that contains NUL, an unsupported type, or nesting that overflows the stack.
+  // The driver throws these client-side for a key containing NUL, an unsupported type, or nesting that overflows the stack.
   if (BSON.BSONError.isBSONError(error) || error instanceof RangeError) return error.message;
   if (error instanceof MongoInvalidArgumentError)
     return documents.some((document) => BSON.calculateObjectSize(document) >= LARGEST_DOCUMENT)
@@ -189,7 +187,7 @@ export const listIndexes = (collection: Collection) =>
     throw error;
   });
 
-/** Creates missing indexes, and changes the expiry to `seconds` where it differs. */
+/** Creates missing indexes and updates the TTL to `seconds` if needed. */
 async function ensureIndexes(db: Db, name: string, seconds: number, logger: Logger): Promise<void> {
   const collection = db.collection(name);
   const indexes = await listIndexes(collection);
@@ -204,7 +202,7 @@ async function ensureIndexes(db: Db, name: string, seconds: number, logger: Logg
   }
   if (expiring.length > 0) return;
 
-  // Only newer servers can add an expiry to a plain index. Dropping the index works on all of them.
+  // Only newer servers can add a TTL to an existing index. Dropping and recreating the index works on every version.
   for (const index of byDate) await collection.dropIndex(index.name ?? '');
   await collection.createIndex({ processed_at: 1 }, { expireAfterSeconds: seconds }, {});
 }

@@ -2,13 +2,13 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { AttemptLog } from './attempt-log.ts';
 
 /**
- * Connects on first use. `ttl` is in milliseconds. With `migrates` false, `prepare` rejects until the migrations of a log in PostgreSQL
- * have run. Rejects with a `RangeError` for a URL with another scheme.
+ * Connects lazily. `ttl` is in milliseconds. If `migrates` is false, `prepare` rejects while a PostgreSQL log has pending migrations.
+ * Rejects with a `RangeError` if the URL scheme is unsupported.
  */
 export async function openAttemptLog(url: string, ttl: number, logger: Logger, migrates = true): Promise<AttemptLog> {
   // The longest TTL that MongoDB accepts, 68 years.
   const longest = Math.min(ttl, (2 ** 31 - 1) * 1000);
-  // Loads only the driver that is used, because each takes up to 17 MB of memory.
+  // Load only the driver we need, since each one takes up to 17 MB of memory.
   if (/^mongodb(\+srv)?:/.test(url)) {
     const { createMongodbAttemptLog } = await import('./mongodb.ts');
     return createMongodbAttemptLog(url, longest, logger);

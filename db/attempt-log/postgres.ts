@@ -39,7 +39,7 @@ async function findSteps(client: pg.Client): Promise<Steps> {
   return steps.length > 0 ? [steps] : [];
 }
 
-/** The attempt log in PostgreSQL, with the same documents as in MongoDB. A periodic sweep deletes expired ones. */
+/** The PostgreSQL attempt log. Stores the same documents as the MongoDB version. A periodic sweep deletes expired records. */
 export function createPostgresAttemptLog(url: string, ttl: number, logger: Logger, migrates = true): AttemptLog {
   const pool = createPool(url, { name: 'attempt-log', logger });
   const tasks = createTasks(logger);
@@ -69,13 +69,13 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
       orUnavailable(async () => {
         const { entries, refused } = toEntries(
           records,
-          // The consumer passes the JSON of its new records, whose dates are valid and already in this format.
+          // `texts` can be used as is: it holds the consumer's new records, whose dates are already valid ISO strings.
           (record, index) =>
             texts?.[index] ?? JSON.stringify(withDates(record, (date) => instantOf(date).toISOString())),
         );
         for (const part of partsOf(entries.sort(compareKeys))) {
           const isolated = await isolateRefused(part, (some) => insert(pool, some), refusalOfRecords);
-          // The encoding of the database may lack a character, so we retry with JSON escapes, which keep the meaning.
+          // The database encoding may not support some character, so retry with the equivalent JSON escapes.
           const escaped = isolated.map(({ item }) => ({ ...item, document: escapeUnicode(item.document) }));
           const left = await isolateRefused(escaped, (some) => insert(pool, some), refusalOfRecords);
           refused.push(...left.map(({ item, reason }) => ({ record: item.record, reason })));
@@ -98,13 +98,13 @@ export function createPostgresAttemptLog(url: string, ttl: number, logger: Logge
 
 type Row = Entry<string>;
 
-/** Sorts by key, so that two writers of the same records wait for each other instead of deadlocking. */
+/** Orders rows by key, so that concurrent writers of the same records cannot deadlock. */
 function compareKeys({ record: a }: Row, { record: b }: Row): number {
   if (a.message_id !== b.message_id) return a.message_id < b.message_id ? -1 : 1;
   return a.cycle - b.cycle || a.processing.processing_attempts - b.processing.processing_attempts;
 }
 
-/** Splits rows into parts of at most 1,000 rows and about 8 MiB, far below the protocol's limit of 1 GiB per statement. */
+/** Splits rows into batches of at most 1,000 rows and about 8 MiB, well under the protocol's 1 GiB statement limit. */
 function* partsOf(rows: readonly Row[]): Generator<Row[]> {
   let part: Row[] = [];
   let size = 0;
@@ -133,7 +133,7 @@ const ATTEMPTS = bulkOf<Row>({
 const refusalOfRecords = (error: unknown) => (error instanceof RangeError ? error.message : refusalOf(error));
 
 async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
-  // A record without a duration has usually been written before, so COPY would fail on its key.
+  // A record with no duration has usually been written already, so COPY would fail with a duplicate key.
   if (rows.some(({ record }) => record.duration_ms === undefined)) return insertMissing(pool, rows);
   const copies = inParts(rows, COPIED_AT_ONCE).map((some) => ATTEMPTS.copy('ingestion_log.attempts', some));
   const isDone = await withClient(pool, async (client) => {
@@ -145,11 +145,11 @@ async function insert(pool: Pool, rows: readonly Row[]): Promise<void> {
       throw error;
     }
   });
-  // Some of the records exist, for example because a consumer crashed after writing them.
+  // Fall back to INSERT if some records already exist, for example because a consumer crashed after writing them.
   if (!isDone) await insertMissing(pool, rows);
 }
 
-/** In PostgreSQL 18, a row costs about 5% more in a COPY of 600 rows than in one of 200. */
+/** On PostgreSQL 18, a 600-row COPY costs about 5% more per row than a 200-row COPY. */
 const COPIED_AT_ONCE = 200;
 
 async function insertMissing(pool: Pool, rows: readonly Row[]): Promise<void> {
@@ -175,7 +175,7 @@ async function rewrite(pool: Pool, ...[messageIds, change]: Parameters<AttemptLo
     );
 }
 
-/** Number of rows to delete in one transaction, which keeps transactions short. */
+/** Rows deleted per transaction, capped to keep transactions short. */
 const BATCH = 5_000;
 
 /** Runs every minute, like MongoDB's TTL monitor, and more often for a short TTL. */
@@ -186,7 +186,7 @@ const expiryTask = (pool: Pool, ttl: number): Task => ({
   runOnce: async () => ((await deleteExpired(pool, ttl)) < BATCH ? undefined : { nextIn: 0 }),
 });
 
-/** Deletes one batch. Resolves with the number of deleted rows, which is 0 while another process sweeps. */
+/** Deletes one batch. Resolves with the number of rows deleted, or 0 if another process is already sweeping. */
 const deleteExpired = (pool: Pool, ttl: number): Promise<number> =>
   inTransaction(pool, async (client) => {
     if (!(await takesLock(client, 'order-ingestion expired attempts'))) return 0;

@@ -1,21 +1,21 @@
-// Stores the recent activity of consumers by kind. Each consumer reports its own numbers, so a reader only adds them up.
+// Stores recent consumer activity per kind. Each consumer reports its own counts, and readers sum them.
 import { type Pool, rowsOf } from '../pool.ts';
 
 export interface Activity {
   kind: string;
   /** Successes per second. */
   rate: number;
-  /** This number and the next two count the attempts of the last minute. */
+  /** `succeeded`, `retrying` and `dead` count attempts in the last minute. */
   succeeded: number;
   retrying: number;
   dead: number;
   activeAt: Date | null;
-  /** Messages that were received from the broker and are not finished, and when the oldest of them was published. */
+  /** Messages received from the broker but not yet finished. `oldestAt` is their earliest publish time. */
   inFlight: number;
   oldestAt: Date | null;
 }
 
-/** The numbers of a consumer that has not reported for this long no longer count, because it is idle or gone. */
+/** Older reports are stale and are ignored, because their consumer is idle or gone. */
 const IS_CURRENT = `seen_at > now() - interval '15 s'`;
 
 export async function reportActivity(pool: Pool, consumer: string, activities: readonly Activity[]): Promise<void> {
@@ -30,7 +30,7 @@ export async function reportActivity(pool: Pool, consumer: string, activities: r
   );
 }
 
-/** Deletes old reports, except the one that says when a kind was last active. */
+/** Deletes old reports, but keeps the one with each kind's most recent activity. */
 export async function pruneActivity(pool: Pool): Promise<void> {
   await pool.query(`
     delete from ingestion.activity where (kind, consumer) in (
@@ -40,7 +40,7 @@ export async function pruneActivity(pool: Pool): Promise<void> {
          for update skip locked)`);
 }
 
-/** Leaves out the kinds that no consumer has ever reported. */
+/** Omits kinds that no consumer has ever reported. */
 export const readActivity = (pool: Pool): Promise<Activity[]> =>
   rowsOf(pool, {
     name: 'read_activity',

@@ -1,4 +1,4 @@
-// Counts the messages of each kind for the overview. Kinds have the names under which their messages are stored.
+// Per-kind message counts for the overview. Kind names are returned as stored, without resolving aliases.
 import type { MessageState } from '../../messages/message.ts';
 import { type Pool, rowsOf } from '../pool.ts';
 import type { Death } from './dead-letters/dead-letters.ts';
@@ -18,14 +18,14 @@ export const countStates = (pool: Pool): Promise<StateCount[]> =>
     text: `select kind, source, state, sum(messages)::float8 as messages from ${TOTALS_NOW} t group by 1, 2, 3 having sum(messages) > 0`,
   });
 
-/** Each waiting message is in exactly one of the four numbers. */
+/** Each waiting message falls into exactly one of the four counts. */
 export interface WaitingCount {
   kind: string;
   due: number;
   retries: number;
   scheduled: number;
   blocked: number;
-  /** When the oldest of `due` became due. */
+  /** The earliest due time among the `due` messages. */
   dueSince: Date | null;
 }
 
@@ -57,7 +57,7 @@ type TopCause = Pick<Death, 'reason' | 'errorKind' | 'errorMessage'> & {
   letters: number;
 };
 
-/** Reads the most frequent cause among the dead letters of each kind, with an example. `kinds` maps stored names to those of the result. */
+/** Reads each kind's most common dead-letter cause, with an example. `kinds` maps stored kind names to the names to return. */
 export const readTopCauses = (pool: Pool, kinds: ReadonlyMap<string, string>): Promise<TopCause[]> =>
   rowsOf(pool, {
     name: 'read_top_causes',

@@ -7,7 +7,7 @@ export interface RegisteredKind {
   name: string;
   lane: string;
   ordered: boolean;
-  /** Whether a running consumer has the kind and consumes its lane. */
+  /** Whether a running consumer handles this kind and consumes its lane. */
   isServed: boolean;
 }
 
@@ -23,7 +23,7 @@ export async function registerKinds(pool: Pool, kinds: readonly RegisteredKind[]
   );
 }
 
-/** Consumers of releases up to 1.3.0 register their kinds only with their lanes. */
+/** Also reads `lanes`, because releases up to 1.3.0 register kinds only in that table. */
 export const readKinds = (pool: Pool): Promise<RegisteredKind[]> =>
   rowsOf(
     pool,

@@ -7,7 +7,7 @@ import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../po
 import { HAS_WORK } from './scheduler/poll.ts';
 import { writeAudit } from './access/users.ts';
 
-/** Seconds after which a hold that its consumer has not confirmed no longer counts. */
+/** A hold expires unless its consumer reconfirms it within this many seconds. */
 const CONFIRMED_WITHIN = 60;
 const CURRENT_HOLDS = `select * from ingestion.lane_holds where seen_at > now() - interval '${CONFIRMED_WITHIN} s'`;
 
@@ -15,22 +15,22 @@ export interface LaneState {
   name: string;
   pausedAt: Date | null;
   pausedBy: string | null;
-  /** The service for which a consumer waits, and since when. */
+  /** The unavailable service that a consumer is waiting for. `since` is when the wait began. */
   service: string | null;
   since: Date | null;
-  /** The kinds of messages that use the lane, according to the consumer that registered it last. */
+  /** The lane's message kinds, as most recently registered by a consumer. */
   kinds: string[];
   /** Milliseconds since a consumer last reported a backlog. */
   sinceBacklog: number | null;
-  /** The number of the latest checkpoint, and how many consumers have reached it. */
+  /** The latest checkpoint number. `reached` counts the consumers that have reached it. */
   checkpoint: number;
   reached: number;
   hasIntake: boolean;
-  /** Whether a poll of the scheduler would find something to do. */
+  /** Whether polling the scheduler would find any work. */
   hasWork: boolean;
 }
 
-/** Remembers the lanes whose queues exist. Lanes that no kind of message uses any more stay, because their queues may contain messages. */
+/** Records which lanes have queues. Unused lanes are never removed, because their queues may still contain messages. */
 export async function registerLanes(pool: Pool, lanes: readonly Pick<LaneState, 'name' | 'kinds'>[]): Promise<void> {
   await pool.query(
     `insert into ingestion.lanes (name, kinds) select * from json_to_recordset($1) as l (name text, kinds text[]) order by name
@@ -43,24 +43,24 @@ export async function registerIntake(pool: Pool, lane: string): Promise<void> {
   await pool.query('update ingestion.lanes set has_intake = true where name = $1', [lane]);
 }
 
-/** Compares the primary kind of a config with the one that consumers used before. See `comparePrimary`. */
+/** Compares the config's primary kind with the previously recorded one. See `comparePrimary`. */
 export async function checkPrimaryKind(
   client: Pool | pg.Client,
   kinds: Kinds,
 ): Promise<ReturnType<typeof comparePrimary>> {
   const text = 'select primary_kind as recorded, kinds[1] as first from ingestion.lanes where name = $1';
   const [lane] = (await client.query<Record<'recorded' | 'first', string | null>>(text, [PRIMARY_LANE])).rows;
-  // Earlier releases only recorded the kinds of each lane, so a change shows if the first one has left this lane.
+  // Earlier releases recorded only each lane's kinds. As a fallback, detect a change by checking whether the first kind has left this lane.
   const left = lane?.first && lanesOf(kinds).of(lane.first) !== PRIMARY_LANE ? lane.first : undefined;
   return comparePrimary(lane?.recorded ?? left, kinds);
 }
 
-/** Remembers the primary kind. Resolves with a warning if it has changed unintentionally. Call it before `registerLanes`. */
+/** Records the primary kind. Resolves with a warning if it changed unintentionally. Call before `registerLanes`. */
 export async function registerPrimaryKind(pool: Pool, kinds: Kinds): Promise<string | undefined> {
   const { name, warning } = await checkPrimaryKind(pool, kinds);
   await pool.query(
     `insert into ingestion.lanes (name, primary_kind) values ($1, $2) on conflict (name) do update set primary_kind = $2`,
-    // A config that has only patterns has no primary kind.
+    // A patterns-only config has no primary kind.
     [PRIMARY_LANE, name || null],
   );
   return warning;
@@ -100,7 +100,6 @@ export const pauseLane = (
     return (await readLanes(client)).find((lane) => lane.name === name);
   });
 
-/** Records that these lanes have a backlog. */
 export async function reportBacklogs(pool: Pool, names: readonly string[]): Promise<void> {
   await pool.query(
     `update ingestion.lanes set backlog_at = now()
@@ -109,7 +108,7 @@ export async function reportBacklogs(pool: Pool, names: readonly string[]): Prom
   );
 }
 
-/** Asks the consumers of a lane to report once they have settled the deliveries that they hold now. */
+/** Asks a lane's consumers to report back once they have settled their current deliveries. */
 export async function requestCheckpoint(pool: Pool, lane: string): Promise<void> {
   await pool.query(`update ingestion.lanes set checkpoint = checkpoint + 1, reached_by = '{}' where name = $1`, [lane]);
 }

@@ -1,4 +1,4 @@
-// Decides whether a statement leaves something on its connection that later statements of the attempt may need.
+// Detects whether a statement leaves connection state that later statements in the attempt may rely on.
 import { statementsIn, tokensOf } from '../sql-tokens.ts';
 
 const LASTING_COMMANDS = new Set(['PREPARE', 'DECLARE', 'LISTEN', 'LOAD']);
@@ -7,26 +7,26 @@ const LASTING_TEXT =
 const SET_FOR_SESSION = /^set (?!(local|transaction|constraints) (?!\.))/;
 const SET_CONFIG = /\bset_config\b/i;
 
-/** `commands` are the command tags of the results. In case of doubt, the answer is true, which only costs concurrency. */
+/** `commands` holds the results' command tags. Returns true when in doubt, since a false positive only reduces concurrency. */
 export const leavesState = (text: string, values: readonly unknown[], commands: readonly string[]): boolean =>
   LASTING_TEXT.test(text) ||
   commands.some((command) => LASTING_COMMANDS.has(command)) ||
   (commands.includes('SET') && statementsIn(text).some((statement) => SET_FOR_SESSION.test(statement))) ||
   configuresSession(text, values);
 
-/** Whether the text calls `set_config` with an `is_local` that is not known to be true. */
+/** Whether the SQL calls `set_config` with an `is_local` argument that might be false. */
 function configuresSession(text: string, values: readonly unknown[]): boolean {
   if (!SET_CONFIG.test(text)) return false;
   const tokens = tokensOf(text);
   return tokens.some((token, n) => {
     if (/^"?set_config"?$/.test(token)) return tokens[n + 1] === '(' && !isTrue(lastArgument(tokens, n + 2), values);
-    // A string may be code, such as the body of a `do` block.
+    // A string literal may contain code, such as the body of a `do` block.
     if (token.startsWith("'")) return configuresSession(token.slice(1, -1).replaceAll("''", "'"), []);
     return token.startsWith("e'") && SET_CONFIG.test(token);
   });
 }
 
-/** `start` is the index after the opening parenthesis of a call. */
+/** `start` is the index just past the call's opening parenthesis. */
 function lastArgument(tokens: readonly string[], start: number): string[] {
   let from = start;
   for (let n = start, depth = 0; n < tokens.length; n++) {
@@ -37,7 +37,7 @@ function lastArgument(tokens: readonly string[], start: number): string[] {
   return [];
 }
 
-/** The tokens of parentheses and of casts to boolean. */
+/** Tokens to ignore: parentheses and boolean casts. */
 const CAST = new Set(['(', ')', ':', 'cast', 'as', 'pg_catalog', '.', 'bool', 'boolean']);
 const TRUE = /^(true|'(t|true|y|yes|on|1)')$/i;
 

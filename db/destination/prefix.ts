@@ -1,4 +1,4 @@
-// The destination remembers RABBITMQ_PREFIX, because a process with another prefix would use queues that no other process uses.
+// Stores RABBITMQ_PREFIX in the destination to catch mismatches. A process with a different prefix would be cut off on its own set of queues.
 import type pg from 'pg';
 import { NO_PREFIX } from '../../runtime/configuration.ts';
 import { CodedError } from '../../runtime/logger.ts';
@@ -6,7 +6,7 @@ import { type Pool, rowsOf } from '../pool.ts';
 
 export interface PrefixSettings {
   prefix: string;
-  /** The value of `RABBITMQ_PREVIOUS_PREFIX`: the remembered prefix that may be replaced, or an empty string. */
+  /** `RABBITMQ_PREVIOUS_PREFIX`: the stored prefix that this process may replace. Empty if unset. */
   previous: string;
 }
 
@@ -16,14 +16,14 @@ export class WrongPrefixError extends CodedError {
   }
 }
 
-/** Resolves with undefined before the first process has started. */
+/** Resolves with undefined if no process has registered a prefix yet. */
 export const readPrefix = async (client: Pool | pg.Client): Promise<string | undefined> =>
   (await rowsOf<{ prefix: string }>(client, 'select prefix from ingestion.rabbitmq_prefix'))[0]?.prefix;
 
 export const describePrefix = (prefix: string): string =>
   prefix === '' ? 'no RABBITMQ_PREFIX' : `RABBITMQ_PREFIX=${prefix}`;
 
-/** Explains why a process with these settings must not run, or returns undefined if it may. */
+/** Returns an error message if these settings conflict with the stored prefix, otherwise undefined. */
 export function faultOfChange(remembered: string, { prefix, previous }: PrefixSettings): string | undefined {
   if (remembered === prefix || previous === (remembered || NO_PREFIX)) return undefined;
   return (
@@ -33,7 +33,7 @@ export function faultOfChange(remembered: string, { prefix, previous }: PrefixSe
   );
 }
 
-/** Remembers the prefix of a process that starts. Rejects with a `WrongPrefixError` if it differs from that of the others. */
+/** Stores this process's prefix at startup. Rejects with a `WrongPrefixError` if it conflicts with the stored prefix. */
 export async function registerPrefix(pool: Pool, settings: PrefixSettings): Promise<void> {
   const remembered = await readPrefix(pool);
   if (remembered === settings.prefix) return;
@@ -44,6 +44,6 @@ export async function registerPrefix(pool: Pool, settings: PrefixSettings): Prom
      on conflict (only_row) do update set prefix = $1 where r.prefix = $2`,
     [settings.prefix, remembered],
   );
-  // Another process was faster.
+  // Lost a race with another process, so check again.
   if (rowCount === 0) await registerPrefix(pool, settings);
 }

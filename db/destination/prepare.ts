@@ -63,7 +63,7 @@ async function findSteps(client: pg.Client, kinds: Kinds): Promise<Steps> {
   if (await tableExists(client, 'public.source_identity')) throw new CodedError('ENDPUT_IS_A_SOURCE', IS_A_SOURCE);
   const own = ownTables(released);
   const steps: Step[][] = [await findOwnSteps(client, own)];
-  // Earlier releases may still migrate the table of a kind after the upgrade, and record that only in schema public.
+  // After the upgrade, an older release may still migrate a kind's table, and it records the migration only in the `public` schema.
   const run = new Set([...(await listRun(client, SCHEMA)), ...(released.has(own.released.first) ? released : [])]);
   for (const kind of kinds.values()) steps.push(...(await findStepsOfKind(client, kind, run)));
   return steps.filter(({ length }) => length > 0);
@@ -75,7 +75,7 @@ async function findStepsOfKind(client: pg.Client, kind: AnyKind, run: ReadonlySe
     client,
     `select current_setting('search_path') as path`,
   );
-  // New tables go to schema public. Files may also use unqualified names from the user's search path and from our schema.
+  // New tables go in `public`. SQL files may also use unqualified names from the user's search path and from our schema.
   const searchPath = `public, ${path}, ${SCHEMA}`;
   const after = () => keepSearchPath(client);
   const runSchema = (file: URL) => runFile(client, file, searchPath).then(after);
@@ -91,10 +91,7 @@ async function findStepsOfKind(client: pg.Client, kind: AnyKind, run: ReadonlySe
   return steps;
 }
 
-/**
- * Pins the `search_path` of functions that an SQL file has just created, if they use our tables without naming the schema. They may be
- * called from sessions with any other path.
- */
+/** Pins `search_path` on functions just created by an SQL file, if they reference our tables by unqualified name. Callers may have a different search path. */
 async function keepSearchPath(client: pg.Client): Promise<void> {
   const functions = await rowsOf<{ name: string }>(
     client,
@@ -108,7 +105,7 @@ async function keepSearchPath(client: pg.Client): Promise<void> {
   for (const { name } of functions) await client.query(`alter function ${name} set search_path from current`);
 }
 
-/** Creates missing tables and runs new migrations. Processes that start together wait for each other. */
+/** Creates missing tables and runs pending migrations. Concurrent runs are serialized. */
 export async function prepareDestination(url: string, kinds: Kinds, logger: Logger, migrates = true): Promise<void> {
   await runSteps(url, destinationStore(kinds), { logger, migrates });
 }

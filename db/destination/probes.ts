@@ -21,21 +21,21 @@ export async function probeDestination(database: Pool | pg.ClientBase): Promise<
     select pg_current_xact_id()`);
 }
 
-/** The statements that a kind needs. Every message needs the first one, and changed or deleted source rows need the others. */
+/** Lists the statements that a kind uses. The first applies to every message. The rest handle changed or deleted source rows. */
 export function statementsOf(sinks: Sinks, kind: TableKind, attached: readonly AttachedTable[]): How[] {
   const tables = attached.filter((table) => table.kind.name === kind.name);
-  // A kind that identifies source rows gets their changes, even if no table of the config names it.
+  // A kind with `identify` receives row changes even if no configured table refers to it.
   const changes = tables.length > 0 || kind.identify !== undefined;
   return sinks.of(kind).statements(kind, { changes, deletes: tables.some(({ deletes }) => deletes === 'follow') });
 }
 
-/** The action that is impossible if a statement fails, as in "cannot store messages of kind reading". */
+/** Describes a statement's purpose for error messages, as in "cannot store messages of kind reading". */
 export const purposeOf = ({ name }: TableKind, how: How, isFirst: boolean): string =>
   `${isFirst ? 'store messages' : how === 'delete' ? 'delete rows' : 'update changed rows'} of kind ${name}`;
 
 /**
- * Runs a statement of a kind without rows. Resolves with its error and the remedy, or with undefined if it works. Rejects with temporary errors,
- * also if the table is locked.
+ * Runs one of a kind's statements with zero rows. Resolves with the error and a suggested fix, or undefined on success. Rethrows temporary
+ * errors, including lock timeouts.
  */
 export async function probeTable(
   client: pg.ClientBase,
@@ -44,7 +44,7 @@ export async function probeTable(
   how: How,
 ): Promise<string | undefined> {
   try {
-    // Triggers for each statement run even without rows, so what they do is rolled back.
+    // Statement-level triggers fire even with zero rows, so always roll back.
     await client.query(`begin; set local lock_timeout to '2s'`);
     try {
       await sinks.of(kind).probe(client, kind, how);
@@ -58,7 +58,7 @@ export async function probeTable(
   }
 }
 
-/** The error in parentheses, and its remedy. */
+/** Formats an error as "(reason): suggested fix". */
 export async function explainTableError(client: pg.ClientBase, kind: TableKind, error: unknown): Promise<string> {
   return `(${reasonOf(error)}): ${(await grantFor(error, client, tableOf(kind))) ?? remedyOf(error, kind)}`;
 }

@@ -1,4 +1,4 @@
-// Chooses the one consumer that reads a queue. A row is used instead of a session's lock, which a connection pooler would not keep.
+// Elects a single consumer to read each queue. Uses a lease row because session locks do not work through a connection pooler.
 import { hasRow, type Pool } from '../pool.ts';
 
 interface QueueReader {

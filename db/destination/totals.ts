@@ -17,17 +17,17 @@ export interface Total {
   state: MessageState;
   /** The attempt that succeeded. Null unless the messages are stored. */
   attempt: number | null;
-  /** Why the messages are dead or discarded. Otherwise `filtered`, `scheduled` or null. */
+  /** The reason for dead or discarded messages. In other states, this is `filtered`, `scheduled` or null. */
   reason: string | null;
   messages: number;
   /** Total value of the stored messages, as a decimal string. */
   amount: string;
 }
 
-/** The totals and the changes that have not been added to them yet. Together they are exact at every commit. */
+/** The totals plus their pending changes. The sum is exact at every commit. */
 export const TOTALS_NOW = '(select * from ingestion.totals union all select * from ingestion.totals_changes)';
 
-/** Counts the messages of `kinds`, or all. The kinds in `withSteps` are not broken down by attempt, because each step counts as one. */
+/** Counts messages, optionally filtered by `kinds`. Kinds in `withSteps` are not grouped by attempt, because each step counts as an attempt. */
 export const readTotals = (
   pool: Pool,
   withSteps: readonly string[] = [],
@@ -44,10 +44,9 @@ export const readTotals = (
     values: [withSteps, kinds],
   });
 
-/** `failed` counts dead and discarded messages, and `filtered` the rows that a filter keeps in their source. */
+/** `failed` counts dead and discarded messages. `filtered` counts source rows excluded by a filter. */
 type Settled = Record<'stored' | 'failed' | 'filtered', number>;
 
-/** Returns the numbers of settled messages of each kind. */
 export async function countSettled(pool: Pool): Promise<Map<string, Settled>> {
   const rows = await rowsOf<Settled & { kind: string }>(
     pool,
@@ -59,18 +58,18 @@ export async function countSettled(pool: Pool): Promise<Map<string, Settled>> {
   return new Map(rows.map(({ kind, ...counts }) => [kind, counts]));
 }
 
-/** The counters of a source that receives messages, and the states of its messages. Only new messages count as `received`. */
+/** Receipt counters and per-state message counts for a source that receives messages. `received` counts only new messages. */
 export type ReceivedBook = { source: string; ignoredTypes?: Record<string, number> | null } & Record<
   'received' | 'duplicates' | 'ignored' | 'waiting' | 'stored' | 'dead' | 'discarded',
   number
 >;
 
-/** SQL that adds up the rows `(type, count)` of a query. The result is a JSON object with the most frequent types, or null. */
+/** Builds SQL that sums a query's `(type, count)` rows into a JSON object of the most frequent types, or null if there are no rows. */
 export const topTypesOf = (query: string): string => `
   (select jsonb_object_agg(type, events)
      from (select type, sum(n::bigint) as events from (${query}) counts (type, n) group by 1 order by 2 desc, 1 limit ${MAX_IGNORED_TYPES}) top)`;
 
-/** Reads the balance of the named sources, and of all that have received something. A single statement sees a single snapshot. */
+/** Reads the balance for `sources` and any other source that has received messages. Uses one statement to get a consistent snapshot. */
 export const readReceivedBalance = (pool: Pool, sources: readonly string[]): Promise<ReceivedBook[]> =>
   rowsOf(pool, {
     name: 'read_received_books',
@@ -89,7 +88,7 @@ export const readReceivedBalance = (pool: Pool, sources: readonly string[]): Pro
     values: [sources],
   });
 
-/** Returns for each source how many of its dead letters are deletions that failed. The source no longer has their rows. */
+/** Counts, per source, the dead letters that are failed deletions. These rows no longer exist in the source. */
 export async function countFailedDeletions(pool: Pool): Promise<Map<string, number>> {
   const rows = await rowsOf<{ source: string; letters: number }>(pool, {
     name: 'count_failed_deletions',
@@ -118,22 +117,22 @@ export async function readUnknownMessages(
   return new Set(rows.map((row) => row.message_id));
 }
 
-/** Limits the duration of a statement, because the changes of months may have piled up. */
+/** The batch size for folding changes into the totals. Keeps each statement short even with months of backlog. */
 const TOTALS_AT_ONCE = 100_000;
 const LOCK = 'order-ingestion totals';
 
-/** Totals that a plugin keeps in its own tables. They are folded together with the totals of messages, under the same lock. */
+/** Totals that a plugin keeps in its own tables. They are updated along with the message totals, under the same lock. */
 export interface PluginTotals {
-  /** Adds a limited number of changes to the totals. */
+  /** Folds one batch of pending changes into the totals. */
   fold(client: PoolClient): Promise<{ hasChanged: boolean; hasMore: boolean }>;
-  /** Resolves with true if changes have waited so long that no web process seems to fold them. */
+  /** Resolves with true if changes have been pending long enough to suggest that no web process is folding them. */
   isOverdue(client: PoolClient): Promise<boolean>;
 }
 
 export const pluginTotalsOf = (kinds: Kinds): Promise<PluginTotals[]> =>
   Promise.all(pluginsOf(kinds).flatMap(({ totals }) => totals?.() ?? []));
 
-/** Adds the latest changes to the totals. Resolves with true if a plugin's totals may have changed, or if another process folds them. */
+/** Folds pending changes into the totals. Resolves with true if plugin totals may have changed, including when another process holds the lock. */
 export const foldTotals = (pool: Pool, ofPlugins: readonly PluginTotals[] = []): Promise<boolean> =>
   inTransaction(pool, async (client) => {
     if (!(await takesLock(client, LOCK))) return ofPlugins.length > 0;
@@ -144,8 +143,8 @@ export const foldTotals = (pool: Pool, ofPlugins: readonly PluginTotals[] = []):
   });
 
 /**
- * Folds the totals in a consumer, and resolves with true if more changes may be waiting. Recent changes of plugins are left to the web
- * processes, because folding them is how a web process learns that it has to update its feed.
+ * The consumer's version of `foldTotals`. Resolves with true if more changes may be pending. Skips recent plugin changes, because web
+ * processes rely on folding those changes to know when to update their feed.
  */
 export const foldUnattended = (pool: Pool, ofPlugins: readonly PluginTotals[]): Promise<boolean> =>
   inTransaction(pool, async (client) => {

@@ -1,6 +1,6 @@
 /**
- * Returns what the failed step of a Docker build has printed. It reads the progress lines, such as `#6 0.185 text`, because the summary at
- * the end of a build loses and reorders lines that a command has written in several parts.
+ * Returns the output of a Docker build's failed step. Parses progress lines such as `#6 0.185 text`, because the final build summary drops
+ * or reorders lines that were written in several chunks.
  */
 export function failedStepOutput(lines: readonly string[]): string {
   const steps = new Map<string, string[]>();

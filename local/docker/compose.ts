@@ -10,9 +10,7 @@ import { connects } from '../services/process.ts';
 import { UserError } from '../user-error.ts';
 import { findDocker, runDocker, type DockerAnswer, type DockerRun } from './engine.ts';
 
-/**
- * Runs `docker compose` in the project. Throws a `UserError` with the last lines of output if it fails, unless it was aborted.
- */
+/** Runs `docker compose` in the project. If the command fails and was not aborted, throws a `UserError` with the last lines of output. */
 export async function runCompose(args: readonly string[], run: DockerRun): Promise<DockerAnswer> {
   const answer = await runDocker(['compose', ...args], run);
   if (!answer.ok && !run.signal?.aborted)
@@ -20,22 +18,22 @@ export async function runCompose(args: readonly string[], run: DockerRun): Promi
   return answer;
 }
 
-/** The environment in which Compose finds the file that the config names. COMPOSE_FILE takes precedence. */
+/** Returns an environment that points Compose at the config's `compose` file. An existing COMPOSE_FILE takes precedence. */
 export function composeEnvironment(
   given: NodeJS.ProcessEnv,
   { compose = '' }: Pick<Config, 'compose'>,
 ): NodeJS.ProcessEnv {
-  // A Compose file may read either name of a renamed setting.
+  // A Compose file may use either the old or the new name of a renamed setting.
   const env = withBothNames(given);
-  // Compose finds a file with a default name by itself, together with its override file.
+  // For default filenames, leave COMPOSE_FILE unset so that Compose also picks up the override file.
   if (env.COMPOSE_FILE || /^(\.\/)?(docker-)?compose\.ya?ml$/.test(compose)) return env;
   return { ...env, COMPOSE_FILE: compose };
 }
 
-/** Includes services whose profile was selected at the start but is not selected now. */
+/** Selects all profiles, to include services that were started under a profile that is no longer active. */
 export const EVERY_PROFILE = ['--profile', '*'];
 
-/** Stops and removes all containers and networks of the project. Keeps the volumes. */
+/** Stops and removes the project's containers and networks. Keeps the volumes. */
 export async function takeDown(run: DockerRun, ...more: string[]): Promise<void> {
   await runCompose([...EVERY_PROFILE, 'down', '--remove-orphans', ...more], run);
 }
@@ -47,8 +45,8 @@ interface Section {
 }
 
 /**
- * Parses the output of `docker compose config --format json`. `ports` maps a service and its container port (`db1:5432`) to the
- * published port, where 0 means any free port. Ranges are left out, because Docker chooses from them. `images` are built here.
+ * Parses the output of `docker compose config --format json`. `ports` maps a service and container port (`db1:5432`) to the published port,
+ * where 0 means any free port. Port ranges are skipped, because Docker picks the port. `images` lists the locally built images.
  */
 export function parseComposeFile(text: string) {
   const { name: project, services } = JSON.parse(text) as { name: string; services: Record<string, Section> };
@@ -81,7 +79,7 @@ export async function listContainers(run: DockerRun): Promise<Container[]> {
 
 export const isRunning = ({ State }: Container): boolean => State === 'running' || State === 'restarting';
 
-/** Reads the Compose project. If it belongs to another folder, `containers` is empty and `elsewhere` tells the user. */
+/** Reads the Compose project. If it was started from another folder, `containers` is empty and `elsewhere` holds a message for the user. */
 export async function findProject(run: DockerRun) {
   const asking = [runCompose(['config', '--format', 'json'], run), listContainers(run)] as const;
   const [config, containers] = await Promise.all(asking);
@@ -102,7 +100,7 @@ const portsOf = ({ Service, Publishers }: Container): [string, number][] =>
     .filter(({ PublishedPort }) => PublishedPort !== 0)
     .map(({ TargetPort, PublishedPort }) => [`${Service}:${TargetPort}`, PublishedPort]);
 
-/** Chooses the published ports before anything starts. Running containers keep theirs, unless the user has set another one. */
+/** Chooses the published ports before startup. Running containers keep their current ports unless the user has overridden them. */
 export async function chooseDockerPorts(
   config: Project,
   wanted: ReadonlyMap<string, number>,
@@ -116,7 +114,7 @@ export async function chooseDockerPorts(
     const isAsked = Boolean(env[variable]) && port !== 0;
     return [{ name: variable, owner, variable, port: isAsked ? port : (own.get(container) ?? port) }];
   });
-  // Docker may publish ports that this user may not listen on. So a port counts as taken only if something answers there.
+  // Probe by connecting instead of binding, because Docker can publish ports that this user is not allowed to bind.
   const errorOf = async (port: number) => {
     const isFree = [...own.values()].includes(port) || !(await connects(port).catch(() => false));
     return isFree ? undefined : 'EADDRINUSE';
@@ -141,7 +139,7 @@ export function publishedBy(containers: readonly Container[], config: Project, p
   });
 }
 
-/** Removes the containers of this project. Returns whether there were any. If `clean` names the data folder, also deletes the volumes. */
+/** Removes the project's containers and returns whether there were any. Pass the data folder as `clean` to delete the volumes too. */
 export async function stopContainers(given: NodeJS.ProcessEnv, config: Config, clean?: string): Promise<boolean> {
   if (config.compose === undefined) return false;
   const env = composeEnvironment(given, config);
@@ -159,7 +157,7 @@ export async function stopContainers(given: NodeJS.ProcessEnv, config: Config, c
   return containers.length > 0;
 }
 
-/** Every copy of a project has the same project name, and volumes do not record their creator. A file in the data folder marks ours. */
+/** All checkouts share one project name, and volumes do not record their creator, so a marker file in the data folder tracks ownership. */
 async function findVolumes(folder: string, project: string, run: DockerRun) {
   const mark = join(folder, `docker-volumes-of-${project}`);
   return { mark, isOurs: existsSync(mark), volumes: await listVolumes(project, run) };
@@ -171,7 +169,7 @@ async function listVolumes(project: string, run: DockerRun): Promise<string[]> {
   return stdout.split('\n').filter((name) => name !== '');
 }
 
-/** Marks the volumes as ours before a start. If they already exist and are not ours, returns a message for the user instead. */
+/** Marks the volumes as ours before startup. If they already exist and are not ours, returns a warning instead. */
 export async function claimVolumes(folder: string, project: string, run: DockerRun): Promise<string | undefined> {
   const { mark, isOurs, volumes } = await findVolumes(folder, project, run);
   if (!isOurs && volumes.length > 0)
@@ -209,7 +207,7 @@ export async function askDatabases(
 
 const oldLogOf = (project: string) => `${project}_mongo-data`;
 
-/** Finds the volume in which MongoDB 8.2 kept the attempt log, until `setCopied` was called. MongoDB 8.0 uses another volume. */
+/** Finds the old MongoDB 8.2 attempt log volume (MongoDB 8.0 uses a different volume). Returns undefined once `setCopied` has been called. */
 export async function findOldLog(folder: string, project: string, run: DockerRun) {
   const volume = oldLogOf(project);
   const mark = join(folder, `copied-${volume}`);
@@ -217,7 +215,7 @@ export async function findOldLog(folder: string, project: string, run: DockerRun
   return { volume, setCopied: () => writeFileSync(mark, '') };
 }
 
-/** Deletes the volumes of a project if this project created them. Throws a `UserError` if Docker refuses. */
+/** Deletes the project's volumes if they were created from this folder. Throws a `UserError` if the deletion fails. */
 async function deleteVolumes(folder: string, project: string, run: DockerRun): Promise<void> {
   const { mark, isOurs, volumes } = await findVolumes(folder, project, run);
   if (volumes.length > 0 && !isOurs) {

@@ -18,7 +18,7 @@ import { failedStepOutput } from './build-output.ts';
 import * as compose from './compose.ts';
 import { runDocker, warningsOf, type DockerRun } from './engine.ts';
 
-/** Milliseconds between two checks of the containers. Each check starts a process that takes a tenth of a second. */
+/** The container polling interval, in milliseconds. Each poll spawns a process that takes about 100 ms. */
 const PAUSE = 2_000;
 
 /** Runs the whole system in Docker: builds and starts the containers, waits until they are healthy, then shows their logs. */
@@ -54,7 +54,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     [...warningsOf(info.stdout), ...ports.notices].forEach(screen.say);
     env = withBothNames(overriding(env, ports.env));
     await watched('the build', (run) => buildImages(images, run, screen.say));
-    // Check the format before changing anything, so that a newer release's data stays intact if this one refuses to start.
+    // Check the storage format before making any changes, so that data written by a newer release stays intact if we refuse to start.
     for (const output of await compose.askDatabases(config, STORE_QUERY, project, containers, { env, signal: stop }))
       checkStore(output, env);
     savePassword();
@@ -63,10 +63,10 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     stop.throwIfAborted();
 
     hasContainers = true;
-    // Follow the logs before the containers start, so that the servers' startup output arrives while the screen still hides it.
+    // Start tailing before the containers start, so that the servers' startup logs arrive while server output is still hidden.
     logs = followLogs();
     await watched('every container', (run) => startContainers(containers, run));
-    // List the containers again: if a Compose file publishes a range of ports, Docker has chosen from it.
+    // List the containers again to see which ports Docker picked from any published ranges.
     const now = (await compose.listContainers({ env, signal: stop })).filter(compose.isRunning);
     const running = compose.publishedBy(now, config, password);
     const asking = ['compose', 'exec', '-T', names.web, 'order-ingestion', 'first-login', '--token'];
@@ -79,7 +79,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     if (consumers > 0) addresses.push([what, 'not published', 'docker compose ps lists them']);
     onReady({ settings: saved, screen, stop });
     screen.ready((seconds) => readyText(addresses, seconds, nextStep(env, config, running)));
-    // An engine in a virtual machine may publish its ports there instead of on this machine.
+    // Check that the ports are reachable. A Docker engine in a VM may publish them on the VM instead of the host.
     for (const { url } of running.filter(({ service }) => isWeb(service) || service.system !== undefined))
       await fetch(`${url}/health/live`, { signal: AbortSignal.timeout(3_000) }).catch(() =>
         screen.say(
@@ -89,7 +89,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     await copyOldLog(project);
   };
 
-  /** Copies the attempt log out of the volume of MongoDB 8.2, once. A failure only costs old timelines, so the system keeps running. */
+  /** One-time copy of the attempt log from the MongoDB 8.2 volume. Failure is not fatal, because only old timelines would be missing. */
   const copyOldLog = async (project: string) => {
     const old = await compose.findOldLog(folder, project, { env, signal: stop });
     if (old === undefined) return;
@@ -105,7 +105,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
       );
   };
 
-  /** Passes the logs of all containers to the screen. Resolves when it is aborted, or when all containers have stopped. */
+  /** Streams all container logs to the screen. Resolves on abort, or when all containers have stopped. */
   const followLogs = async () => {
     const onLine = (line: string) => {
       const { name, isOurs, text } = parseLogLine(line) ?? { name: 'docker', isOurs: false, text: line };
@@ -113,7 +113,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
     };
     const run = { env, signal: following.signal };
     for (let since = new Date(); !run.signal.aborted;) {
-      // `docker compose logs` ends when all containers have stopped, but sometimes earlier. So check them afterwards.
+      // `docker compose logs` sometimes exits while containers are still running, so check their state afterward and resume if needed.
       const args = [...compose.EVERY_PROFILE, 'logs', '--no-color', '--follow', '--since', since.toISOString()];
       await compose.runCompose(args, { ...run, onLine }).catch(() => undefined);
       since = new Date();
@@ -124,7 +124,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
   };
 
   return {
-    /** Resolves with the reason if the system stops without being asked to. */
+    /** Resolves with the reason if the system stops unexpectedly. */
     async run() {
       bringing = bringUp();
       await bringing;
@@ -133,7 +133,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
       return 'all containers were stopped from outside';
     },
     async stop() {
-      // Containers can be removed only after an unfinished build or start has ended.
+      // Wait for any build or startup in progress before removing the containers.
       await bringing?.catch(() => undefined);
       if (hasContainers) await compose.takeDown({ env });
       following.abort();
@@ -146,7 +146,7 @@ export function dockerForm({ config: written, env: given, settings, savePassword
 const NO_NETWORK =
   /dial tcp|no such host|failed to resolve|network is unreachable|i\/o timeout|TLS handshake|EAI_AGAIN/;
 
-/** Builds our images. A build needs the network even if nothing has changed, so without one the existing images are used. */
+/** Builds our images. Even a no-op build needs the network, so this falls back to the existing images when offline. */
 async function buildImages(images: readonly string[], run: DockerRun, say: (text: string) => void): Promise<void> {
   let lines: string[] = [];
   const onLine = (line: string) => {
@@ -154,13 +154,13 @@ async function buildImages(images: readonly string[], run: DockerRun, say: (text
     run.onLine?.(line);
   };
   try {
-    // The image of a project is built on the image of the installed package. This repository builds both from its own Dockerfile.
+    // A user's project uses the installed package's image as its base, so build that first. In this repository, one Dockerfile builds both.
     const installed = join(dirname(ownIndex()), '..');
     if (realpathSync(installed) !== realpathSync(ROOT)) {
       const tag = `order-ingestion:${manifest.version}`;
       const { ok, lastLines } = await runDocker(['build', '--tag', tag, installed], { ...run, onLine });
       if (!ok) throw new Error(lastLines);
-      // The next build reuses the numbers of the steps.
+      // Discard this output, because the next build reuses the same step numbers.
       lines = [];
     }
     await compose.runCompose(['build'], { ...run, onLine });
@@ -177,10 +177,10 @@ async function buildImages(images: readonly string[], run: DockerRun, say: (text
   }
 }
 
-/** Starts the containers and waits until all are healthy. Throws if one that was not there `before` exits. */
+/** Starts the containers and waits until all are healthy. Throws if a new container (one not listed in `before`) exits. */
 async function startContainers(before: readonly compose.Container[], run: DockerRun): Promise<void> {
   const list = () => compose.listContainers({ env: run.env }).catch(() => []);
-  // Compose would wait forever for a container that keeps exiting and being restarted.
+  // Detect restart loops, because Compose would wait on them forever.
   const keepsEnding = ({ ID, State }: compose.Container) =>
     State === 'restarting' && before.every((known) => known.ID !== ID);
   const ending = new AbortController();
@@ -212,7 +212,7 @@ export function whatIsWrong(container: Omit<compose.Container, 'Name' | 'Service
   return Health === 'unhealthy' ? 'is unhealthy' : undefined;
 }
 
-/** Returns the name of a service on the screen and of its log file. It is the same without Docker. */
+/** Returns the name used for a service on screen and for its log file. Matches the name used when running without Docker. */
 const displayName = (service: string, copy = 1): string =>
   numbered(service.replace(/^api-/, '').replaceAll('-', '_'), copy);
 
@@ -226,6 +226,6 @@ export function parseLogLine(line: string): { name: string; isOurs: boolean; tex
   if (service === undefined) return undefined;
   const name = displayName(service, Number(copy));
   const isOurs = end === undefined && /^(consumer$|web$|storefront$|kafka-relay$|payment-provider$|api-)/.test(service);
-  // Some servers color their output even if it is not a terminal.
+  // Some servers emit color codes even when not writing to a terminal.
   return { name, isOurs, text: end ?? (isOurs ? text : stripVTControlCharacters(text)) };
 }

@@ -6,11 +6,11 @@ import { parsedOf } from '../../messages/body.ts';
 export interface DockerRun {
   env: NodeJS.ProcessEnv;
   signal?: AbortSignal | undefined;
-  /** Receives every line of output. `stdout` of the answer is then empty. */
+  /** Called for each line of output. If this is set, the result's `stdout` is empty. */
   onLine?: (line: string) => void;
 }
 
-/** The result of a docker command. `how` is the end of a sentence, such as "ended with exit code 1". */
+/** The result of a docker command. `how` describes the exit for use in messages, such as "ended with exit code 1". */
 export interface DockerAnswer {
   ok: boolean;
   how: string;
@@ -30,20 +30,20 @@ export async function runDocker(args: readonly string[], { env, signal, onLine }
   return { ok: how === SUCCESS, how, stdout: stdout.join('\n'), lastLines: child.lastLines() };
 }
 
-/** Whether Docker can run the system. `why` is a clause that follows "because", `remedy` a sentence without its period. */
+/** Whether Docker can run the system. `why` is printed after the word "because". `remedy` is a sentence with no trailing period. */
 export type Docker = { kind: 'usable' } | { kind: 'absent' | 'unusable'; why: string; remedy: string };
 
-/** Required by the Dockerfiles and the Compose files. Compose needs `!override`, for docker-compose.storefronts.yml. */
+/** The minimum versions for our Dockerfiles and Compose files. Compose must support `!override`, used in docker-compose.storefronts.yml. */
 const OLDEST_ENGINE = '25';
 const OLDEST_COMPOSE = '2.24.4';
 
 /** Compose 5 no longer includes a builder. It needs at least this version of Buildx. */
 const OLDEST_BUILDX = '0.17';
 
-/** Before this version, other machines of the local network could reach ports published on 127.0.0.1. */
+/** Before this version, other machines on the local network could reach ports published on 127.0.0.1. */
 const SAFE_ENGINE = '28';
 
-/** In GiB. Under load, the containers use 1.1 and MongoDB up to 0.7. The rest is for health checks and the engine. */
+/** In GiB. Under load, the containers use 1.1 GiB, plus up to 0.7 GiB for MongoDB. The rest is headroom for health checks and the engine. */
 const MEMORY_NEEDED = 2.5;
 
 /** Checks whether Docker can run the system. Waits up to 15 s: on a busy machine, starting `docker` alone takes seconds. */
@@ -69,7 +69,7 @@ export function faultOf(
   host = '',
 ): [why: string, remedy: string] | undefined {
   const server = parse<{ Version: string; Os: string }>(engine.stdout);
-  // Podman's `docker` succeeds without a server. Docker's own, connected to Podman, lists it among the components.
+  // Detect Podman. Its `docker` shim succeeds without reporting a server, while the real Docker CLI lists Podman as a server component.
   if (engine.ok && (!server || engine.stdout.includes('Podman Engine')))
     return ['it is Podman, not Docker Engine', `Install Docker Engine ${OLDEST_ENGINE} or newer`];
   if (/permission denied/i.test(engine.ok ? '' : engine.lastLines)) {

@@ -4,15 +4,15 @@ import { createServer } from 'node:net';
 import { rememberingAll } from '../../runtime/remembering.ts';
 import { findProcess, outputOf, programOf } from './process.ts';
 
-/** Below the ephemeral ports of Linux (32768) and macOS (49152), which outgoing connections could take at any time. */
+/** Stay below the ephemeral port range (from 32768 on Linux, 49152 on macOS), where an outgoing connection could take a port at any time. */
 const [LOWEST, HIGHEST] = [10_240, 32_767];
 
 /** Ports that this process has claimed or will claim. */
 const chosen = new Set<number>();
 
 /**
- * Claims a port until this process exits. Returns false if another launcher has claimed it, even if nothing listens on it yet.
- * The claim is a UDP socket with the same number: it does not conflict with a TCP server, and the system releases it.
+ * Reserves a port until this process exits. Returns false if another launcher has reserved the port, even if nothing is listening yet.
+ * Works by binding the same UDP port, which does not conflict with a TCP server and is released by the OS on exit.
  */
 const claim = rememberingAll(
   (port: number) =>
@@ -23,7 +23,7 @@ const claim = rememberingAll(
     }),
 );
 
-/** Returns a free port of 127.0.0.1, which no other launcher or test run gets while this process runs. */
+/** Returns a free port on 127.0.0.1. No other launcher or test run can claim the port until this process exits. */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = randomInt(LOWEST, HIGHEST + 1);
@@ -35,7 +35,7 @@ export async function freePort(): Promise<number> {
 
 export const freePorts = (count: number): Promise<number[]> => Promise.all(Array.from({ length: count }, freePort));
 
-/** Tries to listen on a port of 127.0.0.1. Returns the code of the error, or undefined if the port is free. */
+/** Tries to listen on a port on 127.0.0.1. Returns the error code, or undefined if the port is free. */
 export function listenError(port: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const server = createServer()
@@ -44,9 +44,7 @@ export function listenError(port: number): Promise<string | undefined> {
   });
 }
 
-/**
- * The port that a server asks for. `owner` is its name on the screen, `variable` the setting, and port 0 means any free port.
- */
+/** A server's requested port, where 0 means any free port. `owner` is the server's display name, and `variable` is its port setting. */
 interface PortRequest<Name> {
   name: Name;
   owner: string;
@@ -54,9 +52,9 @@ interface PortRequest<Name> {
   port: number;
 }
 
-/** Assigns each server its configured port, or a free one if that is taken. `notices` tell the user what uses the port. */
+/** Assigns each server its configured port, falling back to a free port on conflict. `notices` explains each conflict to the user. */
 export async function choosePorts<Name extends string>(requests: readonly PortRequest<Name>[], errorOf = listenError) {
-  // `freePort` must not hand out a port that a later entry of the list asks for.
+  // Mark all requested ports first, so that `freePort` cannot hand out a port that a later request needs.
   for (const { port } of requests) chosen.add(port);
   const owners = new Map<number, string>();
   const ports: Partial<Record<Name, number>> = {};
@@ -83,9 +81,9 @@ export async function choosePorts<Name extends string>(requests: readonly PortRe
   return { ports: ports as Record<Name, number>, notices };
 }
 
-/** Names the Docker container or process that listens on a port, or the command that shows it if this user may not see it. */
+/** Identifies the Docker container or process listening on a port. If this user cannot see the process, suggests a sudo command instead. */
 export async function findPortHolder(port: number): Promise<string> {
-  // Docker itself listens on the ports of its containers, and naming its process would not help the user.
+  // Check containers first. Their published ports belong to Docker's own process, and reporting that would not help the user.
   const containers = await outputOf('docker', ['ps', '--filter', `publish=${port}`, '--format', '{{.Names}}']);
   const [container] = containers.split('\n', 1);
   if (container) return `the Docker container ${container}`;
@@ -96,6 +94,6 @@ export async function findPortHolder(port: number): Promise<string> {
   const [, pid] = /(?:pid=|^p)(\d+)/m.exec(await outputOf(tool, args)) ?? [];
   const holder = pid === undefined ? undefined : await findProcess(Number(pid));
   if (!holder) return `another program (sudo ${[tool, ...args].join(' ')} shows which)`;
-  // Some servers overwrite their arguments with a title.
+  // Some servers replace their argv with a process title, so strip any trailing colon.
   return `${programOf(holder).replace(/:$/, '') || 'a program'} (process ${holder.pid})`;
 }

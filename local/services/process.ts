@@ -22,13 +22,13 @@ export interface Command {
 
 export const SUCCESS = 'ended with exit code 0';
 
-/** A process that failed or did not become ready. `how` follows its name, such as "ended with exit code 1". */
+/** Thrown when a process fails or never becomes ready. `how` describes what happened, such as "ended with exit code 1". */
 export class ProcessError extends Error {
   override readonly name = 'ProcessError';
   readonly process: string;
   readonly how: string;
   readonly output: string;
-  /** Lines that explain the reason in `output`, such as the output of a failed build step. */
+  /** Extra context for the error in `output`, such as the log of a failed build step. */
   readonly details: string;
   constructor(process: string, how: string, output: string, details = '') {
     super(`${process} ${how}:\n${output}`);
@@ -36,15 +36,15 @@ export class ProcessError extends Error {
   }
 }
 
-/** A function for each running child that kills its group. They are all called when this process exits. */
+/** Callbacks that kill each running child's process group. All are invoked when this process exits. */
 const running = new Set<() => void>();
 process.on('exit', () => running.forEach((end) => end()));
 
-/** Starts a process in its own group, which Ctrl-C does not reach. When the process exits, the rest of the group is killed. */
+/** Spawns a child in its own process group, so that it does not receive Ctrl-C. When the child exits, the rest of its group is killed. */
 export function startProcess(command: Command) {
   const { name, file, args, env = process.env, cwd, onLine } = command;
   const child = spawn(file, args, { detached: true, env, cwd });
-  // The process may exit without reading its input.
+  // Ignore write errors, because the child may exit without reading stdin.
   child.stdin.once('error', () => undefined);
   child.stdin.end(command.input);
   const lastLines: string[] = [];
@@ -58,7 +58,7 @@ export function startProcess(command: Command) {
     try {
       if (child.pid !== undefined) process.kill(-child.pid, signal);
     } catch {
-      // The group is gone already.
+      // The process group has already exited.
     }
   };
   const endGroup = () => signalGroup('SIGKILL');
@@ -70,7 +70,7 @@ export function startProcess(command: Command) {
       hasExited = true;
       // Kill the rest of the group immediately, before the system can reuse its ID.
       if (running.delete(endGroup)) endGroup();
-      // Waits briefly for the last lines of output. A child that keeps the output open must not delay this for long.
+      // Wait for the remaining output, but only briefly, because a descendant may be holding the pipes open.
       void Promise.race([once(child, 'close'), sleep(300, undefined, { ref: false })])
         .catch(() => undefined)
         .then(() => resolve(how));
@@ -78,17 +78,17 @@ export function startProcess(command: Command) {
     child.once('error', (error) => end(`could not be started: ${error.message}`));
     child.once('exit', (code, signal) => end(signal ? `ended by ${signal}` : `ended with exit code ${code ?? '?'}`));
   });
-  /** Kills the process and everything that it started. Resolves when all of them are gone. */
+  /** Kills the process and all its descendants. Resolves once they have exited. */
   const kill = async () => {
     if (!hasExited && child.pid !== undefined) {
-      // Some children (those of PostgreSQL) leave the group.
+      // Walk the process tree, because some children, such as PostgreSQL's, leave the process group.
       const tree = treeOf(child.pid, await listProcesses());
       endGroup();
       await endProcesses(tree);
     }
     await exited;
   };
-  /** Asks the process to stop, and kills it with everything that it started after `deadline` ms. */
+  /** Requests a graceful stop. If the process is still running after `deadline` ms, kills it and its descendants. */
   const stop = async (deadline = 8_000, signal = command.stopSignal) => {
     if (!hasExited) {
       child.kill(signal);
@@ -107,7 +107,7 @@ export function startProcess(command: Command) {
     hasExited: () => hasExited,
     lastLines: () => lastLines.join('\n'),
     signal: (signal: NodeJS.Signals) => child.kill(signal),
-    /** Suspends the whole group until `resume`, to imitate a process that hangs. */
+    /** Suspends the process group until `resume` is called, to simulate a hang. */
     pause: () => signalGroup('SIGSTOP'),
     resume: () => signalGroup('SIGCONT'),
     stop,
@@ -118,7 +118,7 @@ export type ServiceProcess = ReturnType<typeof startProcess>;
 
 const NO_ANSWER = 'it did not answer';
 
-/** Waits until `isReady` resolves with true; an error means "not yet". Throws if the service exits or `deadline` ms pass. */
+/** Polls until `isReady` resolves with true, retrying on errors. Throws if the service exits or is not ready within `deadline` ms. */
 export async function untilReady(
   service: ServiceProcess,
   isReady: () => Promise<boolean>,
@@ -143,7 +143,7 @@ export async function untilReady(
   }
 }
 
-/** Runs a command. Throws with its last lines of output if it fails. */
+/** Runs a command to completion. On failure, throws an error that includes the last lines of output. */
 export async function runToEnd(command: Command): Promise<void> {
   const child = startProcess(command);
   const how = await child.exited;
@@ -167,18 +167,18 @@ export function findOnPath(program: string, path = process.env.PATH ?? ''): stri
   return folders.map((folder) => join(folder, program)).find((file) => existsSync(file));
 }
 
-/** Returns what a command prints, or an empty string if it is missing, fails, or takes longer than 3 s. */
+/** Returns a command's stdout, or an empty string if the command is missing, fails or times out (after 3 s by default). */
 export const outputOf = (file: string, args: readonly string[], options: ExecFileOptions = {}): Promise<string> =>
   promisify(execFile)(file, args, { timeout: 3_000, killSignal: 'SIGKILL', ...options }).then(
     ({ stdout }) => stdout.toString(),
     () => '',
   );
 
-/** A process on this machine. Details that the current user may not read are empty. */
+/** A process on this machine. Fields are empty if the current user lacks permission to read them. */
 interface RunningProcess {
   pid: number;
   parent: number;
-  /** When it started. The system reuses process IDs, so only `pid` and `started` together identify a process. */
+  /** The start time. PIDs are reused, so identifying a process takes both `pid` and `started`. */
   started: string;
   args: string[];
   environment: string[];
@@ -208,34 +208,34 @@ export function treeOf(pid: number | undefined, all: readonly RunningProcess[]):
   return tree;
 }
 
-/** Kills processes, or asks them to stop (SIGTERM). Resolves when they are gone, or after `deadline` ms. */
+/** Sends SIGKILL or SIGTERM to each process. Resolves once all have exited, or after `deadline` ms. */
 export async function endProcesses(
   processes: readonly RunningProcess[],
   signal: 'SIGKILL' | 'SIGTERM' = 'SIGKILL',
   deadline = 5_000,
 ): Promise<void> {
   for (const known of processes) {
-    // At SIGTERM, PostgreSQL waits until all clients have disconnected. At SIGINT it disconnects them.
+    // Send SIGINT to PostgreSQL so that it disconnects its clients. On SIGTERM, it would wait for them.
     const isAsked = signal === 'SIGTERM' && programOf(known) === 'postgres';
     try {
       if (await stillRuns(known)) process.kill(known.pid, isAsked ? 'SIGINT' : signal);
     } catch {
-      // It has just exited.
+      // The process exited in the meantime.
     }
   }
   const giveUpAt = Date.now() + deadline;
   for (const known of processes) while (Date.now() < giveUpAt && (await stillRuns(known))) await sleep(20);
 }
 
-/** Environment variable that marks every process started for a data folder. */
+/** The environment variable that tags each child process with its data folder. */
 export const DATA_FOLDER_VARIABLE = 'ORDER_INGESTION_DATA_FOLDER';
 
-/** Finds processes that were started for a data folder and still run, for example because their launcher was killed. */
+/** Finds a data folder's leftover processes, such as those orphaned by a killed launcher. */
 export async function findLeftovers(dataFolder: string): Promise<RunningProcess[]> {
   return (await listProcesses()).filter((found) => found.pid !== process.pid && belongsTo(dataFolder, found));
 }
 
-/** Whether a process was started for a data folder. PostgreSQL and Redis overwrite their environment, so they are recognized by their data directory. */
+/** Whether a process belongs to a data folder. PostgreSQL and Redis overwrite their environment, so match them by data directory. */
 export function belongsTo(dataFolder: string, running: RunningProcess): boolean {
   if (running.environment.includes(`${DATA_FOLDER_VARIABLE}=${dataFolder}`)) return true;
   const data = programOf(running) === 'redis-server' ? running.folder : clusterOf(running);
@@ -245,12 +245,10 @@ export function belongsTo(dataFolder: string, running: RunningProcess): boolean 
 const clusterOf = (running: RunningProcess): string | undefined =>
   programOf(running) === 'postgres' ? running.args[running.args.indexOf('-D') + 1] : undefined;
 
-/** The name of the program. Redis appends its address to the first argument: `redis-server 127.0.0.1:6379`. */
+/** Returns the program name, stripping the address that Redis appends to argv[0]: `redis-server 127.0.0.1:6379`. */
 export const programOf = ({ args }: RunningProcess): string => basename(args[0]?.split(' ', 1)[0] ?? '');
 
-/**
- * Stops leftover processes: ours first, then the servers that they use. Kills them after 8 s. Returns whether there were any.
- */
+/** Stops our leftover processes, then leftover servers, escalating to SIGKILL after 8 s. Returns whether there were any. */
 export async function stopLeftovers(dataFolder: string, say?: (text: string) => void): Promise<boolean> {
   const leftovers = await findLeftovers(dataFolder);
   if (leftovers.length > 0) say?.(`Stopping ${leftovers.length} processes left behind by an earlier start ...`);
@@ -267,7 +265,7 @@ async function readProc(pid: number): Promise<RunningProcess | undefined> {
     const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
     // The second field is the program's name in parentheses. The name may itself contain parentheses and spaces.
     const [state, parent, ...rest] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    // A zombie has exited; its parent has not collected the exit code yet.
+    // Treat zombies as exited. They are only waiting to be reaped.
     if (state === 'Z' || state === 'X') return undefined;
     return {
       pid,
@@ -276,7 +274,7 @@ async function readProc(pid: number): Promise<RunningProcess | undefined> {
       args: splitAtNul(await readFile(`/proc/${pid}/cmdline`, 'utf8')),
       environment: splitAtNul(await readFile(`/proc/${pid}/environ`, 'utf8').catch(() => '')),
       folder: await readlink(`/proc/${pid}/cwd`).catch(() => undefined),
-      // User and system time, then the same for its children, in ticks of 10 ms.
+      // Sum utime, stime, cutime and cstime, which are in 10 ms ticks.
       cpu: rest.slice(9, 13).reduce((sum, ticks) => sum + Number(ticks) * 10_000, 0),
     };
   } catch {

@@ -6,7 +6,7 @@ import { freePorts } from './ports.ts';
 import { connects, findOnPath, startProcess, untilReady } from './process.ts';
 import { rabbitmqUsers } from './users.ts';
 
-/** Starts MongoDB on 127.0.0.1, without authentication. Resolves when it answers. */
+/** Starts MongoDB on 127.0.0.1, without authentication. Resolves once it accepts connections. */
 export async function startMongodb({ port, folder, name = 'mongodb', ...options }: ServerOptions) {
   await mkdir(folder, { recursive: true });
   const args = ['--dbpath', folder, '--port', String(port), '--bind_ip', '127.0.0.1', '--nounixsocket'];
@@ -19,25 +19,23 @@ interface RabbitmqOptions extends ServerOptions {
   serverDir?: string | undefined;
   managementPort: number;
   pluginsDir?: string | undefined;
-  /**
-   * For a node of a cluster: its name, the port of an epmd that all nodes share, and the lines that configure peer discovery.
-   */
+  /** For cluster nodes only: the node name, the shared epmd port, and the peer discovery config lines. */
   cluster?: { node: string; epmdPort: number; configuration: readonly string[] };
 }
 
 const DELAYED_MESSAGE_PLUGIN = 'rabbitmq_delayed_message_exchange';
 
-/** Every version logs this line when startup is complete. Some versions accept connections earlier. */
+/** All RabbitMQ versions log this when startup completes. Probing the port is not enough, because some accept connections earlier. */
 const STARTED = /completed with \d+ plugins/;
 
-/** Starts a RabbitMQ node on 127.0.0.1 with management and, if it is installed, the delayed-message plugin. */
+/** Starts a RabbitMQ node on 127.0.0.1 with the management plugin, plus the delayed-message plugin if installed. */
 export async function startRabbitmq(options: RabbitmqOptions) {
   const { port, managementPort, password, name = 'rabbitmq', serverDir = findRabbitmq() } = options;
   if (serverDir === undefined)
     throw new Error('rabbitmq-server was not found: install RabbitMQ, and add it to the PATH');
   const cwd = resolve(options.folder);
   const env = await configure(options, serverDir, cwd);
-  // Otherwise RabbitMQ would start epmd as a daemon, which keeps running. This one is stopped after the node.
+  // Start epmd ourselves so that we can stop it after the node. RabbitMQ would start it as a daemon and leave it running.
   const epmd = options.cluster ? undefined : await startEpmd(Number(env.ERL_EPMD_PORT), { name, cwd, env });
   let hasStarted = false;
   const onLine = (line: string) => {
@@ -55,7 +53,7 @@ export async function startRabbitmq(options: RabbitmqOptions) {
     ...service,
     url: `amqp://${loginOf(password)}@127.0.0.1:${port}`,
     managementUrl: `http://${loginOf(password)}@127.0.0.1:${managementPort}`,
-    /** The environment in which rabbitmqctl and similar tools find this node. */
+    /** Pass this environment to rabbitmqctl and similar tools to target this node. */
     env,
     stop: (deadline?: number) => service.stop(deadline).then(() => epmd?.stop()),
     kill: () => service.kill().then(() => epmd?.kill()),
@@ -82,7 +80,7 @@ async function configure(options: RabbitmqOptions, serverDir: string, folder: st
       `listeners.tcp.1 = 127.0.0.1:${options.port}`,
       'management.tcp.ip = 127.0.0.1',
       `management.tcp.port = ${options.managementPort}`,
-      // By default, RabbitMQ closes idle connections after 5 s. Node.js reuses them for 4 s, so a busy broker may close one that was just reused.
+      // Raise the 5 s default idle timeout. Node.js keeps idle connections for 4 s, so a busy broker could close one just as it is reused.
       'management.tcp.request_timeout = 60000',
       'log.console.level = warning',
       `load_definitions = ${folder}/users.json`,
@@ -91,12 +89,12 @@ async function configure(options: RabbitmqOptions, serverDir: string, folder: st
       ...(cluster?.configuration ?? []),
     ].join('\n'),
     'users.json': rabbitmqUsers(options.password),
-    // With transport ttl, retries pass through the dead-letter worker: 6,500/s with its default prefetch, 14,000/s with this.
+    // With the `ttl` transport, retries go through the dead-letter worker. Raising its prefetch lifts throughput from 6,500/s to 14,000/s.
     'advanced.config': '[{rabbit, [{dead_letter_worker_consumer_prefetch, 1000}]}].',
   };
   for (const [name, text] of Object.entries(files)) await writeFile(join(folder, name), `${text}\n`, { mode: 0o600 });
 
-  // Settings that the user made for another node, or for our processes, must not affect this one.
+  // Drop inherited RabbitMQ and Erlang variables, which are meant for another node or for our own processes.
   const inherited = Object.entries(options.env ?? process.env).filter(([key]) => !/^(RABBITMQ|ERL)_/.test(key));
   return {
     ...Object.fromEntries(inherited),
@@ -122,10 +120,10 @@ async function configure(options: RabbitmqOptions, serverDir: string, folder: st
   };
 }
 
-/** Debian's script in /usr/sbin needs root and changes user and folder. The script in this folder needs neither. */
+/** Bypass Debian's wrapper in /usr/sbin, which requires root and switches user and directory. The script in this folder does neither. */
 const DEBIAN = '/usr/lib/rabbitmq/bin';
 
-/** Where Homebrew links the script on Apple silicon and on Intel. These folders are often not on the PATH. */
+/** Homebrew's locations for `rabbitmq-server` on Apple silicon and Intel. These are often not on the PATH. */
 const HOMEBREW = ['/opt/homebrew/sbin', '/usr/local/sbin'];
 
 export function findRabbitmq(path = process.env.PATH ?? '', debian = DEBIAN, homebrew = HOMEBREW): string | undefined {
@@ -135,12 +133,12 @@ export function findRabbitmq(path = process.env.PATH ?? '', debian = DEBIAN, hom
 }
 
 export function pluginFolders(serverDir: string): string[] {
-  // Debian's script is a link into the folder of the version. Homebrew and the generic package have `plugins` next to `sbin`.
+  // On Debian, the script is a symlink into a versioned folder. Homebrew and the generic package put `plugins` next to `sbin`.
   const version = join(dirname(realpathSync(join(serverDir, 'rabbitmq-server'))), '..');
   const shared = serverDir.endsWith(join('rabbitmq', 'bin')) ? [join(version, '..', '..', 'plugins')] : [];
   return [join(version, 'plugins'), ...shared].filter((folder) => existsSync(folder));
 }
 
-/** Whether one of the folders contains a plugin, packed (.ez) or not. */
+/** Whether any of the folders contains the plugin, either as an .ez archive or unpacked. */
 export const holdsPlugin = (folders: readonly string[], plugin: string): boolean =>
   folders.some((folder) => existsSync(folder) && readdirSync(folder).some((entry) => entry.split('-')[0] === plugin));

@@ -1,6 +1,6 @@
-// Definitions of the user `ingestion`. docker-compose.yml contains the same texts, because Compose has to insert the password.
+// Defines the `ingestion` user. docker-compose.yml duplicates these definitions, because Compose has to interpolate the password.
 
-/** SQL that creates the user or changes the password. Runs as superuser, who can no longer log in with a password afterwards. */
+/** SQL that creates the user or updates its password. Must run as the superuser, and disables the superuser's password login. */
 export const postgresUser = (password: string): string => `do $$
 declare
   owned text;
@@ -27,7 +27,7 @@ begin
 end $$;
 `;
 
-/** RabbitMQ definitions with this user. They remove the password of the default user `guest`, who may be in existing data. */
+/** RabbitMQ definitions for the `ingestion` user. Also clears the password of `guest`, in case existing data still has that default user. */
 export const rabbitmqUsers = (password: string): string => `{
   "vhosts": [{ "name": "/" }],
   "users": [

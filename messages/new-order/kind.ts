@@ -1,2 +1,2 @@
-// This kind has moved. Clones in which messages/kinds.ts was edited before release 1.1.0 import it from here.
+// This kind has moved. Re-exported for clones that edited messages/kinds.ts before release 1.1.0.
 export { newOrder } from '../../demo/kinds/new-order/kind.ts';

@@ -1,14 +1,14 @@
-// The standard handler of orders, and the rules that it checks.
+// The default order handler and its validation rules.
 import { InvalidMessageError, TransientError } from '../../messages/failure.ts';
 import type { AttemptContext, Row } from '../../messages/steps.ts';
 import { rememberingLast } from '../../runtime/remembering.ts';
 import { MAX_PRODUCT_LENGTH, type OrderMessage, quoted } from './message.ts';
 
-/** Zeros after the second decimal do not matter: databases return 24.9000 for exactly 24.90. */
+/** Allows trailing zeros after the second decimal place, because databases may return 24.90 as 24.9000. */
 const POSITIVE_PRICE = /^(?=.*[1-9])\d{1,100}(\.\d{1,2}0{0,100})?$/;
 const TIMESTAMP = /^\d{4}-\d{2}-\d{2}T\d{2}:\d{2}:\d{2}(\.\d{1,9})?(Z|[+-]\d{2}:\d{2})$/;
 
-/** Simulates the failures of the demonstration. Replace it in a real system, see `examples/own-handler`. */
+/** Simulates failures for the demo. Replace it in production (see `examples/own-handler`). */
 export function handleOrder(message: OrderMessage, { attempt }: AttemptContext): Row {
   const row = orderRow(message);
   const { processing_times: succeedsAt } = message.processing;
@@ -16,7 +16,7 @@ export function handleOrder(message: OrderMessage, { attempt }: AttemptContext):
   return row;
 }
 
-/** The destination row of an order. Throws an `InvalidMessageError` that names the first rule that the order breaks. */
+/** Builds an order's destination row. If the order is invalid, throws an `InvalidMessageError` with the first violation. */
 export function orderRow({ order, origin }: OrderMessage): Row {
   const broken = Number.isSafeInteger(order.id) ? brokenRule(order) : `id ${order.id} is too large to be read exactly`;
   if (broken !== undefined) throw new InvalidMessageError(`invalid order: ${broken}`);
@@ -30,14 +30,14 @@ export function orderRow({ order, origin }: OrderMessage): Row {
   };
 }
 
-/** The first rule that a source row breaks. A source API checks it too, so that an import does not accept a row that would end up as a dead letter. */
+/** Returns a source row's first rule violation, if any. Imports also call this, to reject rows that would end up as dead letters. */
 export function brokenRule(order: {
   product: string;
   price: string;
   created_at?: string | undefined;
 }): string | undefined {
   if (order.product.trim() === '') return 'product is empty';
-  // Counts code points instead of UTF-16 units, like the limit in the source.
+  // Count code points rather than UTF-16 units, to match the source's limit.
   if (order.product.length > MAX_PRODUCT_LENGTH && Array.from(order.product).length > MAX_PRODUCT_LENGTH) {
     return `product is longer than ${MAX_PRODUCT_LENGTH} characters`;
   }
@@ -50,7 +50,7 @@ export function brokenRule(order: {
     : `created_at ${quoted(order.created_at)} is not an ISO 8601 time`;
 }
 
-/** The last result is cached, because rows that were inserted together have the same time. */
+/** The last result is cached, because rows inserted together share a timestamp. */
 export const isTime = rememberingLast(
   (text: string): boolean => TIMESTAMP.test(text) && !Number.isNaN(Date.parse(text)),
 );

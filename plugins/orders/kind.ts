@@ -4,7 +4,7 @@ import { handleOrder, isTime, orderRow } from './handler.ts';
 import { ORDER_TYPE, type OrderMessage, readOrderMessage } from './message.ts';
 import { orderSourcePlugin, ordersPlugin } from './plugin.ts';
 
-/** Orders of the source systems. */
+/** The built-in kind for orders from source systems. */
 export const order: TableKind<OrderMessage> = {
   name: ORDER_TYPE,
   read: readOrderMessage,
@@ -19,7 +19,7 @@ export const order: TableKind<OrderMessage> = {
     const { system } = fieldsOf(fieldsOf(body).origin);
     const { id, created_at: createdAt } = fieldsOf(fieldsOf(body).order);
     return {
-      // A name that cannot be stored does not identify a source.
+      // Omit the source name if it cannot be stored unchanged.
       ...(typeof system === 'string' && claimedSource(body) === system && { system }),
       ...(typeof id === 'number' && Number.isSafeInteger(id) && { source_id: id }),
       ...(typeof createdAt === 'string' && isTime(createdAt) && { created_at: createdAt }),

@@ -49,7 +49,7 @@ export function readOrderMessage(body: unknown): OrderMessage {
   return checkBody(validator, body);
 }
 
-/** Quotes the first 50 characters of a string. The closing quote is always there, so `causeOf` can leave the text out. */
+/** Quotes a string's first 50 characters. Truncating first preserves the closing quote, which `causeOf` needs to strip the text. */
 export const quoted = (text: string): string => JSON.stringify(text.slice(0, 50));
 
 /** Deterministic: the same row always gets the same ID. `createdAt` includes microseconds, as SQL prints them. */

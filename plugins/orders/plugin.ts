@@ -1,10 +1,10 @@
-// Every file that defines kinds loads this module, so it imports the plugins' parts lazily.
+// Plugin parts are imported lazily, because every file that defines kinds loads this module.
 import type { Plugin, PluginSource } from '../../messages/plugin.ts';
 import { ordersLauncher, shopLauncher, sourceLauncher } from './local/launcher.ts';
 import { ORDER_TYPE } from './message.ts';
 import { orderLauncherSettings, orderSourceSettings, shopSettings } from '../../config/order-settings.ts';
 
-/** Products, revenue and the search in orders. The `schema` of its kind has to count products, as `table.sql` does. */
+/** Adds products, revenue and order search. The kind's `schema` must track product sales, as `table.sql` does. */
 export const ordersPlugin: Plugin = {
   name: 'orders',
   // Order listings join each order with its message, so retention must keep the messages.
@@ -18,7 +18,7 @@ export const ordersPlugin: Plugin = {
   totals: async () => (await import('./db/product-sales.ts')).productSales,
 };
 
-/** The shop, with its offers, documents, cancellations and the accounts of customers. */
+/** Adds the shop: offers, documents, cancellations and customer accounts. */
 export const shopPlugin: Plugin = {
   name: 'shop',
   settings: shopSettings,
@@ -35,10 +35,10 @@ export const ORDER_SOURCE: PluginSource = {
   format: async () => (await import('./source/verification.ts')).ORDER_FORMAT,
 };
 
-/** The source of orders. It is a separate plugin, because a project may store orders in a table that counts no products. */
+/** The order source is a separate plugin, because a project may store orders without tracking product sales. */
 export const orderSourcePlugin: Plugin = {
   name: 'source of orders',
-  // Orders from before release 1.2.0 have no version, so retention could not tell that their source still has them.
+  // Orders from before release 1.2.0 are unversioned, so retention cannot tell whether they still exist in the source.
   keepsMessages: true,
   settings: { ...orderSourceSettings, ...orderLauncherSettings },
   launcher: sourceLauncher,

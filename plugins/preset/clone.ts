@@ -1,4 +1,4 @@
-// Releases before 1.1.0 had no config. Their users edited `consumer/main.ts` and `messages/kinds.ts` in a clone of this repository.
+// Before release 1.1.0 there was no config file. Users cloned this repository and edited `consumer/main.ts` and `messages/kinds.ts`.
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Kinds } from '../../messages/message-kind.ts';
@@ -10,7 +10,7 @@ import { importFile } from '../../config/import-file.ts';
 import { warningsOfKind } from '../../config/warnings.ts';
 import { adaptKinds } from './kind.ts';
 
-/** Returns the path of a file if the project is a clone in which it no longer forwards to `target`. */
+/** If the project is a clone and `file` no longer forwards to `target`, returns the file's path. */
 function findEdited(file: string, target: string): string | undefined {
   const path = join(ROOT, file);
   // Other projects may have files with the same names.
@@ -18,10 +18,10 @@ function findEdited(file: string, target: string): string | undefined {
   return isClone && existsSync(path) && !readFileSync(path, 'utf8').includes(target) ? path : undefined;
 }
 
-/** Returns the path of `consumer/main.ts` if it starts the consumer itself, for example with the user's own handler. */
+/** Returns the path to `consumer/main.ts` if it was edited to start the consumer directly, for example with a custom handler. */
 export const findOwnConsumer = (): string | undefined => findEdited('consumer/main.ts', '../cli/main.ts');
 
-/** Adds the kinds that `messages/kinds.ts` lists to a config, and warns about the parts of the config that an edited `consumer/main.ts` ignores. */
+/** Merges the kinds from `messages/kinds.ts` into the config. Warns if an edited `consumer/main.ts` ignores parts of the config. */
 export async function withEditsOfClone(given: Config): Promise<Config> {
   const list = findEdited('messages/kinds.ts', '../ingestion.config');
   const warnings = [...given.warnings];
@@ -30,7 +30,7 @@ export async function withEditsOfClone(given: Config): Promise<Config> {
   try {
     if (list !== undefined) {
       const { KINDS: listed } = (await importFile(list)) as { KINDS: Kinds };
-      // The config is newer, so its kinds win, except for the standard kind `order`, whose handler the list may have replaced.
+      // The config is newer, so its kinds take precedence. The exception is the stock `order` kind, which `kinds.ts` may have customized.
       const newer = [...kinds].filter(([name, kind]) => !listed.has(name) || kind.handle !== order.handle);
       warnings.push(...[...listed.values()].filter(({ name }) => !kinds.has(name)).flatMap(warningsOfKind));
       ignored.push(...[...kinds.keys()].filter((name) => !listed.has(name)).map((name) => `kind "${name}"`));

@@ -6,10 +6,10 @@ import { ORDER_TYPE } from '../orders/message.ts';
 import { adaptKind } from './kind.ts';
 import type { ConfigOf } from './types.ts';
 
-/** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
+/** Validates a config and applies defaults. If it is invalid, throws a `ConfigurationError` listing all errors. */
 export function defineConfig(definition: ConfigDefinition<AnsweringKind>): ConfigOf<AnsweringKind>;
 export function defineConfig(definition: ConfigDefinition<TableKind>): ConfigOf<TableKind>;
-/** Checks a config and completes it. Throws a `ConfigurationError` that lists all mistakes. */
+/** Validates a config and applies defaults. If it is invalid, throws a `ConfigurationError` listing all errors. */
 export function defineConfig(definition: ConfigDefinition): Config;
 export function defineConfig(definition: ConfigDefinition): Config {
   const { kinds, sources } = definition;
@@ -26,7 +26,7 @@ export function defineConfig(definition: ConfigDefinition): Config {
 const mapValues = <Value>(all: Readonly<Record<string, Value>>, map: (value: Value) => Value): Record<string, Value> =>
   Object.fromEntries(Object.entries(all).map(([name, value]) => [name, map(value)]));
 
-/** A config in JavaScript can have anything in place of a kind, which `checkConfig` reports. */
+/** Tolerates a missing kind in a JavaScript config, so that `checkConfig` can report it. */
 const adaptIfKind = (kind: AnyKind | undefined): AnyKind => (kind && adaptKind(kind)) as AnyKind;
 
 const adaptSource = (source: Source): Source =>
@@ -37,7 +37,7 @@ const adaptTable = ({ kind, ...table }: SourceTable): SourceTable => ({
   kind: typeof kind === 'function' ? (name) => adaptIfKind(kind(name)) : adaptIfKind(kind),
 });
 
-/** A source without `url` and `tables` publishes the orders in its own database, and no other source may publish that kind. */
+/** Sources with no `url` or `tables` publish orders, so they require the `order` kind. No other source may use that kind. */
 function faultsOfOrders(kinds: readonly AnyKind[], sources: Readonly<Record<string, ConfiguredSource>>): string[] {
   const isOrder = (kind: AnyKind | undefined) => kind?.name === ORDER_TYPE;
   const faults = Object.entries(sources).flatMap(([name, { attached }]) =>

@@ -1,4 +1,4 @@
-// Releases up to 1.2.0 had flags where the core now has sinks and plugins. The flags keep working, because this folder translates them.
+// Backward compatibility: translates the kind flags from release 1.2.0 and earlier into sinks and plugins.
 import { ANY_DATA } from '../../messages/data.ts';
 import type { defineKind as defineCoreKind } from '../../messages/define-kind.ts';
 import {
@@ -21,8 +21,8 @@ import type { KindsOf } from './types.ts';
 declare module '../../messages/message-kind.ts' {
   interface KindOptions {
     /**
-     * Set if the kind's rows are orders, and its `schema` also counts products and their sales, as that of the kind `order` does. The live page
-     * then shows products and revenue, and searches in orders.
+     * Set if the kind's rows are orders and its `schema` tracks product sales, like the built-in `order` kind. Enables products, revenue
+     * and order search on the live page.
      */
     hasProducts?: true;
     /** Set by `copyOf` on a kind that copies a source table. */
@@ -30,24 +30,24 @@ declare module '../../messages/message-kind.ts' {
   }
 
   interface HttpRoute {
-    /** The page `/shop` sells what `offer` returns. `data` has to accept its orders, as the kind `purchase` does. */
+    /** Sells the products from `offer` on the `/shop` page. `data` must accept that page's orders; see the `purchase` kind. */
     isShop?: true;
-    /** The products that can be ordered. `GET` on the same path returns them. */
+    /** Lists the products that can be ordered. Served by `GET` on the same path. */
     offer?: (query: Query) => Promise<Record<string, unknown>[]>;
-    /** A PDF for the customer who sent the message. Undefined if there is none yet. Without a name, it is named after the message. */
+    /** Returns a PDF for the customer who sent the message, or undefined if none exists yet. The file name defaults to the message ID. */
     document?: (messageId: string, query: Query) => Promise<{ name: string; pdf: Buffer } | Buffer | undefined>;
-    /** Records that the customer canceled the message, which its steps have to check. Resolves with false if it is too late. */
+    /** Records a customer's cancellation. The kind's steps must check for it. Resolves with false if it is too late to cancel. */
     cancel?: (messageId: string, query: Query) => Promise<boolean>;
   }
 }
 
-/** The earlier name of `HttpRoute`. */
+/** The former name of `HttpRoute`. */
 export type HttpEntrance = HttpRoute;
 
-/** Adapting a kind twice must return the same object, because a config may list it several times and compares kinds by identity. */
+/** Caches adapted kinds, because a config may list the same kind several times and kinds are compared by identity. */
 const adapted = new WeakMap<AnyKind, AnyKind>();
 
-/** Gives a kind the sink and the plugins that its flags stand for. Returns the same object if it already has them. */
+/** Translates a kind's flags into a sink and plugins. Returns the same object if nothing needs to change. */
 export function adaptKind(kind: AnyKind): AnyKind {
   const { hasProducts, isCopy, http, plugins: given = [] } = kind;
   const hasShop = http?.isShop ?? http?.offer ?? http?.document ?? http?.cancel;
@@ -62,7 +62,7 @@ export function adaptKind(kind: AnyKind): AnyKind {
   ];
   const hasPlugins = plugins.length === given.length && plugins.every((plugin) => given.includes(plugin));
   if (hasPlugins && (!isCopy || kind.sink === 'copy')) return kind;
-  // A kind may be an instance of a class, so its copy keeps the prototype.
+  // Preserve the prototype, because the kind may be a class instance.
   const result =
     adapted.get(kind) ??
     Object.assign(Object.create(Object.getPrototypeOf(kind) as object) as AnyKind, kind, {
@@ -75,11 +75,11 @@ export function adaptKind(kind: AnyKind): AnyKind {
 
 export const adaptKinds = (kinds: Kinds): Kinds => mapKinds(kinds, adaptKind);
 
-/** Lists kinds for `runConsumer`. Throws a `TypeError` for a reserved or duplicate name. */
+/** Builds the kinds map for `runConsumer`. Throws a `TypeError` for a reserved or duplicate name. */
 export const kindsOf = <Given extends readonly AnyKind[]>(...kinds: Given): KindsOf<Given[number]> =>
   coreKindsOf(...kinds.map(adaptKind)) as KindsOf<Given[number]>;
 
-/** A webhook may leave out its schema. */
+/** The `data` schema is optional for webhooks. */
 const withData = (given: { data?: unknown; http?: Partial<HttpRoute> }) =>
   (isWebhook(given.http) ? { ...given, data: given.data ?? ANY_DATA } : given) as never;
 
@@ -107,7 +107,7 @@ export const copyOf =
   (options: Parameters<typeof coreCopyOf>[0] = {}) =>
   (table: string): TableKind => {
     const kind = coreCopyOf(options)(table);
-    // The kind `order` has its own message format, so a table with that name keeps its schema.
+    // The name `order` is taken by a kind with its own message format, so a table named `order` gets a schema-qualified kind name.
     const isTaken = (options.name ?? '*') === '*' && kind.name === ORDER_TYPE;
     return { ...(isTaken ? coreCopyOf({ ...options, name: `public.${ORDER_TYPE}` })(table) : kind), isCopy: true };
   };

@@ -9,7 +9,7 @@ import { compile } from '../../config/compile.ts';
 import type { Config, ConfigDefinition } from '../../config/define.ts';
 import { CONFIG_NAMES, importFile } from '../../config/import-file.ts';
 
-/** Loads `ingestion.config.ts` from the project's folder. Throws a `ConfigurationError` if it is missing or has mistakes. */
+/** Loads `ingestion.config.ts` from the project folder. Throws a `ConfigurationError` if the file is missing or invalid. */
 export async function loadConfig(): Promise<Config> {
   const name = CONFIG_NAMES.find((file) => existsSync(join(ROOT, file)));
   if (name === undefined)
@@ -35,14 +35,14 @@ export async function loadConfig(): Promise<Config> {
   }
 }
 
-/** The first line of the stack that is in the project itself. For a syntax error, the stack begins with the location. */
+/** Returns the first stack frame in the user's project. Also matches the location line at the top of a syntax error's stack. */
 const placeOf = (error: unknown): string | undefined =>
   (error instanceof Error ? (error.stack ?? '') : '')
     .split('\n')
     .map((line) => line.trim())
     .find((line) => /^(at |file:)/.test(line) && line.includes(ROOT) && !line.includes('node_modules'));
 
-/** Node does not say where a JavaScript file has a syntax error, but the compiler does. */
+/** Node does not report the location of a JavaScript syntax error, so compile the file to find it. */
 async function explainSyntax(file: string, error: SyntaxError): Promise<string> {
   try {
     await compile(file);
@@ -52,18 +52,18 @@ async function explainSyntax(file: string, error: SyntaxError): Promise<string> 
   return `${error.message}. If it uses import and export, set "type": "module" in package.json, or name it ingestion.config.mjs`;
 }
 
-/** Says what to do about a missing package. The importing file is left out if it is a compiled one. */
+/** Appends advice to a "Cannot find package" error. Omits the importer's path if it is a compiled file. */
 const adviseOnPackage = (reason: string): string =>
   reason.replace(
     /^(Cannot find package '([^']+)')(?: imported from \S*\/(?:node_modules|compiled)\/\S*)?(.*)$/m,
     (_, start: string, name: string, rest: string) =>
-      // Do not suggest npm install for a path alias: a package with that name would be a stranger's code.
+      // Do not suggest npm install for a path alias, because that could install an unrelated, untrusted package.
       isInProject(name)
         ? `${start}${rest}. This looks like a file of your project. Check that it exists, and that paths in tsconfig.json leads to it. Paths only apply to a config in TypeScript`
         : `${start}${rest}. Run npm install ${name} if it is a package, or else check paths in tsconfig.json`,
   );
 
-/** Whether the name of a missing package cannot be that of a package, or matches a key of `paths` in a tsconfig.json. */
+/** Whether an unresolved import looks like a path alias: it is not a valid package name, or it matches a tsconfig `paths` key. */
 function isInProject(name: string): boolean {
   const configs = readdirSync(ROOT).filter((file) => /^tsconfig.*\.json$/.test(file));
   const text = configs.map((file) => readFileSync(join(ROOT, file), 'utf8')).join();

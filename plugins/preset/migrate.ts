@@ -18,21 +18,21 @@ interface MigrateOptions {
 }
 
 export interface StoreSteps {
-  /** The store and its address, without a password. */
+  /** The store's name and URL, with the password removed. */
   store: string;
   /** For example `migration 0003_imports`. Empty if the store is up to date. */
   steps: string[];
 }
 
-/** Lists the steps that `runMigrations` would run now. Changes nothing. Rejects with a `CodedError` that names the store. */
+/** A dry run of `runMigrations` that lists the pending steps. On failure, rejects with a `CodedError` that names the store. */
 export const planMigrations = ({ env, kinds, logger }: MigrateOptions): Promise<StoreSteps[]> =>
   forEachStore({ env, kinds, logger, isDryRun: true }, async (url, { findSteps }) =>
     namesOf(await withMigrationClient(url, { logger }, findSteps)),
   );
 
 /**
- * Runs the migrations of each store that `env` names: the destination with the tables of `kinds`, the attempt log if it is in PostgreSQL, and the
- * source that a plugin provides. Waits while another process migrates. Calls `onStep` before each step. Rejects like `planMigrations`.
+ * Migrates every store configured in `env`: the destination (including the kinds' tables), the attempt log if it uses PostgreSQL, and any
+ * plugin's source database. Waits if another process is migrating. Calls `onStep` before each step. Rejects like `planMigrations`.
  */
 export const runMigrations = ({ env, kinds, logger, onStep }: MigrateOptions): Promise<StoreSteps[]> =>
   forEachStore({ env, kinds, logger, onStep, isDryRun: false }, async (url, store) => {
@@ -65,7 +65,7 @@ async function forEachStore(
   let finishDestination: (() => Promise<unknown>) | undefined;
   for (const { setting, name, store } of configured) {
     const url = urls[setting];
-    // Consumers create the indexes of a log in MongoDB.
+    // A MongoDB attempt log needs no migration, because consumers create its indexes.
     if (url.startsWith('mongodb')) continue;
     const place = `${name} ${withoutPassword(url)}`;
     const fail = (error: unknown): never => {
@@ -81,7 +81,7 @@ async function forEachStore(
         steps.push(...(await ofCopies.catch(fail)));
       };
   }
-  // A copy that cannot follow its source must not keep the other stores from being migrated.
+  // Migrate copied tables last, so that a failure there does not block the other stores.
   await finishDestination?.();
   return results;
 }

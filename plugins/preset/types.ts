@@ -1,8 +1,8 @@
-// Up to release 1.2.0, every kind had a table and every route an answer. Programs in which that still holds keep these types.
+// Up to release 1.2.0, every kind had a `table` and every route an `answer`. Programs that still fit that shape keep the narrower types.
 import type { Config } from '../../config/define.ts';
 import type { AnsweringKind, Kinds, TableKind } from '../../messages/message-kind.ts';
 
-/** The map of the kinds in the union `Given`. */
+/** A `Kinds` map, narrowed to fit the kinds in the union `Given`. */
 export type KindsOf<Given> = [Given] extends [TableKind]
   ? ReadonlyMap<string, [Given] extends [AnsweringKind] ? AnsweringKind : TableKind> & Kinds
   : Kinds;

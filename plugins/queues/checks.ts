@@ -1,4 +1,4 @@
-// The checks of `doctor` for the queues of other programs. They take no message and change nothing.
+// `doctor` checks for other programs' queues. They consume no messages and change nothing.
 import { explainConnectionError, type Target, targetOf } from '../../doctor/connection-errors.ts';
 import type { PluginChecks } from '../../doctor/doctor.ts';
 import type { Report } from '../../doctor/finding.ts';
@@ -23,7 +23,7 @@ import { redriveExchangeOf } from './dead-letters/redrive-exchange.ts';
 import { brokerUrlOf, faultOfQueue, queuesOf, type ReadQueue } from './queue.ts';
 import { connectTo, NO_COUNTS, refuseStream, StreamError, unlessRefused } from './reader.ts';
 
-/** The timeout of a test message, in milliseconds. During an alarm, the broker does not answer a connection that has published. */
+/** The test publish timeout, in milliseconds. During a resource alarm, the broker stops responding to connections that publish. */
 const PUBLISH_TIMEOUT = 3_000;
 
 export const checksOfQueues: PluginChecks = (env, kinds) =>
@@ -79,7 +79,7 @@ async function checkQueue(
     else if (state) {
       report.ok('queue', `queue ${name} exists, and has ${state.ready} messages ready`);
       const own = state.consumers && (await countOwnConsumers(rabbitmq, lanesOf(kinds).of(kind.name)));
-      // At most one of our consumers reads the queue of an ordered kind, and none does while other consumers are attached.
+      // At most one of our consumers reads an ordered kind's queue, and none does while other programs' consumers are attached.
       const others = state.consumers - (kind.ordered ? Math.min(own, 1) : own);
       if (others > 0)
         report[kind.ordered ? 'problem' : 'warning'](
@@ -115,13 +115,13 @@ async function checkExchange(
   const exists = await onChannel(connection, (channel) => channel.checkExchange(name).then(() => true))
     .catch(unlessRefused)
     .catch(unlessMissing);
-  // Consumers report a missing exchange when they bind their queue.
+  // Skip the check if access is refused. Consumers will report a missing exchange when they bind their queue.
   if (exists === 'refused') return;
   if (exists) report.ok('exchange', `exchange ${name} exists`);
   else report.problem('exchange', `exchange ${name} ${isMissing(target)}`);
 }
 
-/** Counts the consumers of a lane, which are the ones that also read the queues of its kinds. */
+/** Counts a lane's consumers. The same processes read the external queues for that lane's kinds. */
 async function countOwnConsumers(rabbitmq: BrokerAccess, lane: string): Promise<number> {
   const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'doctor' });
   const reading = readQueue(connection, laneQueue(lane)).finally(() => connection.close());

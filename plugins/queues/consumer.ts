@@ -1,4 +1,4 @@
-// Moves the deliveries of other programs' queues to the destination, from where their lanes process them.
+// Consumes other programs' queues and stores the messages in the destination, to be processed in their lanes.
 import type { ConsumeMessage } from 'amqplib';
 import type { ConsumerPart, PartContext } from '../../consumer/plugin.ts';
 import { createIgnoredLog } from '../../messages/ignored.ts';
@@ -22,9 +22,9 @@ import { storeDeliveries } from './store.ts';
 
 /** How often to check whether the lane was paused or has reopened, in milliseconds. */
 const WATCH_INTERVAL = 500;
-/** How often to redeclare our bindings, in milliseconds. An exchange loses them if it is deleted and declared again. */
+/** How often to redeclare our bindings, in milliseconds. Bindings are lost if the exchange is deleted and recreated. */
 const BIND_INTERVAL = 5_000;
-/** How long to hold unacknowledged deliveries while the lane is full, in milliseconds. The broker takes them back after its `consumer_timeout`. */
+/** How long to hold unacknowledged deliveries while the lane is full, in milliseconds. The broker requeues them after `consumer_timeout`. */
 const LONGEST_HOLD = 10_000;
 
 export const consumeQueues: ConsumerPart = async (context) => {
@@ -32,7 +32,7 @@ export const consumeQueues: ConsumerPart = async (context) => {
   const served = queuesOf(kinds).filter(
     ({ kind }) => configuration.lanes.length === 0 || configuration.lanes.includes(lanes.of(kind.name)),
   );
-  // A missing URL is a mistake in the config, so it stops the consumer.
+  // Fail fast on a missing URL, which is a config error.
   for (const { queue } of served) brokerUrlOf(queue, configuration.rabbitmq);
 
   const { gauge } = createMeters(registry);
@@ -59,7 +59,7 @@ export const consumeQueues: ConsumerPart = async (context) => {
   );
 };
 
-/** The steps that can fail. The error of a step is reported until that step succeeds. */
+/** The steps that can fail. A step's error stays reported until that step succeeds. */
 type Step =
   | 'opening'
   | 'reading'
@@ -70,7 +70,7 @@ type Step =
   | 'storing'
   | 'publishing tickets';
 
-/** Reads one queue until the consumer stops, and starts again with backoff after any error. */
+/** Reads one queue until the consumer stops, restarting with backoff after any error. */
 async function consumeQueue(
   { kind, queue, store: loadStore }: ReadQueue,
   context: PartContext,
@@ -94,7 +94,7 @@ async function consumeQueue(
     onProblem([...problems.values()].at(-1));
   };
   const fails = (step: Step, err: unknown): void => {
-    // Finding a stream is fatal only at startup. Later on, it must not stop the other kinds.
+    // A queue that turns out to be a stream is fatal only at startup. After that, it must not take down the other kinds.
     if (isStarting && err instanceof StreamError) throw err;
     const problem = `${step} failed: ${reasonOf(err)}`;
     if (problems.get(step) !== problem) logger.error({ err }, `queue ${queueName}: ${step} failed and will be retried`);
@@ -106,7 +106,7 @@ async function consumeQueue(
     logger.info(`queue ${queueName}: ${step} works again`);
     report();
   };
-  /** Retries a step without returning its deliveries, because each return to a quorum queue counts toward its delivery limit. */
+  /** Retries a step without requeuing the deliveries, because each requeue counts toward a quorum queue's delivery limit. */
   const keepTrying = async <T>(step: Step, work: () => Promise<T>, failure?: () => unknown): Promise<T> => {
     const onFailure = (error: unknown) => {
       if (error === failure?.()) {
@@ -136,8 +136,8 @@ async function consumeQueue(
 
   let reportedAt = -Infinity;
   /**
-   * Sends a heartbeat to retention, which pauses while the queue is not being read: a delivery that was stored but not acknowledged will be
-   * redelivered, and must still be recognized as a duplicate.
+   * Sends a heartbeat so that retention can proceed. Retention pauses while the queue is not being read, because a stored but
+   * unacknowledged message will be redelivered and must still be recognized as a duplicate.
    */
   async function reportReading(): Promise<void> {
     if (!hasRetention(kinds) || performance.now() - reportedAt < heartbeatIntervalOf(kinds)) return;
@@ -157,7 +157,7 @@ async function consumeQueue(
       attemptLogTtl,
       logIgnored,
       retry: (work) => keepTrying('storing', work, batch.failure),
-      // Only check just before the commit whether the broker took the deliveries back. An earlier check would refetch them throughout an outage.
+      // Check for requeued deliveries only just before the commit. Checking earlier would keep refetching them during an outage.
       beforeCommit: () => {
         const failure = batch.failure?.();
         if (failure) throw failure;
@@ -175,7 +175,7 @@ async function consumeQueue(
     }
   }
 
-  /** Reads until the lane closes or stays full, or until an ordered queue gets another reader. It leaves no delivery unacknowledged. */
+  /** Reads until the lane closes or stays full, or another reader joins an ordered queue. Leaves no deliveries unacknowledged. */
   async function readWhileOpen(connection: BrokerConnection, works: () => void): Promise<void> {
     const enough = new AbortController();
     const { signal, release } = follow(stop, enough.signal);
@@ -238,7 +238,7 @@ async function consumeQueue(
       binding = keepBound(connection, closing.signal);
       while (!stop.aborted) {
         step = 'opening';
-        // Notices a lost connection or a deleted queue while the lane is closed, too.
+        // This probe detects a lost connection or a deleted queue even while the lane is closed.
         await readQueue(connection, queue.name).catch(unlessRefused);
         succeeds('opening');
         report();
@@ -246,7 +246,7 @@ async function consumeQueue(
         if ((await roomOfLane()) !== 'open') await pause(WATCH_INTERVAL, stop);
         else if (await isAllowed(soleReader?.mayBegin(connection))) await readWhileOpen(connection, works);
         else {
-          // Another consumer has taken over, so this one may never read again.
+          // Clear any read error now. Another consumer has taken over, so this one may never read again.
           succeeds('reading');
           works();
           await pause(WATCH_INTERVAL, stop);

@@ -1,4 +1,4 @@
-// Finds the data, the type and the key of a delivery.
+// Extracts a delivery's data, type and key.
 import { decodeJson, digitsOf, type Payload } from '../../messages/incoming.ts';
 import { fieldsOf, MAX_PAYLOAD_BYTES } from '../../messages/body.ts';
 import { textOf } from '../../messages/failure.ts';
@@ -24,8 +24,8 @@ export interface Decoded {
 }
 
 /**
- * Never throws. If anything fails, the payload is the error, and the key and type are those found up to that point. It uses `Object.assign`,
- * because adding a field to a spread object takes several microseconds per message. The key comes from `exact`; see `describeDelivery`.
+ * Never throws. On failure, returns the error as the payload, with whatever key and type were found so far. The key is derived from `exact`
+ * (see `describeDelivery`). Uses `Object.assign` because adding a field to a spread object costs several microseconds per message.
  */
 export function decodeDelivery(
   bytes: Buffer,
@@ -55,7 +55,7 @@ export function decodeDelivery(
     const content = read(delivery);
     const message = Object.assign({ data: content.data }, delivery);
     type = typeOf(message, type, bytes, kind);
-    // Ignoring such messages would empty the queue without an error.
+    // Fail here, because ignoring untyped messages would silently drain the queue.
     if (type === undefined && kind.handles?.({}) === false)
       throw new Error('the message has no type by which "on" could choose a handler. Set from.type');
     if (options.key) {
@@ -69,7 +69,7 @@ export function decodeDelivery(
   return { payload, key, metadata: Object.assign({ type }, delivery) };
 }
 
-/** `declared` is the type that the properties or the CloudEvent name. Throws if `from.type` fails. */
+/** `declared` is the type from the AMQP properties or the CloudEvent. Throws if `from.type` fails. */
 export function typeOf(
   message: QueueDelivery & { data: unknown },
   declared: string | undefined,
@@ -82,7 +82,7 @@ export function typeOf(
 
 type Content = Exclude<Payload, { error: string }>;
 
-/** Separates the attributes of a CloudEvent from its data. Other messages only have data. */
+/** Splits a CloudEvent into attributes and data. Other messages have only data. */
 function openBody(
   bytes: Buffer,
   delivery: QueueDelivery,
@@ -111,7 +111,7 @@ function adviceOn({ properties: { contentType, contentEncoding } }: QueueDeliver
   return `. ${declared && `Its properties say ${declared}. `}For other formats, set from.decode`;
 }
 
-/** With `delivery`, the error also says how to read other formats. */
+/** If `delivery` is given, a parse error includes a hint about decoding other formats. */
 function parse(json: Buffer | string, delivery?: QueueDelivery): Content {
   const payload = decodeJson(json);
   if (!('error' in payload)) return payload;
@@ -121,14 +121,14 @@ function parse(json: Buffer | string, delivery?: QueueDelivery): Content {
 function decodeWith(decode: NonNullable<Decoding['decode']>, bytes: Buffer, delivery: QueueDelivery): Content {
   if (bytes.length > MAX_PAYLOAD_BYTES)
     throw new Error(`the payload has ${bytes.length} bytes, the limit is ${MAX_PAYLOAD_BYTES}`);
-  // A decoder that works in place must not change the bytes that a dead letter keeps.
+  // Pass a copy, so that an in-place decoder cannot corrupt the bytes saved with a dead letter.
   const data = call('decode', (copy: Buffer) => decode(copy, delivery), Buffer.from(bytes));
   if (data === undefined) throw new Error('from.decode returned nothing');
   // A round trip through JSON gives `key` and the handler the same data, before and after a redrive.
   return parse(writeJson(data, exactNumber));
 }
 
-/** Calls a user-defined function, and names it in errors. */
+/** Calls a user callback. Any error includes the option's name. */
 function call<Argument>(option: string, run: (argument: Argument) => unknown, argument: Argument): unknown {
   let result: unknown;
   try {
@@ -137,12 +137,12 @@ function call<Argument>(option: string, run: (argument: Argument) => unknown, ar
     throw new Error(`from.${option} failed`, { cause: error });
   }
   if (!(result instanceof Promise)) return result;
-  // An unhandled rejection would end the process.
+  // An unhandled rejection would crash the process.
   result.catch(() => undefined);
   throw new Error(`from.${option} returned a promise, but it has to be synchronous`);
 }
 
-/** Refuses values whose text would be the same for different messages, such as objects and rounded numbers. */
+/** Converts a key or type to a string. Rejects values that could collide when stringified, such as objects and rounded numbers. */
 function nameOf(option: string, value: unknown, bytes: Buffer): string | undefined {
   if (value === undefined || value === null || value === '') return undefined;
   if (typeof value === 'string') return value;

@@ -2,8 +2,8 @@ import type { AnyKind } from '../../messages/message-kind.ts';
 import { onChannel, openConnection, replyCodeOf } from '../../rabbitmq/connection.ts';
 
 /**
- * Makes a kind read from the broker of a test, whatever its `url` says. The program that owns the queue or the exchange does not run there,
- * so it is declared unless the test has done so.
+ * Points a kind at the test broker, ignoring the kind's `url`. Also declares the queue or exchange if the test has not, because the program
+ * that owns it is not running.
  */
 export async function onPrivateBroker(kind: AnyKind, url: string): Promise<AnyKind> {
   if (!kind.reads) return kind;

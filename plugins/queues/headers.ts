@@ -6,8 +6,8 @@ import { losslessText, REPLACEMENT } from '../../messages/keys.ts';
 import { rawPropertiesOf, rawRoutingKeyOf, splitProperties, splitTable } from '../../rabbitmq/raw-properties.ts';
 
 /**
- * Describes a delivery for handlers (`shown`) and for its key (`exact`). amqplib rounds 64-bit integers and replaces bytes that are not UTF-8, so
- * such values are read again. Only `exact` keeps those bytes, because a database could not store the resulting strings.
+ * Returns two views of a delivery: `shown` for handlers and `exact` for deriving the key. amqplib rounds 64-bit integers and replaces
+ * invalid UTF-8, so affected values are reparsed. Only `exact` preserves invalid bytes, because the database could not store those strings.
  */
 export function describeDelivery(delivery: ConsumeMessage, queue: string): Record<'shown' | 'exact', QueueDelivery> {
   const { exchange, routingKey } = delivery.fields;
@@ -49,7 +49,7 @@ const rereadTable = (table: unknown, entries: [string, Buffer][], decode: Decode
     }),
   );
 
-/** `raw` begins with the type of the value. For strings, tables and arrays, four bytes of length follow. */
+/** `raw` starts with a type byte. For strings, tables and arrays, a four-byte length follows. */
 function reread(value: unknown, raw: Buffer, decode: Decode): unknown {
   if (!mayHaveChanged(value)) return value;
   const [type, content] = [raw.toString('latin1', 0, 1), raw.subarray(5)];
@@ -61,7 +61,7 @@ function reread(value: unknown, raw: Buffer, decode: Decode): unknown {
   return value;
 }
 
-/** Converts an AMQP table to JSON: times to ISO 8601, decimals to text, and byte arrays to text, or to base64 if they are not UTF-8. */
+/** Converts an AMQP table to JSON. Timestamps become ISO 8601, and decimals and byte arrays become strings (Base64 if not valid UTF-8). */
 export const plainHeaders = (headers: unknown): Record<string, unknown> =>
   Object.fromEntries(Object.entries(fieldsOf(headers)).map(([name, value]) => [name, plain(value)]));
 
@@ -84,7 +84,7 @@ const timeOf = (seconds: number): string | number =>
   seconds > LATEST ? seconds : new Date(seconds * 1_000).toISOString();
 
 function decimalOf(unsigned: number, places: number): string {
-  // amqplib reads the digits as unsigned, but the clients for Java, .NET and Python write a sign.
+  // amqplib reads the digits as unsigned, but the Java, .NET and Python clients write a signed integer.
   const digits = unsigned | 0;
   const text = String(Math.abs(digits)).padStart(places + 1, '0');
   return `${digits < 0 ? '-' : ''}${places === 0 ? text : `${text.slice(0, -places)}.${text.slice(-places)}`}`;

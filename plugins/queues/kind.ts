@@ -12,14 +12,14 @@ import { foreignQueueOf } from './queue.ts';
 const FUNCTIONS = ['decode', 'key', 'type'] as const;
 const OPTIONS = ['queue', 'exchange', 'routingKey', 'url', 'source', ...FUNCTIONS];
 
-/** Like the core's `defineKind`, with the option `from`. Throws a `TypeError` for a mistake in it. */
+/** Extends the core `defineKind` with the `from` option. Throws a `TypeError` if `from` is invalid. */
 export function defineKindWithQueue(definition: { name: string; data?: unknown; from?: From }): AnyKind {
   if (definition.from === undefined) return defineKind(definition as never);
   const { from, ...others } = definition;
   const fault = faultOfOptions('from', from, OPTIONS) ?? faultOfFunctions(from);
   if (fault !== undefined) throw new TypeError(`kind "${definition.name}": ${fault}`);
   const base: AnyKind = defineKind({ ...others, data: others.data ?? ANY_DATA } as never);
-  // Our queue keeps its name when the kind is renamed. Otherwise, the old one would stay bound and fill up.
+  // Keep our queue's name when the kind is renamed. Otherwise, the old queue would stay bound and fill up.
   const queue = foreignQueueOf(from, base.name, base.aliases?.[0]);
   const kind: AnyKind = {
     ...base,
@@ -36,8 +36,8 @@ function faultOfFunctions(from: Decoding): string | undefined {
 }
 
 /**
- * Decodes the bytes of a message that has no data, so that a redrive succeeds once `from` has been corrected. If an edit has supplied the
- * data, only its type is still missing.
+ * Retries decoding if the message has no data, so that a redrive succeeds once `from` is fixed. If an operator's edit has supplied the
+ * data, only derives the missing type.
  */
 function decodedAgain(body: unknown, kind: AnyKind): unknown {
   const { bytes, queue, type, ...received } = receivedOf(body) ?? {};

@@ -7,15 +7,15 @@ import { reconnecting } from '../../rabbitmq/reconnect.ts';
 import { laneQueue } from '../../rabbitmq/topology.ts';
 import { shareReading } from '../../runtime/abort.ts';
 
-/** A lane is full while this many deliveries wait in its queue. A ticket names up to 200 messages. */
+/** A lane is full once its queue has this many ready deliveries. Each ticket covers up to 200 messages. */
 const MAX_WAITING = 30;
-/** How long the result of checking the lane is cached, in milliseconds. */
+/** How long to cache the lane check, in milliseconds. */
 export const CHECK_INTERVAL = 50;
 
 /** `closed` means that the lane is paused, or that the consumer is waiting for a server. */
 export type Room = 'open' | 'full' | 'closed';
 
-/** Connects the reader of a queue with the lane of its kind. The connection to our broker is opened when it is needed. */
+/** Gives a queue reader access to its kind's lane. Connects to our broker lazily. */
 export function openLaneAccess(lane: string, name: string, { configuration, pool, isConsuming, cutOff }: PartContext) {
   const { rabbitmq, outageHold } = configuration;
   const broker = reconnecting(async () => {

@@ -2,7 +2,7 @@
 import type { Plugin } from '../../messages/plugin.ts';
 import { collisionsOf, faultsOfQueues } from './queue.ts';
 
-/** Reads the queue of each kind that has the member `reads`. */
+/** Consumes the queue of every kind that sets `reads`. */
 export const queuesPlugin: Plugin = {
   name: 'queues',
   faults: faultsOfQueues,

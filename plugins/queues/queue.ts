@@ -1,4 +1,4 @@
-// Lists and validates the queues of other programs that a config reads.
+// Lists and validates the external queues in a config.
 import { fieldsOf, hashOf, MAX_SYSTEM_LENGTH } from '../../messages/body.ts';
 import type { AnyKind, Kinds } from '../../messages/message-kind.ts';
 import { lanesOf } from '../../messages/lanes.ts';
@@ -17,14 +17,14 @@ import { ConfigurationError, faultOfUrl, splitUrls } from '../../runtime/configu
 import type { Decoding } from './decode.ts';
 import type { StoreDeliveries } from './store.ts';
 
-/** A queue to which other programs publish. */
+/** A queue that other programs publish to. */
 export interface ForeignQueue {
-  /** The source name in the balance. It depends neither on the URL nor on our prefix. */
+  /** The source name shown in the balance. It is independent of the URL and our prefix. */
   source: string;
   name: Name;
-  /** Undefined for the broker at `RABBITMQ_URL`. Empty if the option has no value, which only a process that connects has to refuse. */
+  /** Undefined means `RABBITMQ_URL`. Empty means the option was given without a value, which is an error only in processes that connect. */
   url: string | undefined;
-  /** Set if the queue is ours, and is bound to an exchange of another program. */
+  /** Set if we own the queue and bind it to another program's exchange. */
   binding?: { exchange: string; routingKeys: readonly string[] };
 }
 
@@ -37,7 +37,7 @@ export interface QueueReading {
 
 declare module '../../messages/message-kind.ts' {
   interface KindOptions {
-    /** The queue from which consumers fetch its messages. */
+    /** The queue that this kind's messages are consumed from. */
     reads?: QueueReading;
   }
 }
@@ -64,7 +64,7 @@ const isName = (value: unknown): value is string => isKey(value) && value !== ''
 
 const isBrokerUrl = (url: string): boolean => /^amqps?:\/\/[^/?#]/.test(url) && !faultOfUrl(url);
 
-/** Checks the options that name a queue. A queue of ours is named after the first name of its kind. Throws a `TypeError`. */
+/** Validates the queue options, throwing a `TypeError` if they are invalid. A queue that we create uses the kind's original name. */
 export function foreignQueueOf(options: object, kindName: string, firstName = kindName): ForeignQueue {
   const { queue, exchange, routingKey, url: given = '', source } = fieldsOf(options);
   const refuse = (why: string) => new TypeError(`kind "${kindName}": ${why}`);
@@ -92,7 +92,7 @@ export function foreignQueueOf(options: object, kindName: string, firstName = ki
   return { source: sourceOfQueue(source ?? name), name: ownName(name), url, binding: { exchange, routingKeys } };
 }
 
-/** Our queue and its bindings. It is empty for an existing queue, and never contains the exchange. */
+/** Returns the queue and bindings to declare. Empty if we read an existing queue. Never includes the exchange. */
 export function topologyOf({ name, binding }: ForeignQueue, broker: { major: number; prefix: string }): Topology {
   if (!binding || typeof name === 'string') return { exchanges: [], queues: [], bindings: [] };
   const queue = quorumQueue(broker, name);
@@ -107,7 +107,7 @@ export function faultsOfQueues(kinds: Kinds): string[] {
   return all.flatMap(({ kind, queue }, index) =>
     all.slice(0, index).flatMap((other) => {
       const both = `kinds "${other.kind.name}" and "${kind.name}"`;
-      // URLs without a value may stand for different brokers.
+      // Two empty URLs do not necessarily refer to the same broker.
       const isSameBroker = queue.url !== '' && queue.url === other.queue.url;
       if (isSameBroker && typeof queue.name === 'string' && queue.name === other.queue.name)
         return `${both} both read the queue ${queue.name}, so each would get only a part of its messages. Use one kind with "on"`;
@@ -120,7 +120,7 @@ export function faultsOfQueues(kinds: Kinds): string[] {
 
 const NO_URL = 'its url has no value. Set the variable that it comes from, or remove url to use RABBITMQ_URL';
 
-/** Throws a `ConfigurationError` if the option `url` has no value. */
+/** Throws a `ConfigurationError` if the `url` option is empty. */
 export function brokerUrlOf({ url, source }: ForeignQueue, rabbitmq: Pick<OwnBroker, 'url'>): string {
   if (url === '') throw new ConfigurationError(`${source}: ${NO_URL}`);
   return url ?? rabbitmq.url;
@@ -136,7 +136,7 @@ function virtualHostOf(text: string): string {
 export const isSameVirtualHost = (urls: string, others: string): boolean =>
   splitUrls(urls).some((url) => splitUrls(others).map(virtualHostOf).includes(virtualHostOf(url)));
 
-/** Finds a mistake that depends on the settings: a missing URL, or a queue or an exchange that is ours. */
+/** Validates the queue against the settings. Reports a missing URL, or a name that collides with one of our queues or exchanges. */
 export function faultOfQueue(queue: ForeignQueue, rabbitmq: OwnBroker, kinds: Kinds): string | undefined {
   if (queue.url === '') return `${queue.source}: ${NO_URL}`;
   if (!isSameVirtualHost(brokerUrlOf(queue, rabbitmq), rabbitmq.url)) return undefined;
@@ -159,6 +159,6 @@ export function faultOfQueue(queue: ForeignQueue, rabbitmq: OwnBroker, kinds: Ki
   return `${queue.source}: ${name} is one of our own ${queue.binding ? 'exchanges' : 'queues'}. ${advice}`;
 }
 
-/** Finds queues and exchanges that have one of our names. It ignores a missing URL, because only the consumers of that queue need it. */
+/** Finds queue and exchange names that collide with ours. Skips queues with a missing URL, since only their consumers need it. */
 export const collisionsOf = (kinds: Kinds, rabbitmq: OwnBroker): string[] =>
   queuesOf(kinds).flatMap(({ queue }) => (queue.url === '' ? [] : (faultOfQueue(queue, rabbitmq, kinds) ?? [])));

@@ -13,7 +13,7 @@ import type { Name } from '../../rabbitmq/topology.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { brokerUrlOf, type ForeignQueue } from './queue.ts';
 
-/** Opens a connection to the virtual host of a queue. Rejects with a `BrokerUnavailableError`, or a `ConfigurationError`. */
+/** Connects to the queue's virtual host. Rejects with a `BrokerUnavailableError` or a `ConfigurationError`. */
 export async function connectTo(queue: ForeignQueue, rabbitmq: BrokerAccess, name: string): Promise<BrokerConnection> {
   const isForeign = queue.url !== undefined;
   const connection = await openConnection(brokerUrlOf(queue, rabbitmq), { ...rabbitmq, name, isForeign });
@@ -21,7 +21,7 @@ export async function connectTo(queue: ForeignQueue, rabbitmq: BrokerAccess, nam
   return connection;
 }
 
-/** RabbitMQ 4.2.6 and 4.3.0 refuse a passive declaration unless the user has `configure`. Reading a queue must not depend on one. */
+/** RabbitMQ 4.2.6 and 4.3.0 require the `configure` permission for a passive declare. Tolerate a refusal so that consuming still works. */
 export function unlessRefused(error: unknown): 'refused' {
   if (replyCodeOf(error) !== 403) throw error;
   return 'refused';
@@ -34,8 +34,8 @@ export const NO_COUNTS =
 export class StreamError extends ConfigurationError {}
 
 /**
- * AMQP does not report the type of a queue. But only a stream accepts a consumer with an offset, and the refusal names any other type.
- * This takes no message, and needs only the permission to read.
+ * AMQP does not expose a queue's type, so try consuming with an offset. Only streams accept that, and otherwise the error includes the
+ * queue type. The probe removes no messages and needs only read permission.
  */
 export async function probeQueueType(
   connection: BrokerConnection,
@@ -61,13 +61,13 @@ export async function refuseStream(connection: BrokerConnection, { name }: Forei
   );
 }
 
-/** The next batch arrives while one is being stored. */
+/** Prefetch the next batch while the current batch is being stored. */
 const BATCHES_AHEAD = 2;
 
 /**
- * Reads a queue without declaring or changing it. `read` waits for deliveries until its signal is aborted. It then yields those that the
- * broker has already sent, because returning them would count toward the delivery limit of a quorum queue. It rejects if the queue is
- * missing or deleted, or may not be read. The connection pauses while too many bytes are unacknowledged, so it must not be shared.
+ * Consumes a queue without declaring or changing it. `read` runs until its signal is aborted, then yields any prefetched deliveries,
+ * because requeuing them would count toward a quorum queue's delivery limit. `read` rejects if the queue is missing or deleted, or access
+ * is denied. Do not share the connection: it pauses while too many bytes are unacknowledged.
  */
 export const queueInlet = (
   connection: BrokerConnection,
@@ -95,7 +95,7 @@ export const queueInlet = (
   },
 });
 
-/** Like `queueInlet`, for the only reader of a queue. On abort, it requeues the deliveries that it has not yielded, which keeps their order. */
+/** Like `queueInlet`, but for a queue's sole reader. On abort, requeues any deliveries not yet yielded, which preserves their order. */
 export const orderedQueueInlet = (
   connection: BrokerConnection,
   queue: Name,

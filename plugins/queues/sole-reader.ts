@@ -1,5 +1,5 @@
-// Gives the queue of an ordered kind a single reader. We cannot add `x-single-active-consumer` to an existing queue, and quorum queues ignore
-// that a consumer is exclusive, so our consumers agree on one in the destination.
+// Ensures that an ordered kind's queue has a single reader. We cannot add `x-single-active-consumer` to an existing queue, and quorum
+// queues ignore the exclusive consumer flag, so our consumers elect a reader through the destination.
 import { randomUUID } from 'node:crypto';
 import { claimQueue, releaseQueue } from '../../db/destination/queue-readers.ts';
 import type { Pool } from '../../db/pool.ts';
@@ -10,11 +10,11 @@ import { inTime } from '../../runtime/abort.ts';
 import type { ForeignQueue } from './queue.ts';
 import { NO_COUNTS, unlessRefused } from './reader.ts';
 
-/** In milliseconds: how long a claim lasts, when it is renewed, and how long releasing it may delay a shutdown. */
+/** A claim lasts `CLAIM_TIME` and is renewed after `RENEWED_AFTER`. Releasing it delays shutdown by at most `RELEASE_TIMEOUT`. All in ms. */
 const CLAIM_TIME = 10_000;
 const RENEWED_AFTER = 2_000;
 const RELEASE_TIMEOUT = 1_000;
-/** Milliseconds after which a consumer that stays on the queue is reported. The previous reader may need a moment to leave. */
+/** The grace period before reporting another consumer on the queue, in milliseconds. The previous reader may still be disconnecting. */
 const TIME_TO_LEAVE = 10_000;
 
 const CROWDED =
@@ -40,22 +40,22 @@ export function createSoleReader({ name, source }: ForeignQueue, pool: Pool) {
 
   return {
     /**
-     * Resolves with true if this process may subscribe now. It waits until the queue has no consumer, because only then has the previous reader
-     * returned its deliveries. Rejects if another consumer stays, or if a server is unavailable.
+     * Resolves with true if this process may subscribe now. The queue must have no consumers, which guarantees that the previous reader's
+     * deliveries were requeued. Rejects if another consumer outlasts the grace period or a server is unavailable.
      */
     async mayBegin(connection: BrokerConnection): Promise<boolean> {
       const isCrowded = (await claim()) && (await countConsumers(connection)) > 0;
       crowdedSince = isCrowded ? (crowdedSince ?? performance.now()) : undefined;
       if (crowdedSince !== undefined && performance.now() - crowdedSince > TIME_TO_LEAVE) throw new Error(CROWDED);
-      // The claim may have run out while the broker was slow to answer.
+      // The claim may have expired if the broker was slow to respond.
       return !isCrowded && claimedAt !== undefined && performance.now() - claimedAt < RENEWED_AFTER;
     },
-    /** Renews the claim. Resolves with false if it is lost, or if the queue has a second consumer. Rejects if a server is unavailable. */
+    /** Renews the claim. Resolves with false if the claim was lost or the queue has a second consumer. Rejects if a server is unavailable. */
     async mayContinue(connection: BrokerConnection): Promise<boolean> {
       if (claimedAt !== undefined && performance.now() - claimedAt < RENEWED_AFTER) return true;
       return (await claim()) && (await countConsumers(connection)) <= 1;
     },
-    /** Lets another consumer take over at once. Never rejects. */
+    /** Lets another consumer take over immediately. Never rejects. */
     async release(): Promise<void> {
       if (claimedAt === undefined) return;
       claimedAt = undefined;

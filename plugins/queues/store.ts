@@ -19,9 +19,9 @@ export interface StoreOptions {
   /** Publishes to our broker. */
   publish: Publish;
   attemptLogTtl: number;
-  /** Retries a step until it succeeds. Rejects once the process stops. */
+  /** Retries a step until it succeeds. Rejects on shutdown. */
   retry: <T>(step: () => Promise<T>) => Promise<T>;
-  /** Throws if the broker has taken the deliveries back. */
+  /** Throws if the broker has requeued the deliveries. */
   beforeCommit?: (() => void) | undefined;
   logIgnored?: (type: string) => void;
 }
@@ -29,7 +29,7 @@ export interface StoreOptions {
 export interface Stored {
   /** The IDs of the messages that need a ticket. */
   due: string[];
-  /** True if all deliveries would be recognized if the broker delivered them again. */
+  /** True if every delivery would be detected as a duplicate on redelivery. */
   isRepeatable: boolean;
 }
 
@@ -38,7 +38,7 @@ export type StoreDeliveries = (deliveries: readonly ConsumeMessage[], options: S
 
 export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
   const incoming = deliveries.map((delivery) => incomingOf(delivery, options.kind, options));
-  // Messages without a key get their IDs here, so repeating the statement does not store them twice.
+  // Assign IDs to keyless messages up front, so that retrying the statement does not store them twice.
   const messages = incoming.map((one) => placedMessageOf(one, options.lanes));
   const isRepeatable = incoming.every(({ key }) => key !== undefined);
   const receipts = await receiveAll(messages, isRepeatable ? { ...options, beforeCommit: undefined } : options);
@@ -46,7 +46,7 @@ export const storeDeliveries: StoreDeliveries = async (deliveries, options) => {
   return { due: receipts.flatMap(({ messageId, needsTicket }) => (needsTicket ? messageId : [])), isRepeatable };
 };
 
-/** Stores messages, and retries those that the destination refuses. Resolves with their receipts, in the same order. */
+/** Stores messages, retrying any that the destination rejects. Resolves with the receipts in input order. */
 export async function receiveAll(
   messages: readonly ReceivedMessage[],
   { pool, retry, beforeCommit }: Pick<StoreOptions, 'pool' | 'retry' | 'beforeCommit'>,
@@ -65,7 +65,7 @@ export async function receiveAll(
   return messages.flatMap((message) => done.get(message) ?? []);
 }
 
-/** Decodes a delivery as the option `from` of the kind says. Never throws. */
+/** Decodes a delivery using the kind's `from` option. Never throws. */
 export function incomingOf(
   delivery: ConsumeMessage,
   kind: AnyKind,

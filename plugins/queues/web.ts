@@ -18,14 +18,14 @@ export const queuesPart: WebPart = {
 };
 
 function backlogReader(queue: ForeignQueue) {
-  // The broker logs an error for each probe of a queue's type, so the probe is only repeated when the number of consumers changes.
+  // Every queue type probe makes the broker log an error, so probe again only when the consumer count changes.
   let probedWith: number | undefined;
   return async (env: NodeJS.ProcessEnv) => {
     const rabbitmq = brokerOf(readConfiguration(rabbitmqSettings, env));
     const connection = await connectTo(queue, rabbitmq, `web: backlog of ${queue.source}`);
     try {
       const { ready, consumers } = await readQueue(connection, queue.name);
-      // Counting needs fewer permissions than the probe, so its other errors are ignored.
+      // Ignore probe errors other than `StreamError`. The probe needs more permissions than reading the count does.
       const refusal =
         consumers !== probedWith && (await refuseStream(connection, queue).catch((error: unknown) => error));
       if (refusal instanceof StreamError) return 'unsupported';

@@ -1,66 +1,66 @@
-// A webhook is a function that checks a request and says which event it contains.
+// A webhook is a function that verifies a request and extracts its event.
 import { timingSafeEqual } from 'node:crypto';
 import type { Bytes } from '../../messages/bytes.ts';
 
 declare module '../../messages/message-kind.ts' {
   interface HttpRoute {
-    /** Makes the route a webhook: a sender from `order-ingestion/webhooks`, or your own function. It decides which requests are stored. */
+    /** Makes the route a webhook. Pass a sender from `order-ingestion/webhooks` or your own function to decide which requests are stored. */
     webhook?: Webhook;
-    /** The size of the largest body that a webhook accepts, in bytes. By default 5 MiB, and at most 32 MiB. */
+    /** The webhook's maximum body size, in bytes. Defaults to 5 MiB and cannot exceed 32 MiB. */
     bodyLimit?: number;
   }
 }
 
-/** A request to the path of a webhook. Nothing in it can be trusted until its signature has been checked. */
+/** An incoming webhook request. Treat it as untrusted until the signature has been verified. */
 export interface WebhookRequest {
   /** The body, exactly as it arrived. */
   raw: Bytes;
-  /** The names are in lower case. */
+  /** Header names are lowercase. */
   headers: Readonly<Record<string, string | undefined>>;
   /** `POST`, or `GET` or `HEAD` for a handshake. */
   method: string;
-  /** The path and the query string, as they arrived. */
+  /** The raw path and query string. */
   url: string;
   query: URLSearchParams;
-  /** Parses the body as JSON. Numbers that JavaScript would round become strings. Returns undefined if it is not JSON. */
+  /** Parses the body as JSON. Numbers that JavaScript would round become strings. Returns undefined for invalid JSON. */
   json: () => unknown;
-  /** Parses the body as a form. A repeated field becomes a list. Returns undefined if it is not a form in UTF-8. */
+  /** Parses the body as URL-encoded form data. Repeated fields become arrays. Returns undefined if the body is not a valid UTF-8 form. */
   form: () => Record<string, string | string[] | undefined> | undefined;
 }
 
 export interface WebhookEvent {
-  /** The sender's ID of the event. Requests with the same key are one message. Without a key, each request is a new message. */
+  /** The sender's event ID. Requests with the same key are deduplicated. Without a key, each request creates a new message. */
   key?: string | number | undefined;
   /** Selects the handler in `on`. */
   type?: string | undefined;
   /** A subtype. `on` tries `type.action` before `type`. */
   action?: string | undefined;
-  /** The payload. By default, it is the body, as JSON or as a form. A body that is neither becomes a dead letter. */
+  /** The payload. Defaults to the body, parsed as JSON or form data. A body that cannot be parsed becomes a dead letter. */
   data?: unknown;
-  /** Instead of `data`: the payload as JSON text, such as a field of a form. Invalid JSON becomes a dead letter. */
+  /** An alternative to `data` for a payload that is unparsed JSON, such as a form field. Invalid JSON becomes a dead letter. */
   json?: string | Bytes | undefined;
-  /** The headers to store with the message. By default, all whose names do not suggest a credential or a signature. */
+  /** The headers to store with the message. Defaults to all headers, excluding names that suggest a credential or signature. */
   headers?: Readonly<Record<string, string | undefined>> | undefined;
-  /** Replaces the default response, once the message is durable. */
+  /** Overrides the default response. It is sent once the message is durably stored. */
   response?: Response | undefined;
 }
 
 /**
- * Checks a request and returns its event. It may return a `Response` instead, for example to a handshake, and then nothing is stored. It
- * throws an `InvalidSignatureError` to refuse the request with 401. Any other error counts as a bug: it is logged, and the sender gets 500.
+ * Verifies a request and returns its event. To reply without storing anything, such as for a handshake, return a `Response`. To reject the
+ * request with a 401, throw an `InvalidSignatureError`. Any other error is treated as a bug: it is logged, and the sender gets a 500.
  */
 export type Webhook = (request: WebhookRequest) => WebhookEvent | Response | Promise<WebhookEvent | Response>;
 
-/** The webhook of a built-in sender. It only takes `POST` requests. */
+/** A built-in sender's webhook. It accepts only `POST` requests. */
 export interface SenderWebhook {
   (request: WebhookRequest): WebhookEvent;
-  /** Mistakes in its options. The web process does not start with them, but other processes do, because they need no secret. */
+  /** Option validation errors. They prevent the web process from starting. Other processes do not need the secret and start anyway. */
   readonly faults: readonly string[];
 }
 
 export const isOfSender = (webhook: Webhook): webhook is SenderWebhook => 'faults' in webhook;
 
-/** Refuses a request with 401. The sender sees the message, so it must not contain a secret or the expected signature. */
+/** Throw this to reject a request with a 401. The sender sees the error message, so do not include a secret or the expected signature. */
 export class InvalidSignatureError extends Error {
   readonly code = 'INVALID_SIGNATURE';
   override readonly name = 'InvalidSignatureError';

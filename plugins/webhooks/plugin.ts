@@ -16,7 +16,7 @@ export const webhooksPlugin: Plugin = {
   web: async () => (await import('./routes.ts')).webhooksPart,
 };
 
-/** Even `webhook: undefined` counts, because an ordinary route would accept requests from anyone. */
+/** True even for `webhook: undefined`, because falling back to an ordinary route would accept requests from anyone. */
 export const isWebhook = (http: Partial<HttpRoute> | undefined): http is HttpRoute => 'webhook' in Object(http);
 
 function faultsOf(http: HttpRoute): string[] {

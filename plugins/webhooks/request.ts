@@ -1,4 +1,4 @@
-// Runs a webhook on a request, and turns its event into what is stored.
+// Runs a webhook on a request and prepares the resulting event for storage.
 import { isUtf8 } from 'node:buffer';
 import { parse } from 'node:querystring';
 import { decodeJson, digitsOf, type Incoming, type Payload } from '../../messages/incoming.ts';
@@ -37,7 +37,7 @@ export async function runWebhook(
   const payloadOf = (): Payload => {
     if (data !== undefined) return { data };
     if (json !== undefined) return json === raw ? asJson() : decodeJson(json);
-    // curl and other clients announce a form by default, even if they send JSON.
+    // Prefer JSON, because curl and other clients default to the form content type even when sending JSON.
     if ('data' in asJson() || !FORM_TYPE.test(headers['content-type'] ?? '')) return asJson();
     const form = formOf(raw);
     return form ? { data: form } : { error: 'the body is not a form in UTF-8' };
@@ -57,7 +57,7 @@ export async function runWebhook(
 
 const FORM_TYPE = /^application\/x-www-form-urlencoded/i;
 
-/** The bytes of a percent-encoded string. */
+/** Decodes a percent-encoded string to bytes. */
 const unescaped = (text: string): Buffer =>
   Buffer.from(
     text.replace(/%([\da-f]{2})/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16))),
@@ -68,7 +68,7 @@ function formOf(raw: Buffer): ReturnType<WebhookRequest['form']> {
   if (!isUtf8(raw)) return undefined;
   const text = raw.toString();
   try {
-    // `parse` would silently replace the characters of other encodings.
+    // Validate first, because `parse` would silently replace escapes that are not valid UTF-8.
     decodeURIComponent(text);
   } catch {
     return undefined;
@@ -78,7 +78,7 @@ function formOf(raw: Buffer): ReturnType<WebhookRequest['form']> {
 
 const FIELDS = optionsOf<WebhookEvent>({ key: 1, type: 1, action: 1, data: 1, json: 1, headers: 1, response: 1 });
 
-/** Node does not check types. A wrong key would merge distinct events, and a wrong result may mean that no signature was checked. */
+/** Validates the hook's result at run time. A bad key would merge distinct events, and a bad result may mean that no signature was verified. */
 function checkEvent(event: unknown, raw: Buffer): void {
   const wrong = (fault: string) => new TypeError(`the result of the webhook is not valid: ${fault}`);
   if (typeof event === 'function') throw wrong('it is a function. Call the sender, as in stripe({ secret })');
@@ -94,7 +94,7 @@ function checkEvent(event: unknown, raw: Buffer): void {
   if ([type, action].some((text) => typeof (text ?? '') !== 'string')) throw wrong('type and action must be strings');
 }
 
-/** Matches the names of headers that may hold a credential. Senders choose these names, so it errs on the side of matching. */
+/** Matches headers that may contain a credential. Deliberately broad, because senders choose their own header names. */
 const CREDENTIAL =
   /auth|cookie|sig|hmac|hash|digest|checksum|verif|token|secret|passw|credential|jwt|oidc|(?<!idempotency-)key/;
 

@@ -1,4 +1,4 @@
-// The routes of webhooks in the web process.
+// The web process's webhook routes.
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import { ApiError, errorAnswers, refuseCompressed } from '../../apis/http/errors.ts';
@@ -27,7 +27,7 @@ export const webhooksPart: WebPart = {
     [...new Set(routesOf(kinds).map(({ source }) => source))].map((source) => ({ source, by: 'webhook' })),
   routes(app, context) {
     const shared = { ...context, receive: createReceiver(context.pool), refusals: createRefusals(context) };
-    // A scope has its own parsers. It is also loaded last, when all routes that a path could collide with exist.
+    // Use a scope to get separate body parsers. The scope also loads last, so the collision check sees all other routes.
     void app.register((scope) => {
       scope.removeAllContentTypeParsers();
       scope.addContentTypeParser('*', scope.readBody);
@@ -43,7 +43,7 @@ interface Route {
   kind: AnyKind;
   http: HttpRoute;
   webhook: Webhook;
-  /** The source name in the balance. */
+  /** The source name shown in the balance. */
   source: string;
 }
 
@@ -82,7 +82,7 @@ function registerRoute(app: FastifyInstance, route: Route, shared: Shared): void
     void reply.header('x-content-type-options', 'nosniff');
     const result = await callWebhook(route, request, shared);
     if (result instanceof Response) return result;
-    // Otherwise a hook that does not look at the method would store the requests of crawlers.
+    // Without this check, a hook that ignores the method would store requests from crawlers.
     if (request.method !== 'POST') {
       void reply.header('allow', 'POST');
       throw new ApiError(405, 'METHOD_NOT_ALLOWED', 'Send events with POST.');
@@ -90,7 +90,7 @@ function registerRoute(app: FastifyInstance, route: Route, shared: Shared): void
     const receipt = await store(route, result.event, request, reply, shared);
     return result.response ?? receipt;
   };
-  // Helmet's headers are for browsers, and take time.
+  // Skip Helmet, whose headers matter only to browsers and add overhead.
   const common = { url: http.path, handler, compress: false, helmet: false } as const;
   app.route({
     ...common,
@@ -122,7 +122,7 @@ function registerRoute(app: FastifyInstance, route: Route, shared: Shared): void
 function refuseCollision(app: FastifyInstance, { kind, http }: Route): void {
   const isTaken = ['GET', 'POST'].some((method) => {
     const found = app.findRoute({ method, url: http.path }) as { params: object } | null;
-    // The files of the pages have a wildcard that matches every path.
+    // Ignore the static file route, whose wildcard matches every path.
     return found !== null && !('*' in found.params);
   });
   if (isTaken)
@@ -144,18 +144,18 @@ async function callWebhook(
     return await runWebhook(webhook, { raw, headers: headersOf(request), method, url });
   } catch (error) {
     const { code, message } = fieldsOf(error);
-    // The code is compared instead of the class, because the hook may come from another copy of this package.
+    // Check the error code rather than using `instanceof`, because the hook may come from another copy of this package.
     if (code === 'INVALID_SIGNATURE') {
       refusals.note(kind, 'signature', request, String(message));
       throw new ApiError(401, code, String(message));
     }
     refusals.count(kind, 'error');
-    // Wrapped, because the error of a hook may carry a status code, and senders do not retry after a 4xx.
+    // Wrap the hook's error, because it may carry a status code and senders do not retry after a 4xx.
     const failed = `the webhook of kind "${kind.name}" failed`;
     if (!kind.hide) throw new Error(failed, { cause: error });
     const { data } = fieldsOf(decodeJson(raw));
     const text = maskOf(kind.hide, { data, received: { headers: request.headers } })(textOf(error));
-    // A cause would reach the log unmasked.
+    // Omit `cause`, which would be logged without redaction.
     throw new Error(`${failed}: ${data === undefined ? maskUnknown(text) : text}`);
   }
 }
@@ -186,10 +186,10 @@ async function store(
 const REASONS = ['signature', 'too_large', 'encoding', 'busy', 'error'] as const;
 type Reason = (typeof REASONS)[number];
 
-/** The log limit for each kind and reason. Anyone can send requests, so their refusals must not fill the disk. */
+/** The log rate limit, per kind and reason. Anyone can send requests, so unthrottled logging could fill the disk. */
 const LOGGED_PER_MINUTE = 20;
 
-/** Counts and logs the requests that are refused. */
+/** Counts and logs rejected requests. */
 function createRefusals({ kinds, registry }: RouteContext) {
   const refused = createMeters(registry).counter(
     'storefront_webhooks_refused_total',
@@ -197,7 +197,7 @@ function createRefusals({ kinds, registry }: RouteContext) {
     'kind',
     'why',
   );
-  // Initialize each series. One that starts with its first event would hide that event from rate() and increase().
+  // Initialize each series to zero. Otherwise, rate() and increase() would miss the first event.
   for (const { kind } of routesOf(kinds)) for (const why of REASONS) refused.inc({ kind: kind.name, why }, 0);
   const count = (kind: AnyKind, why: Reason): void => refused.inc({ kind: kind.name, why });
   const logged = new Map<string, number>();
@@ -213,7 +213,7 @@ function createRefusals({ kinds, registry }: RouteContext) {
       const lines = (logged.get(`${why} ${kind.name}`) ?? 0) + 1;
       logged.set(`${why} ${kind.name}`, lines);
       if (lines > LOGGED_PER_MINUTE) return;
-      // The headers name the delivery, so that an operator can have it sent again.
+      // Log the headers, so that an operator can identify the delivery and have it resent.
       const headers = withoutCredentials(headersOf(request));
       const { name, hide = [] } = kind;
       const mask = maskOf(hide, { received: { headers: request.headers } });

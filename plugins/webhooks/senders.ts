@@ -13,26 +13,26 @@ import {
 } from './hook.ts';
 
 export interface SenderOptions {
-  /** The signing secret, or during a rotation a list such as `[current, previous]`. Only the first one is required. */
+  /** The signing secret. During rotation, pass an array such as `[current, previous]`. Only the first entry is required. */
   secret: string | undefined | readonly (string | undefined)[];
 }
 
-/** The options of a sender that signs the time of each request. */
+/** Options for senders that include a timestamp in the signature. */
 export interface TimedSenderOptions extends SenderOptions {
-  /** How many seconds the signed time may differ from the clock of this machine. By default 300. */
+  /** The maximum difference between the signed timestamp and the local clock, in seconds. Defaults to 300. */
   tolerance?: number;
 }
 
-/** The options of a sender that signs only the body. */
+/** Options for senders that sign only the body. */
 export interface UntimedSenderOptions extends SenderOptions {
   /**
-   * Selects the key of an event. By default, it is the delivery ID in the headers, which the sender does not sign. With `body`, a captured
-   * request is also recognized under another delivery ID, but distinct events with the same body become one message.
+   * Selects the event's deduplication key. Defaults to the delivery ID header, which is not signed. `body` also catches requests replayed
+   * with a different delivery ID, but merges distinct events that have identical bodies.
    */
   keyFrom?: 'id' | 'body';
 }
 
-/** Accepts Stripe's events. The key is the `id` of the event. */
+/** Accepts Stripe events. The key is the event's `id`. */
 export const stripe = (options: TimedSenderOptions): SenderWebhook =>
   senderOf('stripe', options, ['tolerance'], (request, secrets) => {
     const parts = headerOf(request, 'stripe-signature').split(',');
@@ -43,11 +43,11 @@ export const stripe = (options: TimedSenderOptions): SenderWebhook =>
     return { key: textOf(id) ?? keyOfBody(request), type: textOf(type), json: request.raw };
   });
 
-/** Accepts GitHub's events, as JSON or as a form. The key is the header `X-GitHub-Delivery`. */
+/** Accepts GitHub events, as JSON or form data. The key is the `X-GitHub-Delivery` header. */
 export const github = (options: UntimedSenderOptions): SenderWebhook =>
   senderOf('github', options, ['keyFrom'], (request, secrets) => {
     checkSignature(withPrefix([headerOf(request, 'x-hub-signature-256')], 'sha256='), secrets, '', request, 'hex');
-    // The content type is not signed, so the body decides.
+    // The content type is not signed, so detect the format from the body.
     const field = request.raw.toString('latin1', 0, 8) === 'payload=' ? textOf(request.form()?.payload) : undefined;
     const { action } = fieldsOf(field === undefined ? request.json() : fieldsOf(decodeJson(field)).data);
     return {
@@ -58,11 +58,11 @@ export const github = (options: UntimedSenderOptions): SenderWebhook =>
     };
   });
 
-/** Accepts Shopify's events. The key is the header `Shopify-Webhook-Id`, with or without `X-`, and the type is the topic. */
+/** Accepts Shopify events. The key is the `Shopify-Webhook-Id` or `X-Shopify-Webhook-Id` header. The event type is the topic. */
 export const shopify = (options: UntimedSenderOptions): SenderWebhook =>
   senderOf('shopify', options, ['keyFrom'], (request, secrets) => {
     const { headers } = request;
-    // A request may have the signature under both names, so the topic header decides which prefix applies.
+    // A request may include both signature headers, so use the topic header to choose the prefix.
     const brand = headers['shopify-topic'] && !headers['x-shopify-topic'] ? 'shopify' : 'x-shopify';
     checkSignature([headerOf(request, `${brand}-hmac-sha256`)], secrets, '', request, 'base64');
     return {
@@ -73,7 +73,7 @@ export const shopify = (options: UntimedSenderOptions): SenderWebhook =>
     };
   });
 
-/** Accepts the events of senders that follow Standard Webhooks or use Svix. The key is the header `webhook-id` or `svix-id`. */
+/** Accepts events from Standard Webhooks and Svix senders. The key is the `webhook-id` or `svix-id` header. */
 export function standardWebhooks(options: TimedSenderOptions): SenderWebhook {
   const keys = secretsOf(options).map((secret) => standardKeyOf(secret.trim()));
   const read = (request: WebhookRequest): WebhookEvent => {
@@ -87,7 +87,7 @@ export function standardWebhooks(options: TimedSenderOptions): SenderWebhook {
   return senderOf('standardWebhooks', options, ['tolerance'], read);
 }
 
-/** Recognizes values with which a sender never signs. GitHub lets its users choose any secret. */
+/** Detects values that cannot be the sender's signing secret. GitHub has no entry because it allows any secret. */
 const SECRET_FAULTS: Partial<Record<string, (secret: string) => string | false>> = {
   stripe: (secret) =>
     /^(sk|rk|pk|we)_/.test(secret)
@@ -114,12 +114,12 @@ function senderOf(
 ): SenderWebhook {
   const ownFaults = new Set(secretsOf(options).flatMap((secret) => SECRET_FAULTS[name]?.(secret.trim()) || []));
   const faults = [...faultsOf(options, optional), ...ownFaults].map((fault) => `${name}(): ${fault}`);
-  // Accept each secret with and without surrounding whitespace. That usually comes from a file or from echo, but it may have been pasted at the
-  // sender, too.
+  // Accept each secret both trimmed and untrimmed. Stray whitespace usually comes from a file or `echo`, but it may also have been pasted
+  // into the sender's settings.
   const forms = new Set(secretsOf(options).flatMap((secret) => [secret.trim(), secret]));
   const secrets = [...forms].map((secret) => createSecretKey(secret, 'utf8'));
   const webhook = (request: WebhookRequest): WebhookEvent => {
-    // The web process cannot see the faults at startup if another hook wraps this one.
+    // Check again here, because the startup validation cannot see `faults` if another hook wraps this one.
     if (faults.length > 0) throw new TypeError(faults.join('\n'));
     return read(request, secrets);
   };
@@ -146,11 +146,11 @@ function headerOf({ headers }: WebhookRequest, name: string): string {
   return value;
 }
 
-/** The parts that begin with `prefix`, without it. */
+/** Returns the parts that start with `prefix`, with the prefix stripped. */
 const withPrefix = (parts: readonly string[], prefix: string): string[] =>
   parts.filter((part) => part.startsWith(prefix)).map((part) => part.slice(prefix.length));
 
-/** Throws unless one of the signatures is the HMAC-SHA256 of `head` and the body, with one of the keys. */
+/** Computes the HMAC-SHA256 of `head` plus the body for each key. Throws if no signature matches. */
 function checkSignature(
   signatures: readonly string[],
   keys: readonly KeyObject[],
@@ -165,7 +165,7 @@ function checkSignature(
   if (!isValid) throw new InvalidSignatureError();
 }
 
-/** `time` is in seconds since 1970. */
+/** `time` is a Unix timestamp in seconds. */
 function checkTime(time: string, { tolerance = 300 }: TimedSenderOptions): void {
   const age = Math.floor(Date.now() / 1_000) - Number(time);
   if (Math.abs(age) <= tolerance) return;

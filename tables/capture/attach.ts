@@ -31,16 +31,16 @@ import {
   unwatchedPartitions,
 } from './triggers.ts';
 
-/** Returns the steps that prepare a database, and attach tables or bring them up to date. Without names, it updates all attached ones. */
+/** Plans the steps to prepare the database and attach or update the named tables. If `names` is empty, updates all attached tables. */
 export const planAttach = async (client: pg.ClientBase, names: readonly string[]): Promise<Step[]> =>
   planTables(client, await describeTables(client, names));
 
-/** Like `planAttach`, but for tables that are already described. */
+/** Like `planAttach`, but takes table descriptions instead of names. */
 export async function planTables(client: pg.ClientBase, tables: readonly TableShape[]): Promise<Step[]> {
   const steps = await planShared(client);
   let all = await readAttachments(client);
   if (tables.length === 0) for (const attachment of all) steps.push(...(await planRefresh(client, attachment)));
-  // Attached tables come first, because a renamed one has to release its old name before a new table takes it.
+  // Process attached tables first, because a renamed table must release its old name before a new table can take it.
   for (const table of tables.toSorted((a, b) => b.triggers.length - a.triggers.length)) {
     const attachment = attachmentOf(all, table);
     if (attachment) {
@@ -55,7 +55,7 @@ export async function planTables(client: pg.ClientBase, tables: readonly TableSh
 export const withGrants = (steps: readonly Step[]): Step[] =>
   steps.map((step) => ({ ...step, sql: step.sql + GRANT_TO_OWNERS }));
 
-/** Describes each table once, even if it is named twice. */
+/** Describes the named tables, removing duplicates. */
 export async function describeTables(client: pg.ClientBase, names: readonly string[]): Promise<TableShape[]> {
   const tables = new Map<string, TableShape>();
   for (const name of names) {
@@ -67,7 +67,7 @@ export async function describeTables(client: pg.ClientBase, names: readonly stri
 
 const SHARED = 'schema ingestion';
 
-/** A comment on one of our tables records a digest of the SQL that last ran for it. */
+/** We use a table comment to store a digest of the SQL that was last applied. */
 const digestComment = (what: string, sql: string): string => `${what} (${digestOf(sql)})`;
 const hasComment = (client: pg.ClientBase, table: string, comment: string): Promise<boolean> =>
   hasRow(client, `select where obj_description(to_regclass($1), 'pg_class') = $2`, [table, comment]);
@@ -84,7 +84,7 @@ export async function planShared(client: pg.ClientBase): Promise<Step[]> {
 
 const listComment = (table: TableShape): string => digestComment('Keys of changed rows', functionsSql(table));
 
-/** Ends each step that creates or replaces the functions of a table. */
+/** SQL appended to every step that creates or replaces a table's functions. */
 const finishSql = (table: TableShape): string => `
 update ingestion.attached_tables set stem = '${table.stem}', key = ${keyLiteral(table)}, key_numbers = ${keyNumbersOf(table)}
  where name = ${pg.escapeLiteral(table.name)};
@@ -95,7 +95,7 @@ comment on table ${changesOf(table)} is '${listComment(table)}';
 async function planNew(client: pg.ClientBase, given: TableShape, all: readonly Attachment[]): Promise<Step[]> {
   await refuseInheritance(client, given);
   const { name } = given;
-  // A table that replaces an attached one under the same name keeps its message IDs.
+  // If this table replaces an attached table of the same name, it inherits that table's message IDs.
   const previous = all.find((one) => one.name === name);
   const holder = previous && (await findHolder(client, previous));
   const hasList = previous?.stem !== undefined && (await exists(client, changesOf({ stem: previous.stem })));
@@ -126,7 +126,7 @@ async function refuseInheritance(client: pg.ClientBase, { name, isPartitioned }:
     throw new ConfigurationError(`${name} is a partition of an attached table, which already publishes its rows`);
 }
 
-/** Plans the update of an attached table. It preserves the change list and whether existing triggers are enabled. */
+/** Plans an update to an attached table, preserving the change list and each existing trigger's enabled state. */
 async function planUpdate(
   client: pg.ClientBase,
   table: TableShape,
@@ -146,7 +146,7 @@ async function planUpdate(
   ];
 }
 
-/** Updates the existing objects of an attachment, even if its table is gone or has lost its key. It does not recreate dropped triggers. */
+/** Updates an attachment's existing objects, even if the table or its key has been dropped. Does not recreate dropped triggers. */
 export async function planRefresh(client: pg.ClientBase, attachment: Attachment): Promise<Step[]> {
   const steps = await planList(client, attachment);
   if ((await findHolder(client, attachment))?.name !== attachment.name) return steps;
@@ -184,9 +184,9 @@ async function planPartitions(client: pg.ClientBase, table: TableShape): Promise
 }
 
 /**
- * Finds the grants that application owners need to run `pg_dump`. These are the owners of the database and of attached tables, and other table owners
- * who can read all tables. We skip a role that searches our schema first, because it could then no longer create tables. We also skip the tables of a
- * destination in the same database, which contain password hashes.
+ * Finds the missing grants that application roles need to run `pg_dump`. Covers the database owner, owners of attached tables, and any
+ * other table owner who can read all tables. Skips a role whose search path starts with our schema, because the grant would stop that role
+ * from creating tables. If the destination shares this database, its tables are excluded because they contain password hashes.
  */
 const MISSING_GRANTS = `
     with own as (select oid as schema from pg_namespace where nspname = 'ingestion'),
@@ -222,7 +222,7 @@ end
 $$;
 `;
 
-/** Plans the grants that the source's user needs if an administrator runs the SQL instead. */
+/** Plans grants for the source's database user. They are needed when an administrator runs the SQL on that user's behalf. */
 export async function planGrants(client: pg.ClientBase, names: readonly string[]): Promise<Step> {
   const [{ user } = { user: '' }] = await rowsOf<{ user: string }>(client, 'select quote_ident(current_user) as user');
   const tables = (await describeTables(client, names)).map(({ name }) => name);
@@ -234,7 +234,7 @@ ${tables.map((table) => `grant select on ${table} to ${user};\n`).join('')}`;
   return { subject: SHARED, sql };
 }
 
-/** Whether our tables exist, but the user may not read them. That is the case after a restore without owners. */
+/** True if our tables exist but the user cannot read them. This happens after a restore with `--no-owner`. */
 export const lacksAccess = (client: pg.ClientBase): Promise<boolean> =>
   hasRow(
     client,
@@ -244,8 +244,8 @@ export const lacksAccess = (client: pg.ClientBase): Promise<boolean> =>
   );
 
 /**
- * Hands tables over to a source, which publishes all their rows again, so that their messages move to its balance. The outbox follows if no table is
- * named, or if its source has lost its last table.
+ * Reassigns tables to `source`. The new source republishes all rows, which moves the messages to its balance. The outbox is also reassigned
+ * if `names` is empty or the outbox's current source is losing its last table.
  */
 export async function planHandover(client: pg.ClientBase, names: readonly string[], source: string): Promise<Step> {
   const tables = (await describeTables(client, names)).map(({ name }) => pg.escapeLiteral(name));

@@ -6,20 +6,20 @@ import { askSource, onSource, sourceHas } from './server.ts';
 import { changesOf, describeTable, OWN_TRIGGERS, stemOf, type TableShape } from './table.ts';
 import type { Holder } from './triggers.ts';
 
-/** A row of `ingestion.attached_tables`. It remains after its table is detached. */
+/** A row in `ingestion.attached_tables`. The row is kept after the table is detached. */
 export interface Attachment extends RecordedKey {
-  /** The name of the table when `attach` or a source last checked it. */
+  /** The table name as last seen by `attach` or a source. */
   name: string;
   namespace: string;
   /** The base name of the table's change list and functions. Undefined if the table is known to be detached. */
   stem: string | undefined;
-  /** The only source that may publish it. Undefined until a source has opened it. */
+  /** The only source allowed to publish the table. Undefined until a source opens the table. */
   source: string | undefined;
-  /** False if the database was last attached by release 1.2.0, which had no columns for the stem, the key and the source. */
+  /** False if the database was last attached by release 1.2.0, which had no `stem`, `key` or `source` columns. */
   hasColumns: boolean;
-  /** Null until a source has opened the table. Undefined if the database has no column for it. */
+  /** Null until a source has opened the table. Undefined if the `key_shape` column does not exist. */
   keyShape?: KeyShape | null;
-  /** The version at which its key was last replaced, and the namespaces of its earlier keys. */
+  /** `keySince` is the version at which the table's key was last replaced. `formerNamespaces` lists the previous keys' namespaces. */
   keySince?: number;
   formerNamespaces?: readonly string[];
 }
@@ -27,7 +27,7 @@ export interface Attachment extends RecordedKey {
 export const exists = (client: Database, table: string): Promise<boolean> =>
   onSource(() => relationExists(client, table));
 
-/** Whether `ingestion.attached_tables` has a column. It lacks several if release 1.2.0 attached the database. */
+/** Whether `ingestion.attached_tables` has the given column. Several columns are missing in databases attached by release 1.2.0. */
 export function attachmentsHave(client: Database, column: string): Promise<boolean> {
   const text = `select from pg_attribute where attrelid = 'ingestion.attached_tables'::regclass and attname = $1`;
   return sourceHas(client, text, [column]);
@@ -62,11 +62,11 @@ export async function readAttachments(client: Database): Promise<Attachment[]> {
   );
 }
 
-/** Finds the attachment of a table through its triggers, which stay with it when it is renamed. */
+/** Finds a table's attachment using its triggers, which survive a rename. */
 export const attachmentOf = (all: readonly Attachment[], table: TableShape): Attachment | undefined =>
   table.triggers.length > 0 ? all.find(({ stem }) => stem === table.stem) : undefined;
 
-/** Finds the table that has the triggers of an attachment, under its current name. */
+/** Finds the table that has the attachment's triggers, even if it has been renamed. */
 export async function findHolder(client: Database, { stem }: Pick<Attachment, 'stem'>): Promise<Holder | undefined> {
   const [holder] = await askSource<Holder>(client, {
     text: `select format('%I.%I', nspname, relname) as name, relkind = 'p' as "isPartitioned", relispartition as "isPartition"
@@ -76,7 +76,7 @@ export async function findHolder(client: Database, { stem }: Pick<Attachment, 's
   return holder;
 }
 
-/** Finds an attachment by the name that a user has given, although its table may no longer exist. */
+/** Finds an attachment by a user-supplied table name, even if the table no longer exists. */
 export async function findAttachment(client: Database, given: string): Promise<Attachment | undefined> {
   const all = await readAttachments(client);
   const table = await describeTable(client, given).catch((error: unknown) => {
@@ -87,7 +87,7 @@ export async function findAttachment(client: Database, given: string): Promise<A
   return (table && attachmentOf(all, table)) ?? all.find(({ name }) => names.includes(name));
 }
 
-/** Rejects with a `ConfigurationError` if the table's key is no longer the one that its change list was created for. */
+/** Rejects with a `ConfigurationError` if the table's key has changed since its change list was created. */
 export async function requireSameKey(client: Database, table: TableShape, attachment: Attachment): Promise<void> {
   // Release 1.2.0 did not record the key, and only accepted primary keys.
   const isSame = attachment.key
@@ -97,7 +97,7 @@ export async function requireSameKey(client: Database, table: TableShape, attach
     throw new ConfigurationError(`${lostKey(table, attachment)}. Restore it, or detach the table and attach it again`);
 }
 
-/** Counts the key columns of a change list, which precede the column `n`. This includes columns that were dropped along with their type. */
+/** Counts a change list's key columns, which all precede column `n`. Includes columns that were dropped along with their type. */
 async function countKeyColumns(client: Database, table: TableShape): Promise<number> {
   const text = `select attnum - 1 as count from pg_attribute where attrelid = to_regclass($1) and attname = 'n'`;
   return (await askSource<{ count: number }>(client, text, [changesOf(table)]))[0]?.count ?? 0;
@@ -107,8 +107,8 @@ export const lostKey = ({ name }: Pick<TableShape, 'name'>, { key }: RecordedKey
   `${name} was attached with ${key ? `the key (${key.join(', ')})` : 'a key'}, which is now gone, not unique, or allows nulls`;
 
 /**
- * SQL that records the new name of a table. Another attachment with that name gets a suffix. If the table's kinds are not recorded, all rows are
- * published again, because the default kind of a copy follows the name of its table.
+ * SQL that records a table's new name. If another attachment already has that name, it is renamed with a suffix. If the table's kinds are
+ * not recorded, all rows are republished, because a copy's default kind name is derived from the table name.
  */
 export function renameSql(all: readonly Attachment[], { namespace, stem }: Attachment, name: string): string {
   const literal = (text: string | undefined) => (text === undefined ? 'null' : pg.escapeLiteral(text));
@@ -123,7 +123,7 @@ update ingestion.attached_tables t
 `;
 }
 
-/** Like `describeTable`, but the error also says if an attached table has been renamed. */
+/** Like `describeTable`, but gives a more helpful error if an attached table has been renamed. */
 export const describeAttached = (client: Database, given: string): Promise<TableShape> =>
   describeTable(client, given).catch(async (error: unknown) => {
     const attachment = error instanceof ConfigurationError ? await findAttachment(client, given) : undefined;
@@ -135,6 +135,6 @@ export const describeAttached = (client: Database, given: string): Promise<Table
     );
   });
 
-/** Quotes a name for a shell. */
+/** Shell-quotes a name. */
 export const asArgument = (name: string): string =>
   /^[\w.]+$/.test(name) ? name : `'${name.replaceAll("'", `'\\''`)}'`;

@@ -3,13 +3,13 @@ import { isDatabaseError } from '../../db/errors.ts';
 import { isolateRefused, type Pool } from '../../db/pool.ts';
 import { askSource } from './server.ts';
 
-/** Bytes that the server cannot convert to UTF-8. The encoding SQL_ASCII accepts any bytes, and WIN1252 has five undefined ones. */
+/** Bytes that the server cannot convert to UTF-8. They can occur because SQL_ASCII accepts any byte and WIN1252 leaves five bytes undefined. */
 export class BadBytes {
-  /** The bytes as they are escaped in a string constant `E'...'`, such as `Jos\351`. */
+  /** The bytes in `E'...'` escape syntax, such as `Jos\351`. */
   readonly escaped: string;
   /** The decoded string, with U+FFFD in place of invalid UTF-8. */
   readonly lossy: string;
-  /** The encoding of the database. */
+  /** The database encoding. */
   readonly encoding: string;
 
   constructor(bytes: Buffer, encoding: string) {
@@ -24,8 +24,8 @@ const isUnconvertible = (error: unknown): boolean =>
   isDatabaseError(error, 'character_not_in_repertoire', 'untranslatable_character');
 
 /**
- * Reads rows that may contain invalid bytes, for which the server would refuse the whole result. `read` must wrap each text expression in `select`.
- * If it fails because of invalid bytes, it is called again to read raw bytes, which are then converted value by value.
+ * Reads rows that may contain invalid bytes, which would normally fail the whole query. `read` must wrap each text expression in `select`.
+ * On an encoding error, `read` is retried to fetch raw bytes, and each value is converted separately.
  */
 export async function readTexts<Result extends { rows: unknown[][] }>(
   pool: Pool,
@@ -68,14 +68,14 @@ async function convert(pool: Pool, values: readonly Buffer[]): Promise<Map<unkno
 
 const MARK = '<invalid bytes> ';
 
-/** Returns the string that represents a key value in messages and cursors. */
+/** Serializes a key value for use in messages and cursors. */
 export const keyText = (value: string | BadBytes): string =>
   typeof value === 'string' ? value : `${MARK}${value.escaped}`;
 
-/** Whether a string may be the result of `keyText` for invalid bytes. */
+/** Whether a string starts with the marker that `keyText` adds to invalid bytes. */
 export const isMarked = (text: string): boolean => text.startsWith(MARK);
 
-/** SQL that reverses `keyText`. A UTF8 database has no invalid bytes, so there a string with the marker is a literal key. */
+/** SQL that reverses `keyText`. UTF8 databases cannot contain invalid bytes, so they treat a marked string as a literal key. */
 export const unmarked = (text: string): string => `
   case when ${text} ~ $re$^${MARK}([ -[\\]-~]|\\\\\\\\|\\\\[0-3][0-7][0-7])*$$re$ and current_setting('server_encoding') <> 'UTF8'
        then convert_from(decode(substr(${text}, ${MARK.length + 1}), 'escape'), current_setting('server_encoding')::name) else ${text} end`;

@@ -1,4 +1,4 @@
-// A running source attaches and detaches the tables that its patterns match. It waits only briefly for locks, and retries later.
+// Lets a running source attach and detach tables that match its patterns. The source uses a short lock timeout and retries later.
 import { isDeepStrictEqual } from 'node:util';
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
@@ -12,13 +12,13 @@ import { asScript, type Step } from './steps.ts';
 import { describeTable } from './table.ts';
 import { warnOfPublications } from './warnings.ts';
 
-/** Writers and migrations queue behind a request for a lock, so this is also how long they may have to wait. */
+/** Writers and migrations queue behind our lock request, so this timeout also bounds their wait. */
 const LOCK_TIMEOUT = '100ms';
 const LOCK = `hashtextextended('ingestion.attach', 0)`;
 
 /**
- * Plans and runs steps under an advisory lock that all source processes share, and resolves with true if there were any steps. An error closes the
- * connection, which rolls back its transaction and releases the lock.
+ * Plans and runs steps under an advisory lock shared by all source processes. Resolves with true if any steps ran. On error, closes the
+ * connection, which rolls back the transaction and releases the lock.
  */
 export const runBriefly = (pool: Pool, plan: (client: PoolClient) => Promise<Step[]>): Promise<boolean> =>
   onSource(() =>
@@ -32,8 +32,8 @@ export const runBriefly = (pool: Pool, plan: (client: PoolClient) => Promise<Ste
   );
 
 /**
- * Attaches a table, unless it already has our triggers. If `source` is given, the table stays assigned to it, because its balance counts the earlier
- * messages. If the table is busy, rejects with an error that `isLocked` recognizes.
+ * Attaches a table, unless it already has our triggers. Pass `source` to keep the table assigned to the source whose balance includes the
+ * earlier messages. If the table is busy, rejects with an error that matches `isLocked`.
  */
 export const attachBriefly = (pool: Pool, name: string, source: string | undefined): Promise<boolean> =>
   runBriefly(pool, async (client) => {
@@ -47,8 +47,8 @@ export const attachBriefly = (pool: Pool, name: string, source: string | undefin
   });
 
 /**
- * Detaches and reattaches the table with an attachment's name, unless the attachment has changed since it was read. Both happen in one transaction,
- * because a table that was left detached would stay detached.
+ * Detaches and reattaches the table named by `attachment`. Does nothing if `attachment` is stale. Uses a single transaction, because a
+ * failure between the two steps would leave the table permanently detached.
  */
 export const attachAgainBriefly = (pool: Pool, attachment: Attachment, startsOver: boolean): Promise<boolean> =>
   runBriefly(pool, async (client) => {
@@ -69,8 +69,8 @@ const isUnchanged = async (client: Database, attachment: Attachment): Promise<bo
   (await readAttachments(client)).some((one) => isDeepStrictEqual(one, attachment));
 
 /**
- * Removes an attachment, unless it has changed since it was read, or its triggers are no longer on the table `expected`. A table that has become
- * a partition counts as gone.
+ * Removes an attachment. Does nothing if `attachment` is stale or its triggers are no longer on the `expected` table. A table that has
+ * become a partition is treated as dropped.
  */
 export const detachBriefly = (pool: Pool, attachment: Attachment, expected: string | undefined): Promise<boolean> =>
   runBriefly(pool, async (client) => {
@@ -80,7 +80,7 @@ export const detachBriefly = (pool: Pool, attachment: Attachment, expected: stri
     return isSame && name === expected ? [detachStep(attachment, holder)] : [];
   });
 
-/** True if no row of the table can be in the destination. False means that some may be. */
+/** True only if the destination is certain to have no rows from this table. */
 export function hasPublishedNothing(client: Database, { namespace }: Attachment): Promise<boolean> {
   const text = 'select from ingestion.attached_tables where namespace = $1 and published = 0 and walk is null';
   return sourceHas(client, text, [namespace]);

@@ -18,7 +18,7 @@ import { type KeptTarget, snapshotsOf } from './targets.ts';
 
 type Attached = Pick<Publishable, 'shape'>;
 
-/** Rejects with the error that publishing the table would cause, without reading or changing a row. */
+/** A dry run that rejects with any error that publishing the table would raise. No rows are read or changed. */
 export async function probeTable(client: Database, table: Publishable): Promise<void> {
   const changes = changesOf(table.shape);
   await askBriefly(
@@ -44,8 +44,8 @@ export async function listKeys(
 }
 
 /**
- * Removes published entries from the change list. Rows that have changed since stay in it. Resolves with false, and changes nothing, if the server
- * was restarted or replaced, or the list was rewritten, after the entries were read.
+ * Removes published entries from the change list. Rows that have changed again stay listed. Does nothing and resolves with false if the
+ * entries are stale because the server was restarted or replaced, or the list was rewritten.
  */
 export async function confirmChanges(
   pool: Pool,
@@ -73,15 +73,14 @@ export async function confirmChanges(
     const [, here] = await askTogether(pool, statements);
     return here === 1;
   };
-  // A writer that has merged entries locks them until its transaction ends. `skip locked` is only the fallback, because it costs an extra lock per
-  // entry.
+  // A writer that merges entries keeps them locked until its transaction ends. Use `skip locked` only as a fallback, because it costs an extra lock per entry.
   return confirm('20ms', '').catch((error: unknown) => {
     if (!isLocked(error)) throw error;
     return confirm('0', 'for update skip locked');
   });
 }
 
-/** Resolves with the number of the last entry in the change list, or undefined if the list is empty. */
+/** Resolves with the change list's last entry number, or undefined if the list is empty. */
 export async function lastChange(pool: Pool, { shape }: Publishable): Promise<string | undefined> {
   const text = `select ${lastEntryOf(shape)}::text as last`;
   return (await askBriefly<{ last: string | null }>(pool, text))[0]?.last ?? undefined;
@@ -92,12 +91,11 @@ export async function hasPublished(pool: Pool, { shape }: Publishable): Promise<
   return sourceHas(pool, text, [shape.name]);
 }
 
-/** SQL for whether a snapshot of a table is running or due. `name` is an SQL expression for the table's name. */
+/** An SQL condition that is true if the table has a running or pending snapshot. `name` is an SQL expression for the table name. */
 export const isInSnapshot = (name: string): string => `
   exists (select from ingestion.attached_tables a, pg_control_system() s
            where a.name = ${name} and (walk_requested or walk is not null or a.system_identifier <> s.system_identifier))`;
 
-/** The latest version that the database has assigned. */
 export async function latestVersion(pool: Pool): Promise<number> {
   const text = 'select last_value::float8 as version from ingestion.versions';
   return (await askSource<{ version: number }>(pool, text))[0]?.version ?? 0;
@@ -105,22 +103,22 @@ export async function latestVersion(pool: Pool): Promise<number> {
 
 interface RowCounts {
   rows: number;
-  /** New rows that have not been published yet, minus deleted ones whose deletion has not been published yet. */
+  /** The number of unpublished inserts minus the number of unpublished deletes. */
   unpublished: number;
-  /** Published rows that have changed since. If a migration has changed values, all rows count until the next snapshot ends. */
+  /** Rows modified since they were published. After a migration changes values, this includes all rows until the next snapshot ends. */
   changed: number;
   /** The version at which the last complete snapshot began. Rows with lower versions no longer exist. */
   lastWalk: number | undefined;
-  /** Rows that a snapshot has published so far, and how long it has taken, in seconds. During the first one, `rows` is an estimate. */
+  /** The running snapshot's progress: rows published and seconds elapsed. During the first snapshot, `RowCounts.rows` is an estimate. */
   walk: { rows: number; seconds: number } | undefined;
 }
 
-/** SQL for the number of rows according to the statistics. `pg_partition_tree` would wait for locked partitions. */
+/** SQL that estimates the row count from planner statistics. Avoids `pg_partition_tree`, which would block on locked partitions. */
 const estimateOf = (name: string): string => `
   (with recursive tree as (select to_regclass(${pg.escapeLiteral(name)})::oid as id union select inhrelid from tree join pg_inherits on inhparent = id)
    select coalesce(sum(greatest(reltuples, 0)), 0)::float8 from tree join pg_class on oid = id where relkind = 'r')`;
 
-/** Counts the rows of a table. With `slot`, it only considers the snapshots that include that target. */
+/** Counts a table's rows. If `slot` is given, considers only snapshots that include that slot's target. */
 export async function countRows(pool: Pool, { shape }: Attached, slot?: string): Promise<RowCounts> {
   const [row] = await askBriefly<{
     published: number | null;
@@ -153,7 +151,7 @@ export async function countRows(pool: Pool, { shape }: Attached, slot?: string):
   const lastWalk = own.lastWalk ?? undefined;
   const walk = seconds === null || own.walk === null ? undefined : { rows: walked, seconds };
   if (published !== null) {
-    // A kind that was added to the table has only the rows of its first snapshot.
+    // A newly added kind has only the rows that its first snapshot has published so far.
     const missing = walk && target?.skipped && lastWalk === undefined ? Math.max(0, published - walked) : 0;
     return { rows: published + unpublished, unpublished: unpublished + missing, changed, lastWalk, walk };
   }
@@ -161,11 +159,11 @@ export async function countRows(pool: Pool, { shape }: Attached, slot?: string):
   return { rows, unpublished: rows - (walk?.rows ?? 0), changed, lastWalk, walk };
 }
 
-/** The changes that wait to be published. */
+/** Changes waiting to be published. */
 export interface Backlog {
   /** Entries in a change list or in the outbox, plus an estimate of the rows that a snapshot has yet to publish. */
   size: number;
-  /** The numbers of the oldest and the newest entry, or null if there is none. */
+  /** The oldest and newest entry numbers. Both are null if there are no entries. */
   oldest: number | null;
   newest: number | null;
 }

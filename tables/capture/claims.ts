@@ -14,14 +14,14 @@ import { adapterOf, keyNumbersOf } from './triggers.ts';
 import type { Database } from '../../db/pool.ts';
 
 /**
- * A source removes the entries that it has published, so two sources would each get a part of them. Each table and the outbox therefore
- * belong to the first source that opens them, until `attach --source` hands them over.
+ * A source deletes entries once it has published them, so two sources would each see only some of the changes. The first source to open a
+ * table or the outbox therefore owns it, until `attach --source` reassigns it.
  */
 
-/** The table is not attached, or not under its current name. */
+/** The table is not attached, or was attached under a different name. */
 export class NotAttachedError extends ConfigurationError {}
 
-/** Returns the attachment of a table. Rejects with a `ConfigurationError` if `source` cannot publish it. Changes nothing. */
+/** A read-only check that `source` can publish the table. Returns the attachment, or rejects with a `ConfigurationError`. */
 export async function checkAttachment(client: Database, table: TableShape, source: string): Promise<Attachment> {
   const { name } = table;
   const attachment = attachmentOf(await readAttachments(client), table);
@@ -46,19 +46,16 @@ export async function claimTable(client: Database, table: TableShape, source: st
   if (!attachment.hasColumns || attachment.source === source) return attachment;
   const claim = 'update ingestion.attached_tables set source = $2 where namespace = $1 and coalesce(source, $2) = $2';
   const isClaimed = await sourceHas(client, claim, [attachment.namespace, source]);
-  // Another source may have been faster.
+  // Another source may have won the race.
   return isClaimed ? attachment : checkAttachment(client, table, source);
 }
 
-/**
- * Records a table's new name, and adapts its change list to a new key type. Until then, the triggers put changes that do not fit in
- * `unlisted_changes`.
- */
+/** Records a table rename and adapts the change list to a new key type. Until this runs, the triggers write incompatible changes to `unlisted_changes`. */
 export async function catchUp(client: Database, table: TableShape, attachment: Attachment): Promise<void> {
   if (attachment.name !== table.name)
     await askSource(client, renameSql(await readAttachments(client), attachment, table.name));
   if (!attachment.key) return;
-  // A restore can give columns other numbers.
+  // A restore can renumber the columns.
   if (attachment.keyNumbers?.join() !== table.key.map(({ number }) => number).join())
     await askSource(
       client,
@@ -67,14 +64,14 @@ export async function catchUp(client: Database, table: TableShape, attachment: A
   await askSource(client, `select ${adapterOf(table)}`);
 }
 
-/** Lets another source claim a table that has been retired. If one does, it publishes all rows. */
+/** Releases a retired table. The next source to claim it republishes all rows. */
 export async function releaseTable(client: Database, { namespace, hasColumns, keyShape }: Attachment): Promise<void> {
   const ofKey = keyShape ? `, key_shape = key_shape || '{"isReleased": true}'` : '';
   const text = `update ingestion.attached_tables set walk_requested = true${hasColumns ? ', source = null' : ''}${ofKey} where namespace = $1`;
   await askSource(client, text, [namespace]);
 }
 
-/** The source that publishes the outbox. Null if none has claimed it, and undefined if the database cannot record that. */
+/** Returns the outbox's source. Returns null if the outbox is unclaimed, or undefined if the `source` column does not exist. */
 export async function readOutboxSource(client: Database): Promise<string | null | undefined> {
   const [row] = await askSource<{ sent: { source?: string | null } }>(
     client,
@@ -84,8 +81,8 @@ export async function readOutboxSource(client: Database): Promise<string | null 
 }
 
 /**
- * Whether a source publishes the outbox. Sources of different tables can share a database, and only one of them publishes its outbox. Rejects with a
- * `ConfigurationError` if the outbox belongs to another source, and one of the two has nothing else to publish.
+ * Whether `source` owns the outbox. Several sources can share a database, but only one publishes the outbox. Rejects with a
+ * `ConfigurationError` if another source owns the outbox and either source has no tables.
  */
 export async function ownsOutbox(
   client: Database,

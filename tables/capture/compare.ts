@@ -1,4 +1,4 @@
-// Hashes of rows, which the source and the destination compute with the same statements so that no values have to be sent.
+// Row hashing. The source and the destination run the same statements, so rows can be compared without transferring their values.
 import pg from 'pg';
 import { refusalOf } from '../../db/errors.ts';
 import { baseTypeOf, textOf } from '../../db/exact-text.ts';
@@ -7,26 +7,25 @@ import { type Database, isolateRefused, rowsOf } from '../../db/pool.ts';
 export interface ColumnType {
   /** The unquoted name. */
   name: string;
-  /** The type as the table declares it. */
   declared: string;
-  /** The type without its domains and limits, such as `numeric` for a domain over `numeric(10, 2)`. */
+  /** The base type without modifiers, such as `numeric` for a domain over `numeric(10, 2)`. */
   type: string;
-  /** Columns with the same value here sort in the same order. */
+  /** Identifies the sort order. Columns with equal `order` values sort identically. */
   order: string;
 }
 
 /**
- * The ways to format a value for hashing. `text` is its type's output. `given` is the string that was published, which only differs after a `map`.
- * The others normalize equal values of different types.
+ * The formats used to hash a value. `text` is the type's text output. `given` is the published string, which differs from `text` only after
+ * a `map`. The remaining forms normalize values so that they compare equal across types.
  */
 export const FORMS = ['text', 'given', 'number', 'json', 'time', 'trimmed'] as const;
 export type Form = (typeof FORMS)[number];
 
-/** One side of a comparison. `transact` runs statements with the settings under which values have the same text on every server. */
+/** One side of a comparison. `transact` runs statements with settings that make text output identical on every server. */
 export interface Compared {
   /** The table name as an SQL identifier. */
   table: string;
-  /** An SQL condition on the columns of the table. Other rows count as missing. */
+  /** An SQL filter on the table's columns. Rows that do not match are treated as missing. */
   where?: string | undefined;
   key: readonly ColumnType[];
   columns: readonly (ColumnType & { form: Form })[];
@@ -36,7 +35,7 @@ export interface Compared {
 /** The values of a primary key as text. */
 export type Key = string[];
 
-/** The rows whose keys are greater than `after` and at most `upTo`. Null leaves an end open. */
+/** Covers keys where `after` < key <= `upTo`. Null means unbounded. */
 export interface KeyRange {
   after: Key | null;
   upTo: Key | null;
@@ -77,7 +76,7 @@ const familyOf = (type: string): Form | undefined =>
   FAMILIES.find(([, types]) => types.includes(type.replace('[]', '')))?.[0];
 const isArray = ({ type }: ColumnType): boolean => type.endsWith('[]');
 
-/** Chooses the form for comparing a source column with a destination column. With `isMapped`, the published value may be any string. */
+/** Chooses the form for comparing a source column with a destination column. If `isMapped` is true, the published value may be any string. */
 export function formOf(source: ColumnType, destination: ColumnType, isMapped = false): Form {
   if (source.declared === destination.declared) return 'text';
   const plain = isMapped ? 'given' : 'text';
@@ -108,23 +107,23 @@ function valueOf(column: Compared['columns'][number]): string {
   return `case when t.${name} is not null then concat(array_dims(t.${name}), array(select ${write('e')} from unnest((${text})::text[]) e)) end`;
 }
 
-/** The rows of a side, as relation `t`. */
+/** SQL for one side's rows, aliased as `t`. */
 const relationOf = ({ table, where }: Compared): string =>
   where === undefined ? `${table} t` : `(select * from ${table} t where (${where}\n)) t`;
 
 const rowOf = ({ columns }: Compared): string => `row(${columns.map(valueOf).join(', ')})::text`;
 
-/** Hashes the UTF-8 bytes of a string. SQL_ASCII keeps the bytes that it was given, and a conversion would refuse invalid ones. */
+/** Hashes a string's UTF-8 bytes. SQL_ASCII databases skip the conversion, because they store raw bytes that may be invalid UTF-8. */
 const digestOf = (text: string): string =>
   `md5(convert_to(${text}, case getdatabaseencoding() when 'SQL_ASCII' then 'SQL_ASCII' else 'UTF8' end))`;
 
 const namesOf = ({ key }: Pick<Compared, 'key'>): string[] => key.map(({ name }) => `t.${pg.escapeIdentifier(name)}`);
 
-/** The type to which a key of the other side is cast. It must not truncate the key, as `character` and `bit` would. */
+/** Returns the type to cast the other side's keys to. Avoids plain `character` and `bit`, which would truncate the key. */
 export const castOf = ({ type, order }: Pick<ColumnType, 'type' | 'order'>): string =>
   order === 'integer' ? 'bigint' : type.replace(/^character(?! )/, 'bpchar').replace(/^bit(?! )/, '"bit"');
 
-/** The clauses that select the rows of a range in the order of their keys, and their parameters from `$2` on. */
+/** Builds the clauses and parameters that select a range in key order. Parameter numbering starts at `$2`. */
 export function clausesOf(side: Compared, { after, upTo }: KeyRange): { from: string; values: string[] } {
   const order = namesOf(side).join(', ');
   const values: string[] = [];
@@ -146,11 +145,11 @@ export const keyTextOf = (side: Compared): string =>
 interface RangeHash {
   rows: number;
   hash: string;
-  /** The key of the last row if there were `limit` rows. */
+  /** The last row's key, or null if there were fewer than `limit` rows. */
   last: Key | null;
 }
 
-/** Hashes the first `limit` rows of a range. Equal rows only have different hashes if the databases differ in encoding or byte order. */
+/** Hashes the first `limit` rows in a range. Equal rows produce equal hashes unless the databases differ in encoding or byte order. */
 export function hashRange(side: Compared, range: KeyRange, limit: number): Promise<RangeHash> {
   const { from, values } = clausesOf(side, range);
   const text = `
@@ -171,7 +170,7 @@ export function listRange(side: Compared, range: KeyRange, limit: number): Promi
   return side.transact((client) => rowsOf(client, text, [limit, ...values]));
 }
 
-/** SQL for looking up rows: `given` is a relation `k` of keys `k1`, `k2` and so on, whose numbers `n` begin with 1. */
+/** SQL fragments for looking up rows by key. `given` is a relation `k` with key columns `k1`, `k2`, etc. and a 1-based ordinal `n`. */
 export function lookupOf(side: Pick<Compared, 'key'>, keys: readonly Key[]) {
   const names = side.key.map((_, n) => `k${n + 1}`);
   const arrays = side.key.map((_, n) => `$${n + 1}::text[]`).join(', ');
@@ -186,15 +185,15 @@ export function lookupOf(side: Pick<Compared, 'key'>, keys: readonly Key[]) {
 }
 
 /**
- * A relation `d` with the `RowDigest` of the row that `isSame` finds, or with nulls. If a table without a primary key has the row twice,
- * the digest differs from that of a single row.
+ * SQL for a relation `d` containing the `RowDigest` of the row that matches `isSame`, or nulls if no row matches. Duplicate rows, which are
+ * possible without a primary key, produce a different digest than a single row.
  */
 export const digestsOf = (side: Compared, isSame: string, withColumns: boolean): string => `
   lateral (select string_agg(${digestOf(rowOf(side))}, '') as digest,
                   ${withColumns ? `min(array[${side.columns.map((one) => digestOf(`quote_nullable(${valueOf(one)})`)).join(', ')}]::text[])` : 'null'} as columns
              from ${relationOf(side)} where ${isSame}) d`;
 
-/** Resolves with one result of `find` for each key, and with null for a key that does not fit the types of the table. */
+/** Runs `find` and resolves with one result per key. Keys that cannot be cast to the table's key types yield null. */
 export async function forKeys<Item, Found>(
   keys: readonly Item[],
   find: (some: readonly Item[]) => Promise<Found[]>,
@@ -208,7 +207,7 @@ export async function forKeys<Item, Found>(
   return keys.map((key) => found.get(key) ?? null);
 }
 
-/** Resolves with the digest of each row, or with null if the table has no such row. */
+/** Maps each key to its row's digest, or to null if the row does not exist. */
 export const findDigests = (side: Compared, keys: readonly Key[]): Promise<(string | null)[]> =>
   forKeys(keys, async (some) => {
     const { given, isSame, values } = lookupOf(side, some);
@@ -217,7 +216,7 @@ export const findDigests = (side: Compared, keys: readonly Key[]): Promise<(stri
     return rows.map(({ digest }) => digest);
   });
 
-/** Resolves with the keys of the rows that these keys find, as the table spells them, or with null if it has no such row. */
+/** Maps each key to its exact text as stored in the table, or to null if the row does not exist. */
 export const findKeys = (side: Compared, keys: readonly Key[]): Promise<(Key | null)[]> =>
   forKeys(keys, async (some) => {
     const { given, isSame, values } = lookupOf(side, some);
@@ -226,7 +225,7 @@ export const findKeys = (side: Compared, keys: readonly Key[]): Promise<(Key | n
     return rows.map(({ key }) => key);
   });
 
-/** The digest of a row whose values cannot be converted. No stored row has it. */
+/** A sentinel digest for rows whose values cannot be converted. It never matches a stored row. */
 const UNFIT: RowDigest = { digest: 'unfit', columns: [] };
 
 /** Computes the digests of rows from their published values. A missing or unconvertible row gets a digest that matches no stored row. */
@@ -238,7 +237,7 @@ export async function digestValues(
     const value = `(r ->> ${n})`;
     const isTyped =
       column.form === 'text' || (isArray(column) && hasForm(column, column.form) && column.form !== 'given');
-    // Amounts are published as numbers, because the input of `money` depends on `lc_monetary`.
+    // Cast through `numeric`. Money values are published as plain numbers, because `money` parsing depends on `lc_monetary`.
     const amount = /^money(\[\])?$/.test(column.type) ? `::${column.type.replace('money', 'numeric')}` : '';
     const sql = `${isTyped ? `${value}${amount}::${column.declared}` : value} as ${pg.escapeIdentifier(column.name)}`;
     return { sql, column: isTyped ? column : { ...column, declared: 'text', type: 'text' } };

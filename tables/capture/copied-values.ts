@@ -1,18 +1,18 @@
-// The catalog does not show where a migration has copied values to, so these statements compare the values themselves.
+// Detects values that a migration has copied to another column. The catalog cannot show this, so these queries compare the data itself.
 import pg from 'pg';
 import { isDatabaseError } from '../../db/errors.ts';
 
-/** The minimum lengths of compared values. Shorter strings are often equal, or contained in each other, by chance. */
+/** The minimum lengths for equality and substring matches. Shorter strings often match by chance. */
 export const SHORTEST = { equal: 4, contained: 8 };
 /** Matches other values that are often equal by chance: zeros, JSON null and timestamps. */
 const COMMON = '^([0.]*$|null$|[0-9-]{10}[ T][0-9:]{8})';
-/** Matches values that unrelated tables often share: words such as statuses, dates, UUIDs, and JSON with nothing but flags. */
+/** Matches values that unrelated tables often share: single words (such as statuses), dates, UUIDs, and JSON containing only flags. */
 const ORDINARY = String.raw`^([A-Z]?[a-z_]{1,20}|[A-Z_]{1,20}|\d{4}-\d\d-\d\d|[0-9a-f]{8}-[0-9a-f-]{27}|([][{}, 0]|"\w+":|true|false|null)+)$`;
-/** A string in JSON. If a colon follows, it is the name of a field. */
+/** Matches a JSON string. A trailing colon marks it as an object key. */
 const QUOTED = String.raw`("(?:[^"\\]|\\.)*")(\s*:)?`;
-/** Larger values are not compared, because a config may leave them out to save reading them. */
+/** Skip larger values, since the config may have excluded them specifically to avoid the cost of reading them. */
 const LARGEST_BYTES = 10_000;
-/** Sample sizes: how many values of a new column we search for, and how many rows of another table we search. */
+/** `sought` is the number of values to sample from a new column. `searched` is the number of rows to scan in another table. */
 export const SAMPLE = { sought: 200, searched: 20_000 };
 
 interface Column {
@@ -29,11 +29,11 @@ function textOf({ name, category }: Column): string {
 }
 const isSmall = ({ name }: Column) => `pg_column_size(t.${pg.escapeIdentifier(name)}) <= ${LARGEST_BYTES}`;
 
-/** Wraps the SQL for a `value` of row `t`, so that reading it fails if its column has the value of a hidden one. See `copyIn`. */
+/** Wraps `value`, an SQL expression on row `t`, so that the query fails if `column` contains a hidden column's value. See `copyIn`. */
 export function unlessCopied(value: string, column: Column, hidden: readonly Column[]): string {
   const cases = hidden.map((one) => {
     const [own, other] = [textOf(column), textOf(one)];
-    // Plain SQL cannot raise an error, except by a cast. The cast depends on the row, so that the planner does not evaluate it.
+    // Plain SQL has no RAISE, so use a failing cast. The cast references the row to prevent constant folding by the planner.
     return `when ${isSmall(one)} and (length(${other}) >= ${SHORTEST.equal} and ${own} = ${other}
                                       or length(${other}) >= ${SHORTEST.contained} and strpos(${own}, ${other}) > 0) and ${other} !~ '${COMMON}'
             then ('column ${column.number} has values of hidden column ${one.number}' || left(${own}, 0))::bool`;
@@ -41,20 +41,20 @@ export function unlessCopied(value: string, column: Column, hidden: readonly Col
   return `case when case ${cases.join(' ')} else true end then ${value} end`;
 }
 
-/** Returns the numbers of the two columns if an error comes from `unlessCopied`. */
+/** If the error came from `unlessCopied`, returns the two column numbers. */
 export function copyIn(error: unknown): { to: number; from: number } | undefined {
   const found = isDatabaseError(error) && /column (\d+) has values of hidden column (\d+)/.exec(error.message);
   return found ? { to: Number(found[1]), from: Number(found[2]) } : undefined;
 }
 
-/** Some columns and rows of a table. */
+/** A subset of a table's columns and rows. */
 export interface Part {
   name: string;
   columns: readonly Column[];
   where?: string | undefined;
   /** If true, even `ORDINARY` values count as matches, except inside JSON. */
   isSecret?: boolean;
-  /** A previous search took too long, so only `SAMPLE.sought` rows are read. */
+  /** Set if a previous search took too long. Limits the scan to `SAMPLE.sought` rows. */
   isSlow?: boolean;
 }
 
@@ -74,11 +74,11 @@ const valuesOf = (texts: string) => `
     select btrim(m[1], '"'), m[1] from regexp_matches(case when left(whole, 1) in ('{', '[', '"') then whole end, ${pg.escapeLiteral(QUOTED)}, 'g') m
      where m[2] is null and length(m[1]) >= ${SHORTEST.contained + 2}) parts (v, quoted)`;
 
-/** SQL for the hashes of the first values of a column. */
+/** SQL that hashes a column's first `SAMPLE.sought` values. */
 export const sampleOf = (name: string, column: Column, where?: string): string =>
   `select distinct hash::text from (${valuesOf(`${textsOf({ name, columns: [column], where })} limit ${SAMPLE.sought}`)}) sample`;
 
-/** SQL that selects the `hashes` whose values occur in the first rows of a part. */
+/** SQL that returns the subset of `hashes` found in the first rows of `part`. */
 export const findAmong = (part: Part, hashes: readonly string[]): string => `
   select hash::text from (select * from (${valuesOf(textsOf(part))}) sample where hash in (select unnest('{${hashes.join()}}'::int8[])) offset 0) found
    where v !~ '${COMMON}' and (${part.isSecret ? `is_whole and v !~ '^[[{]' or` : ''} v !~ ${pg.escapeLiteral(ORDINARY)}) group by hash`;

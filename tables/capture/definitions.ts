@@ -7,24 +7,24 @@ import { attachmentsHave } from './attachments.ts';
 
 type ByName<Value> = Readonly<Record<string, Value>>;
 
-/** The catalog's description of a table. Some migrations change values without firing a trigger, and only the catalog shows that. */
+/** A table's catalog metadata. Used to detect migrations that change values without firing a trigger. */
 export interface Definition {
-  /** The file of the table, or of each partition. A rewrite replaces it. */
+  /** The relfilenode of the table or of each partition. It changes when the table is rewritten. */
   files: ByName<number>;
   columns: ByName<{
-    /** Identifies the column, its type, the fields of composite types, and the expression of a generated column. */
+    /** A fingerprint of the column's number, type, composite fields and generation expression. */
     identity: string;
     /** The transaction that last altered the column. */
     altered: string;
-    /** A hash of each enum label that its values can contain. */
+    /** A hash of each enum label that the column can contain. */
     labels: ByName<string>;
   }>;
-  /** The columns that give older rows a value without storing it: generated ones, and those that were added with a default. */
+  /** Columns that implicitly supply a value for existing rows: generated columns and columns added with a default. */
   filled?: readonly string[];
   hasRowSecurity?: boolean;
-  /** A stamp of the fields of each composite type that its values can contain. */
+  /** Maps each composite type used by the table to a fingerprint of the type's fields. */
   composites?: ByName<string>;
-  /** Our triggers on the table and its partitions. `altered` is the transaction that last created, enabled or disabled one. */
+  /** Our triggers on the table and its partitions. `altered` is the transaction that last created, enabled or disabled the trigger. */
   triggers: ByName<{ name: string; table: string; isOnRoot: boolean; isEnabled: boolean; altered: string }>;
 }
 
@@ -82,7 +82,7 @@ export function missingTriggers({ triggers }: Definition): string[] {
   return TRIGGERS.filter((name) => !unsuffixed.includes(name));
 }
 
-/** Returns the names that both sides have, but with different values. */
+/** Returns the names that appear in both `before` and `now` with different values. */
 const differing = <Value>(
   before: ByName<Value>,
   now: ByName<Value>,
@@ -93,8 +93,8 @@ const differing = <Value>(
   );
 
 /**
- * Returns why published rows may have changed without an entry in the change list, or undefined if they have not. `published` are the
- * names of the columns that matter. VACUUM FULL and CLUSTER replace files without altering a column, and `set not null` does the opposite.
+ * Detects whether published rows may have changed without a change list entry. Returns the reason, or undefined. Only the `published` columns are checked. A
+ * rewrite counts only if both a file and a column changed: VACUUM FULL and CLUSTER only replace files, and `set not null` only alters the column.
  */
 export function unlistedChange(before: Definition, now: Definition, published: readonly string[]): string | undefined {
   const firstOf = (names: readonly string[]) => published.find((name) => names.includes(name));
@@ -119,7 +119,7 @@ export async function readKeptDefinitions(client: Database): Promise<Map<string,
   return new Map(rows.map(({ name, definition }) => [name, definition]));
 }
 
-/** Stores a definition. With `isOutdated`, it also requests a snapshot, and all published rows count as changed until the snapshot ends. */
+/** Stores a definition. If `isOutdated` is true, also requests a snapshot and marks all published rows as changed until the snapshot ends. */
 export async function saveDefinition(
   pool: Pool,
   name: string,
@@ -137,7 +137,7 @@ export async function saveDefinition(
   });
 }
 
-/** The permissions that the user of the connection has on a table. */
+/** Returns the current user's permissions on a table. */
 export async function readAccess(
   client: Database,
   table: string,
@@ -158,8 +158,8 @@ export async function readAccess(
 }
 
 /**
- * SQL for whether a table still has the columns, enum labels, fields and row-level security of a definition. It is much cheaper than reading the
- * definition again. Types can change without a lock on the table.
+ * SQL that checks whether a table's columns, enum labels, composite fields and row-level security still match a definition. This is much
+ * cheaper than rereading the definition. Types are included because they can change without locking the table.
  */
 export function hasColumnsOf(table: string, { columns, composites = {}, hasRowSecurity = false }: Definition): string {
   const literal = (value: object) => `${pg.escapeLiteral(JSON.stringify(value))}::jsonb`;

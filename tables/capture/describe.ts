@@ -1,11 +1,11 @@
-// Reads columns and their types from the catalog of a source or of the destination. It locks no table.
+// Reads columns and their types from a source or destination catalog, without locking any tables.
 import type { Collation, DataType, DescribedColumn, Description, Named } from '../../messages/description.ts';
 import { type Database, rowsOf } from '../../db/pool.ts';
 
-/** A type as a column, a field or a domain uses it. */
+/** A reference to a type from a column, field or domain. */
 interface Use {
   id: string;
-  /** The name with its modifiers, or null if it has none. */
+  /** The type name including modifiers, or null if there are no modifiers. */
   modified: string | null;
 }
 
@@ -14,14 +14,14 @@ interface CatalogType extends Named {
   is: DataType['is'] | 'other';
   extension: string | null;
   labels: string[];
-  /** The fields of a composite type, or the one type on which an array, a domain or a range is based. */
+  /** A composite type's fields, or the underlying type of an array, domain or range. */
   parts: (Use & { name: string })[];
 }
 
 const useOf = (id: string, modifier: string): string =>
   `'id', ${id}::text, 'modified', case when ${modifier} <> -1 then format_type(${id}, ${modifier}) end`;
 
-/** A table's row type counts as `other`, because its name would clash with that table's copy. So do custom base types outside of extensions. */
+/** `other` covers custom base types outside extensions. It also covers table row types, whose names would clash with the copied tables. */
 const TYPES = `
   with recursive parts as not materialized (
     select t.oid as whole, p.* from pg_type t, lateral (
@@ -46,7 +46,7 @@ const TYPES = `
 
 export const TEXT: DataType = { is: 'base', schema: 'pg_catalog', name: 'text', modifiers: [] };
 
-/** Reads some types, and resolves with a function that describes each of them. A type that cannot be described counts as text. */
+/** Loads the given types and returns a function that maps a `Use` to its `DataType`. Unsupported types fall back to text. */
 async function readTypes(client: Database, uses: readonly Use[]): Promise<(use: Use) => DataType> {
   const rows = await rowsOf<CatalogType>(client, TYPES, [uses.map(({ id }) => id)]);
   const types = new Map(rows.map((type) => [type.id, type]));
@@ -67,12 +67,12 @@ async function readTypes(client: Database, uses: readonly Use[]): Promise<(use: 
 }
 
 function modifiersOf(name: string, modified: string | null): string[] {
-  // We drop the modifiers of an interval, because a plain interval holds the same values and prints them the same way.
+  // Drop interval modifiers, because a plain interval holds the same values and prints them the same way.
   if (modified === null || name === 'interval') return [];
   return /\(([^()]+)\)[^()]*$/.exec(modified)?.[1]?.split(',') ?? [];
 }
 
-/** The columns of `pg_collation` that hold the locale depend on the version of PostgreSQL. */
+/** The locale columns in `pg_collation` vary by PostgreSQL version. */
 const COLLATION = `(
   select json_strip_nulls(json_build_object('schema', nspname, 'name', collname, 'definition', case when nspname <> 'pg_catalog' then
            json_build_object('provider', case collprovider when 'i' then 'icu' when 'b' then 'builtin' else 'libc' end,
@@ -80,7 +80,7 @@ const COLLATION = `(
                              'isDeterministic', collisdeterministic) end))
     from pg_collation c join pg_namespace n on n.oid = collnamespace, to_jsonb(c) j where c.oid = attcollation and collprovider <> 'd')`;
 
-/** Resolves with all columns of a table, each with its collation and an ID that survives renaming, or with none if the table does not exist. */
+/** Returns a table's columns, each with its collation and an ID that survives renames. Returns an empty list if the table does not exist. */
 export async function readColumns(client: Database, table: string): Promise<(DescribedColumn & { id: string })[]> {
   const columns = await rowsOf<{ id: string; name: string; use: Use; collation: Collation | null }>(
     client,
@@ -100,7 +100,7 @@ export async function readColumns(client: Database, table: string): Promise<(Des
   }));
 }
 
-/** Resolves with the types that have these names. One that does not exist is left out. */
+/** Looks up types by name, skipping any that do not exist. */
 export async function findTypes(client: Database, names: readonly Named[]): Promise<(Named & { type: DataType })[]> {
   const found = await rowsOf<Named & Use>(
     client,
@@ -112,7 +112,7 @@ export async function findTypes(client: Database, names: readonly Named[]): Prom
   return found.map((one) => ({ schema: one.schema, name: one.name, type: typeOf(one) }));
 }
 
-/** The names of columns, without quotes. */
+/** Unquoted column names. */
 interface Selection {
   key: readonly string[];
   published: readonly string[];

@@ -7,14 +7,14 @@ import type { Step } from './steps.ts';
 import { changesOf } from './table.ts';
 import { dropAllSql, type Holder } from './triggers.ts';
 
-/** Returns the steps that detach tables, which may no longer exist. Without names, it removes the objects that all tables share. */
+/** Plans the steps to detach tables, even if they have been dropped. If `names` is empty, removes the shared objects instead. */
 export async function planDetach(client: pg.ClientBase, names: readonly string[]): Promise<Step[]> {
   if (names.length === 0) return [await planRemoval(client)];
   const steps: Step[] = [];
   for (const attachment of await findAttached(client, names)) {
     const holder = await findHolder(client, attachment);
     const { subject, sql } = detachStep(attachment, holder);
-    // Records the current name of a renamed table, so that it keeps its message IDs if it is attached again.
+    // Record a renamed table's current name, so that the table keeps its message IDs if it is reattached.
     const name = pg.escapeLiteral(subject);
     const rename = `
 update ingestion.attached_tables set name = ${name}
@@ -24,7 +24,7 @@ update ingestion.attached_tables set name = ${name}
   return steps;
 }
 
-/** Detaching keeps the namespace of the message IDs, and the names of the key columns from which they are derived. */
+/** Detaching preserves the namespace and key column names that are used to derive message IDs. */
 export function detachStep({ name, namespace, stem = '', hasColumns }: Attachment, holder: Holder | undefined): Step {
   const forget = `update ingestion.attached_tables set published = null, walk = null, walked = null${hasColumns ? ', stem = null' : ''}
  where namespace = '${namespace}';\n`;
@@ -48,7 +48,7 @@ async function findAttached(client: pg.ClientBase, names: readonly string[]): Pr
   return [...found.values()];
 }
 
-/** Returns a warning for each of the tables whose destination is not up to date. */
+/** Returns a warning for each table that has unpublished changes or an unfinished snapshot. */
 export async function warnOfWaitingChanges(client: pg.ClientBase, names: readonly string[]): Promise<string[]> {
   const warnings: string[] = [];
   for (const { name, namespace, stem = '', hasColumns } of await findAttached(client, names)) {

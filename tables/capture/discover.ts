@@ -1,4 +1,4 @@
-// Queries with which `init --from` inspects the source and the destination. Tables are listed in `listing.ts`.
+// Queries that `init --from` uses to inspect the source and the destination. For table listing, see `listing.ts`.
 import pg from 'pg';
 import { relationExists, rowsOf } from '../../db/pool.ts';
 import type { Step } from './steps.ts';
@@ -8,9 +8,9 @@ interface DatabaseFacts {
   /** The major version of PostgreSQL. */
   version: number;
   isStandby: boolean;
-  /** Whether the user may create the schema `ingestion`, or tables in it. */
+  /** Whether the user can create tables in the `ingestion` schema, or create the schema if it is missing. */
   mayCreate: boolean;
-  /** The statements that allow this. */
+  /** The GRANT statement to run if `mayCreate` is false. */
   grant: string;
 }
 
@@ -28,7 +28,7 @@ export async function discoverDatabase(client: pg.ClientBase): Promise<DatabaseF
   return facts;
 }
 
-/** Reads the columns of each table that can hold text or bytes. */
+/** For each table, lists the columns that can hold text or bytes. */
 export const readTextColumns = (client: pg.ClientBase, tables: readonly string[]) =>
   rowsOf<{ table: string; columns: string[] }>(
     client,
@@ -53,7 +53,7 @@ export async function findPublished(client: pg.ClientBase, tables: readonly stri
   return (await rowsOf<{ name: string }>(client, text, [tables])).map(({ name }) => name);
 }
 
-/** After this step, a source publishes all rows of the tables as if for the first time. */
+/** Returns a step that makes the source republish the tables from scratch. */
 export const restartStep = (tables: readonly string[]): Step => ({
   subject: 'schema ingestion',
   sql: `update ingestion.attached_tables set walk_requested = true, walk = null, last_walk = null

@@ -1,21 +1,21 @@
-// Checks the option `where`. A row is only read again when it changes, so its filter must depend on nothing else.
+// Validates the `where` option. Rows are only reread when they change, so a filter must depend on nothing but the row.
 import { isDatabaseError } from '../../db/errors.ts';
 import { askBriefly, FilterError } from './pages.ts';
 import { askSource } from './server.ts';
 import type { Database } from '../../db/pool.ts';
 
-/** Comments, constants, names and single characters. */
+/** Matches SQL comments, string literals, identifiers and single characters. */
 const TOKENS =
   /--.*|\/\*[^]*?\*\/|e'(?:[^'\\]|\\[^]|'')*'|'(?:[^']|'')*'|(\$(?:[a-z_]\w*)?\$)[^]*?\1|"(?:[^"]|"")*"|[\p{L}_][\p{L}\p{N}_$]*|\S/giu;
 const OF_CLOCK = /^(current_(date|time|timestamp)|localtime(stamp)?)$/;
 const RELATIVE_TIME = /^'(now|today|tomorrow|yesterday)'$/;
 const TIME_TYPE = /^(date|time(stamp)?(tz)?)$/;
-/** Built-in functions that are not volatile, although their results change while a row does not. */
+/** Built-in functions that are not marked volatile, but can return different results for an unchanged row. */
 const UNSTEADY = ['now', 'statement_timestamp', 'transaction_timestamp', 'age', 'current_setting'];
 
 const ONLY_ROW = 'A row is only read again when it changes, so the filter must depend on its columns alone';
 
-/** Splits a filter into tokens, without comments. Everything but quoted names is lowercased. */
+/** Tokenizes a filter, dropping comments and lowercasing everything except quoted identifiers. */
 const tokensOf = (where: string): string[] =>
   (where.match(TOKENS) ?? [])
     .filter((token) => !/^(--|\/\*)/.test(token))
@@ -29,7 +29,7 @@ export function columnsIn(where: string, columns: readonly string[]): string[] {
   return columns.filter((name) => names.includes(name));
 }
 
-/** Checks a filter without a database. Returns its fault, if any, and the names of the functions that it calls. */
+/** Statically checks a filter. Returns the problem found, if any, and the names of the functions the filter calls. */
 export function scanFilter(where: string): { fault: string | undefined; calls: string[] } {
   const tokens = tokensOf(where);
   const calls = tokens.flatMap((token, n) => (tokens[n + 1] === '(' ? unquoted(token) : []));
@@ -44,12 +44,12 @@ export function scanFilter(where: string): { fault: string | undefined; calls: s
   return { fault: clock && `uses ${clock}. ${ONLY_ROW}`, calls };
 }
 
-/** Rejects with a `FilterError` unless `where` is a condition on a row of the table. It reads no row. */
+/** Rejects with a `FilterError` unless `where` is a valid row condition for the table. Does not read any rows. */
 export async function checkFilter(client: Database, table: string, kind: string, where: string): Promise<void> {
   const refusal = (fault: string) => new FilterError(`The option where of kind ${kind} on ${table} ${fault}`);
   const { fault, calls } = scanFilter(where);
   if (fault !== undefined) throw refusal(fault);
-  // Stable user-defined functions may read other tables, so we refuse them. Built-in ones mostly depend on settings, which the source pins.
+  // Reject stable user-defined functions, as they may read other tables. Stable built-ins mostly depend on settings, which the source pins.
   const text = `
     select proname::text as name from pg_proc where proname = any ($1::name[]) group by proname
     having bool_and(provolatile = 'v' or (provolatile = 's' and pronamespace <> 'pg_catalog'::regnamespace))

@@ -1,5 +1,5 @@
-// A message ID is derived from the key's text form, its *spelling*. After a migration, the key's types may reject that spelling or change it, as from
-// 1 to 1.00. A change list cannot hold such a *former key*, so its deletion waits in `ingestion.former_keys`.
+// Message IDs are derived from the key's text form, or *spelling*. A type migration can invalidate or change a spelling, e.g. from 1 to
+// 1.00. The change list cannot store such a *former key*, so its deletion is queued in `ingestion.former_keys` instead.
 import pg from 'pg';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { forKeys, type Key } from './compare.ts';
@@ -15,7 +15,7 @@ export async function spellKeys(pool: Pool, shape: TableShape, keys: readonly Ke
   const columns: Map<string | undefined, string | undefined>[] = [];
   for (const [n, { type, baseType = type }] of shape.key.entries()) {
     const values = [...new Set(keys.map((key) => key[n] ?? ''))];
-    // A numeric column may have spelled the integer 1 as 1.00, which only casts to an integer through `numeric`.
+    // A numeric column may have formatted 1 as '1.00', which can only be cast to an integer via `numeric`.
     const via = /^(smallint|integer|bigint)$/.test(baseType) ? '::numeric' : '';
     const text = `select value${via}::${type}::text as text from unnest($1::text[]) with ordinality v (value, n) order by n`;
     const found = await forKeys(values, (some) =>
@@ -29,7 +29,7 @@ export async function spellKeys(pool: Pool, shape: TableShape, keys: readonly Ke
   });
 }
 
-/** Makes the source publish these keys again: as the current row, or as a deletion if no row has exactly this spelling. */
+/** Queues keys for republishing. The source sends the current row, or a deletion if no row has that exact key text. */
 export async function publishAgain(pool: Pool, table: Publishable, keys: readonly Key[]): Promise<void> {
   const { shape } = table;
   const [current, former]: [Key[], Key[]] = [[], []];
@@ -47,11 +47,11 @@ export async function publishAgain(pool: Pool, table: Publishable, keys: readonl
   });
 }
 
-/** SQL for the former keys of a table that wait to be published. */
+/** SQL fragment that selects a table's unpublished former keys. */
 export const formerKeysOf = ({ stem }: Pick<TableShape, 'stem'>): string =>
   `ingestion.former_keys where stem = ${pg.escapeLiteral(stem)}`;
 
-/** Reads a page of former keys, unless none are left. `confirm` removes them. */
+/** Reads a page of former keys, or resolves with undefined if none are left. `confirm` deletes the keys that were read. */
 export async function readFormerKeys(
   pool: Pool,
   table: Publishable,

@@ -17,9 +17,9 @@ import type { Publishable, SpelledKey } from './pages.ts';
 import { sizeOf } from './row-texts.ts';
 import { changesOf, keyNames, type TableShape } from './table.ts';
 
-/** The digests of a row, and whether its source still has to publish it. */
+/** A row's digests, and whether the row is waiting to be published. */
 interface RowState {
-  /** The `xmin` of the row, or null if the row is missing or filtered. */
+  /** The row's `xmin`, or null if the row is missing or filtered out. */
   stamp: string | null;
   isPending: boolean;
   digest: string | null;
@@ -35,8 +35,8 @@ export async function snapshotProgress(pool: Pool, { shape }: Publishable): Prom
 }
 
 /**
- * Resolves with the state of each row, or with null if the database refuses to read it. A row only matches if its key has exactly the same spelling.
- * Call it after reading the rows, so that a stamp is never older than the values.
+ * Resolves with each row's state, or null for rows the database refuses to read. Keys must match by exact text. Call this after reading the
+ * rows, so that `stamp` is never older than the values read.
  */
 export async function inspectRows(
   shape: TableShape,
@@ -66,10 +66,10 @@ export async function inspectRows(
 
 const ABSENT: RowState = { stamp: null, isPending: false, digest: null, columns: null };
 
-/** The maximum number of bytes that one comparison request covers, unless a single row is larger. */
+/** Maximum bytes per comparison request. A single large row may exceed this. */
 const RANGE_BYTES = 32 * 1024 * 1024;
 
-/** Lowers `limit` to the rows at the beginning of a range that can be compared at once. Only a table with TOAST data can have large rows. */
+/** Caps `limit` at the number of leading rows in the range that fit in one comparison. Only tables with TOAST data can have large rows. */
 export const rowsThatFit = (shape: TableShape, side: Compared, range: KeyRange, limit: number): Promise<number> =>
   side.transact(async (client) => {
     const toasted = `
@@ -83,7 +83,7 @@ export const rowsThatFit = (shape: TableShape, side: Compared, range: KeyRange, 
     return (await rowsOf<{ n: number }>(client, text, [limit, ...values]))[0]?.n ?? limit;
   });
 
-/** Counts the entries in the change list up to the entry `last`, and the former keys. */
+/** Counts the change list entries up to `last`, plus any former keys. */
 export async function countEntries(pool: Pool, { shape }: Publishable, last: string): Promise<number> {
   const former = shape.isSchemaCurrent ? `(select count(*) from ${formerKeysOf(shape)})` : '0';
   const text = `select (count(*) + ${former})::int as entries from ${changesOf(shape)} where n <= $1`;

@@ -1,4 +1,4 @@
-// A source keeps an inventory of the tables and columns of its database, so that it recognizes what a migration has renamed or added.
+// Each source keeps an inventory of its database's tables and columns, to detect what a migration has renamed or added.
 import pg from 'pg';
 import { exists } from './attachments.ts';
 import type { Definition } from './definitions.ts';
@@ -7,13 +7,13 @@ import { askSource, sourceHas } from './server.ts';
 import { OWN_TRIGGERS } from './table.ts';
 import type { Database } from '../../db/pool.ts';
 
-/** Another column of the same table from which a column may have its values. For `key` and `filter`, it is the column itself. */
+/** A column in the same table that this column's values may have come from. For `key` and `filter`, the origin is the column itself. */
 export interface ColumnOrigin {
   name: string;
   how: 'renamed' | 'computed' | 'similar' | 'replaced' | 'copied' | 'key' | 'filter';
 }
 
-/** Another table from which a table may have its rows. */
+/** Another table that this table's rows may have come from. */
 export interface TableOrigin {
   name: string;
   how: 'renamed' | 'detached' | 'attached' | 'similar' | 'copied';
@@ -21,9 +21,9 @@ export interface TableOrigin {
 
 interface History<Origin> {
   origins?: Origin[] | undefined;
-  /** When the source found it. Undefined if it existed at the first start, or if the config did not cover it. */
+  /** When the source discovered the table or column. Undefined if it existed at first startup or was not covered by the config. */
   addedAt?: string | undefined;
-  /** True if the name suggested a secret when it appeared, and the source had `newSecrets: 'wait'`. */
+  /** True if the name looked like a secret when first seen, and the source had `newSecrets: 'wait'`. */
   isSecret?: boolean | undefined;
 }
 
@@ -33,19 +33,19 @@ export interface KnownColumn extends History<ColumnOrigin> {
   /** As in `pg_type.typcategory`. */
   category?: string;
   isKey?: boolean;
-  /** The names of this column that no other column had before. By default, this is its current name. */
+  /** This column's past and present names, except any that another column used first. Defaults to the current name. */
   ownNames?: string[] | undefined;
-  /** True if the column was added to a table with hidden columns, so that a migration may fill it from them. */
+  /** True if the column was added to a table with hidden columns, since a migration could backfill it with hidden values. */
   isWatched?: boolean | undefined;
   /** Another table that had a hidden column of the same name when this column appeared. */
   hiddenIn?: string | undefined;
-  /** The column from which it has inherited `isSecret`. */
+  /** The column that `isSecret` was inherited from. */
   secretOf?: string | undefined;
   /** True if the column was added, or its type changed, after the table was created. */
   isAdded?: boolean | undefined;
-  /** Set until the column is compared with the hidden values of other tables. `due` means now, and `awaited` means once it has values. */
+  /** Set while a check against other tables' hidden values is pending. `due`: check now. `awaited`: check once the column has values. */
   sample?: 'due' | 'awaited' | undefined;
-  /** The other tables whose withheld values were found in it. */
+  /** Other tables whose withheld values were found in this column. */
   copiedFrom?: string[] | undefined;
 }
 
@@ -54,22 +54,22 @@ export interface KnownTable extends History<TableOrigin> {
   id: number;
   name: string;
   stem?: string | null;
-  /** The OIDs of its parent tables, at any level. Undefined if they are not known. */
+  /** The OIDs of all ancestor tables, or undefined if unknown. */
   ancestors?: number[];
   /** Empty if the columns are not known. */
   columns: KnownColumn[];
-  /** The names of its dropped or renamed columns. */
+  /** The old names of dropped or renamed columns. */
   formerNames?: string[];
-  /** The config has hidden some of its data. */
+  /** True if the config has hidden any of this table's data. */
   hides?: boolean;
   /** True if the table appeared after the database was attached. */
   isLater?: boolean | undefined;
-  /** True if another table had this name before, so that the config entry was written for that other table. */
+  /** True if the name used to belong to another table, meaning that the config entry was written for the earlier table. */
   isSuccessor?: boolean | undefined;
 }
 
 export interface Inventory {
-  /** Changes when a dump is restored, which assigns other OIDs and column numbers. Null if it is not known. */
+  /** Changes when a dump is restored, since a restore reassigns OIDs and column numbers. Null if unknown. */
   epoch: string | null;
   tables: KnownTable[];
   /** The exact table names in the config that have ever matched a table. */
@@ -81,7 +81,7 @@ export interface CatalogTable extends KnownTable {
   isPartition: boolean;
   /** True if the table is on the search path. */
   isVisible: boolean;
-  /** `inputs` are the names from which a generated column is computed. */
+  /** For a generated column, `inputs` lists the columns it is computed from. */
   columns: (KnownColumn & { inputs: string[]; isEmpty?: boolean })[];
 }
 
@@ -115,7 +115,7 @@ const CATALOG = `
 /** This must match the epoch that `ingestion.note_tables` computes. */
 const EPOCH = `select system_identifier || ' ' || to_regclass('ingestion.attached_tables')::oid as epoch from pg_control_system()`;
 
-/** Reads all tables. There may be thousands of partitions, so we read their columns only if they are attached or were standalone in `before`. */
+/** Reads all tables. There may be thousands of partitions, so a partition's columns are only read if it is attached or was standalone in `before`. */
 export async function readCatalog(client: Database, before: Inventory | undefined): Promise<Catalog> {
   const [{ epoch } = { epoch: null }] = await askSource<Pick<Catalog, 'epoch'>>(client, EPOCH);
   const recordedOf = await readRecordedKeys(client);
@@ -129,7 +129,7 @@ export async function readCatalog(client: Database, before: Inventory | undefine
   return { epoch, tables };
 }
 
-/** SQL for whether a name still refers to the same table, with the same columns and no new partitions or children. */
+/** SQL that checks whether a name still refers to the same table, with the same columns and no new partitions or children. */
 export function isAsCataloged({ id, name, columns }: KnownTable, { tables }: Inventory): string {
   const family = [id, ...tables.flatMap((one) => (one.ancestors?.includes(id) ? one.id : []))];
   const names = JSON.stringify(Object.fromEntries(columns.map((one) => [one.number, one.name])));
@@ -155,7 +155,7 @@ export async function readInventories(client: Database, source: string): Promise
   return { canKeep, own: of(source), attached: of('') };
 }
 
-/** Resolves with false, and changes nothing, if another process has replaced the inventory `before`. */
+/** Compare-and-swap. Resolves with false without saving if another process has changed the inventory since `before` was read. */
 export async function saveInventory(
   client: Database,
   source: string,
@@ -166,7 +166,7 @@ export async function saveInventory(
   return sourceHas(client, text, [source, JSON.stringify(now), JSON.stringify(before)]);
 }
 
-/** Makes an inventory of what release 1.3.0 has recorded. Resolves with undefined if the source has not opened any table. */
+/** Builds an inventory from the data recorded by release 1.3.0. Resolves with undefined if the source has never opened a table. */
 export async function readReleasedInventory(
   client: Database,
   source: string,
@@ -187,7 +187,7 @@ export async function readReleasedInventory(
   const tables = attached.flatMap(({ name, stem, key, definition }, n): KnownTable[] => {
     if (stem === null) return [];
     const parts = now.filter(({ id }) => Object.hasOwn(definition?.files ?? {}, id));
-    // No table has a negative OID, so one that was restored or created again is found by its name.
+    // A restored or recreated table gets a negative ID, which matches no OID and so forces a lookup by name.
     const id = parts.find((one) => one.stem === stem)?.id ?? -1 - n;
     const columns = Object.entries(definition?.columns ?? {})
       .map(([column, { identity }]) => ({
@@ -210,7 +210,7 @@ export async function readReleasedInventory(
   return { epoch: null, tables };
 }
 
-/** The names of the attached tables of a source whose rows it has begun to publish. */
+/** Returns the names of the attached tables that the source has started publishing. */
 export async function readPublishedNames(client: Database, source: string): Promise<Set<string>> {
   if (!(await exists(client, 'ingestion.attached_tables'))) return new Set();
   // Release 1.2.0 did not record the source.

@@ -1,5 +1,4 @@
-// Records the shape of a table's key. Message IDs are derived from the key, so if it is replaced, the table starts over with a new namespace and a
-// snapshot.
+// Records the shape of a table's key. Message IDs are derived from the key, so replacing the key restarts the table with a new namespace and a fresh snapshot.
 import pg from 'pg';
 import { readColumns } from './describe.ts';
 import type { Attachment } from './attachments.ts';
@@ -13,11 +12,14 @@ export async function readKeyColumns(client: Database, { name, key }: TableShape
   return key.flatMap(({ plainName }) => all.find((one) => one.name === plainName) ?? []);
 }
 
-/** SQL that makes the source start over with a table. */
+/** SQL that tells the source to restart a table from scratch. */
 export const startOverSql = (table: string): string =>
   `update ingestion.attached_tables set key_shape = '{"isReleased": true}' where name = ${pg.escapeLiteral(table)}`;
 
-/** `next_version` holds its lock until the commit, so a page with a higher version sees the new namespace, and is dropped if it has the old one. */
+/**
+ * `next_version` holds its lock until commit, so any page with a higher version sees the new namespace. Such a page is dropped if it was
+ * read for the old namespace.
+ */
 const STARTS_OVER = `, key_since = ingestion.next_version(), namespace = gen_random_uuid(), former_namespaces = former_namespaces || namespace,
   published = null, walk_requested = true, walk = null, walked = null, walked_rows = 0, reruns = null`;
 

@@ -1,9 +1,9 @@
-// The key of a source table is its primary key, or a unique index that can stand in for one.
+// A source table's key is its primary key or a suitable unique index.
 import type { Field } from '../../messages/description.ts';
 import { askSource, sourceHas } from './server.ts';
 import type { Database } from '../../db/pool.ts';
 
-/** A column by its number in the catalog, and its name without quotes. */
+/** A column's catalog number and unquoted name. */
 export interface NumberedColumn {
   number: number;
   plainName: string;
@@ -16,8 +16,8 @@ export interface UniqueKey {
 }
 
 /**
- * SQL for the `UniqueKey`s of a table as JSON, with the best one first. An index has to be valid, cover all rows, and consist of columns
- * without nulls, which it compares as `=` does.
+ * SQL that returns a table's `UniqueKey`s as JSON, best first. To qualify, an index must be valid and not partial, have only NOT NULL
+ * columns, and compare values the same way as `=`.
  */
 export const uniqueKeysOf = (table: string): string => `(
   select coalesce(json_agg(json_build_object('numbers', numbers, 'isPrimary', indisprimary)
@@ -32,7 +32,7 @@ export const uniqueKeysOf = (table: string): string => `(
          ) k
    where indrelid = ${table} and (indisprimary or indisunique and indisvalid and indpred is null) and usable = indnkeyatts)`;
 
-/** The columns that were the key when a table was attached. Message IDs are derived from their values, so the choice has to last. */
+/** The key columns chosen when the table was attached. Message IDs are derived from their values, so the choice must stay stable. */
 export interface RecordedKey {
   /** Undefined if release 1.2.0 attached the table. */
   key: readonly string[] | undefined;
@@ -42,17 +42,17 @@ export interface RecordedKey {
 
 /** The value of `ingestion.attached_tables.key_shape`. */
 export interface KeyShape {
-  /** Each ID consists of the OID of the table and the number of the column. Missing if the key is known to be gone. */
+  /** Each `id` combines the table OID and the column number. Omitted if the key is known to be gone. */
   columns?: readonly (Field & { id: string })[];
-  /** The table may start over without an operator, for example because its messages have been retired. */
+  /** The table may start over without operator approval, for example because its messages have been retired. */
   isReleased?: true;
-  /** A key column was renamed. If the table is replaced later, a copy that has missed the rename can no longer follow it. */
+  /** A key column was renamed. If the table is later replaced, a copy that missed the rename can no longer apply it. */
   wasRenamed?: true;
-  /** The type of a key column changed. A copy may have kept a wider type, which spells the key differently. */
+  /** A key column's type changed. A copy may have kept a wider type that formats the key differently. */
   wasRetyped?: true;
 }
 
-/** Returns a function that finds the key on record for a table, by the stem of its triggers or else by its name. */
+/** Returns a function that looks up a table's recorded key by trigger stem, or by name if the table has no stem. */
 export async function readRecordedKeys(client: Database) {
   const isReadable = await sourceHas(
     client,
@@ -70,7 +70,7 @@ export async function readRecordedKeys(client: Database) {
   };
 }
 
-/** Finds the columns of a recorded key as `ingestion.find_key` does. Dropped columns are undefined. */
+/** Resolves a recorded key to its columns, mirroring `ingestion.find_key`. Dropped columns map to undefined. */
 const columnsOfKey = <Column extends NumberedColumn>(
   columns: readonly Column[],
   { key = [], keyNumbers }: RecordedKey,
@@ -80,7 +80,7 @@ const columnsOfKey = <Column extends NumberedColumn>(
       columns.find(({ plainName }) => plainName === name) ?? columns.find(({ number }) => number === keyNumbers?.[n]),
   );
 
-/** Returns the recorded key as long as it is unique, and otherwise the best one. It is empty if the table has none. */
+/** Returns the recorded key if it is still unique, otherwise the best available key. Returns an empty array if the table has no key. */
 export function chooseKey<Column extends NumberedColumn>(
   columns: readonly Column[],
   keys: readonly UniqueKey[],

@@ -1,4 +1,4 @@
-// SQL for the *change list*, the table in which triggers record the keys of changed rows.
+// SQL for the *change list*, the table where triggers record the keys of changed rows.
 import type pg from 'pg';
 import { rowsOf } from '../../db/pool.ts';
 import type { Attachment } from './attachments.ts';
@@ -6,16 +6,16 @@ import { changesOf, FIRST_CUSTOM_ID, keyNames, type TableShape } from './table.t
 
 type Stem = Pick<TableShape, 'stem'>;
 
-/** Entries are numbered by the clock, in microseconds, because a sequence would change the writer's `lastval()`. Numbers can repeat. */
+/** Entry numbers are microsecond timestamps, because a sequence would clobber the writer's `lastval()`. They are not unique. */
 const CLOCK = `(date_part('epoch', clock_timestamp()) * 1000000)::bigint`;
 
-/** Without a replica identity, a publication of all tables would forbid deleting entries. */
+/** Sets a replica identity, because a FOR ALL TABLES publication would otherwise make deletes from the list fail. */
 const indexSql = (list: string, keys: readonly string[]): string => `
 alter table ${list} alter n set default ${CLOCK}, replica identity full;
 create index on ${list} (${keys.join(', ')}, n);
 `;
 
-/** `ingestion.adapt_list` gives the columns of the key their final types. */
+/** DDL for a change list. `ingestion.adapt_list` sets the final key column types later. */
 export const listSql = (table: TableShape): string => `
 -- The keys of changed rows that have not been published yet. Writers add entries, and the publisher deletes them.
 create table ${changesOf(table)} (
@@ -26,8 +26,8 @@ create table ${changesOf(table)} (
 ) with (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 5000);${indexSql(changesOf(table), keyNames(table))}`;
 
 /**
- * Returns SQL that converts a list of release 1.3.0 or older, or undefined if it is up to date. Such a list has a sequence and the
- * application's types, and may have lost a column to `drop type ... cascade`.
+ * Returns SQL to upgrade a change list from release 1.3.0 or earlier, or undefined if the list is up to date. Old lists use a sequence and
+ * the application's own types, and may have lost a column to `drop type ... cascade`.
  */
 export async function convertListSql(
   client: pg.ClientBase,
@@ -59,11 +59,11 @@ truncate ${list};`;
 alter table ${list} ${changes.join(', ')};${indexSql(list, keys)}`;
 }
 
-/** SQL for an upper bound on the current entry numbers of a list, or null if it is empty. For a long list, it uses the clock instead of a full scan. */
+/** SQL for an upper bound on the list's entry numbers, or null if the list is empty. Long lists use the clock to avoid a full scan. */
 export const lastEntryOf = (table: Stem): string =>
   `(select greatest(max(n), case when count(*) = 10000 then ${CLOCK} end) from (select n from ${changesOf(table)} limit 10000) e)`;
 
-/** SQL for the values of the key in the entry `c`, with the types of the table. A value that its type rejects is null. */
+/** SQL that casts the key values of entry `c` to the table's types. Invalid values become null. */
 export const keyOfEntry = ({ key, isSchemaCurrent }: TableShape): string[] =>
   key.map(({ customType }, n) => {
     if (!customType) return `c.k${n + 1}`;
@@ -73,7 +73,7 @@ export const keyOfEntry = ({ key, isSchemaCurrent }: TableShape): string[] =>
       : value;
   });
 
-/** SQL for whether the entry `c` has the key in `values`, which have the types of the table. */
+/** SQL that checks whether the key of entry `c` equals `values`, which must already have the table's types. */
 export const isEntryOf = ({ key }: TableShape, values: readonly string[]): string =>
   values
     .map((value, n) =>
@@ -81,7 +81,7 @@ export const isEntryOf = ({ key }: TableShape, values: readonly string[]): strin
     )
     .join(' and ');
 
-/** SQL that converts the `texts` of a key to the column types of its change list, whichever release created the list. */
+/** SQL that casts a key's text values to the change list's column types. Works with lists created by any release. */
 export const asListed = (table: TableShape, texts: readonly string[]): string[] =>
   table.key.map(({ type, customType }, n) =>
     customType

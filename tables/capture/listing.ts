@@ -9,17 +9,17 @@ export interface ListedTable {
   id: number;
   /** The schema-qualified SQL name. */
   name: string;
-  /** The names of its columns, without quotes. */
+  /** The unquoted column names. */
   columns: string[];
-  /** The number of rows according to the statistics. Undefined if the table has never been analyzed. */
+  /** The planner's row estimate. Undefined if the table has never been analyzed. */
   rows: number | undefined;
   /** The unquoted names of the key columns. Empty if the table has no key. */
   key: string[];
   /** False if a unique index stands in for the primary key. */
   hasPrimaryKey: boolean;
-  /** The stem of our triggers. Undefined unless it is attached. */
+  /** The name stem of our triggers. Undefined if the table is not attached. */
   stem: string | undefined;
-  /** Why the user of the connection cannot attach and publish it. `reason` names the table, says what to do, and has no period at its end. */
+  /** Why the current user cannot attach and publish the table. `reason` includes the table name and the fix, with no trailing period. */
   obstacle: { problem: 'unusable' | 'permission' | 'policy'; reason: string } | undefined;
 }
 
@@ -37,7 +37,7 @@ interface Facts {
   hasHeirs: boolean;
   hasPolicy: boolean;
   mayUseSchema: boolean;
-  /** The table and partitions on which the user lacks a permission, separated by commas. */
+  /** Comma-separated names of the table and any partitions where the user is missing a privilege. */
   forbidden: string | null;
 }
 
@@ -65,7 +65,7 @@ const FACTS = `
    where relkind in ('r', 'p', 'f') and not relispartition and nspname !~ '^(pg_|information_schema$|ingestion$)'
    order by nspname, relname`;
 
-/** Lists the tables of a database, without partitions and without ours. It only reads the catalog, and waits for no lock. */
+/** Lists the database's tables, excluding partitions and our own tables. Reads only the catalog and never waits for a lock. */
 export async function listTables(client: Database): Promise<ListedTable[]> {
   const recordedOf = await readRecordedKeys(client);
   return (await askSource<Facts>(client, FACTS)).map((facts) => {

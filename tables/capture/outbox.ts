@@ -17,12 +17,12 @@ export interface Sent {
   cancels?: boolean;
 }
 
-/** Defaults for the columns that an outbox of release 1.2.0 lacks. In a subquery, the name of a missing column resolves to this row. */
+/** Defaults for columns missing from a 1.2.0 outbox. If a subquery references a missing column, the name resolves to this outer row. */
 const ADDED_COLUMNS = '(select null::timestamptz as send_at, false as cancels) added';
 
 export const hasOutbox = (client: Database): Promise<boolean> => onSource(() => relationExists(client, OUTBOX));
 
-/** Rejects with the error that publishing the outbox would cause, without reading or changing a row. */
+/** Dry run: rejects if publishing the outbox would fail. Does not read or modify any rows. */
 export async function probeOutbox(client: Database): Promise<void> {
   await askBriefly(
     client,
@@ -31,7 +31,7 @@ export async function probeOutbox(client: Database): Promise<void> {
   );
 }
 
-/** Resolves with the number of the newest message, or undefined if the outbox is empty. */
+/** Resolves with the newest message's sequence number, or undefined if the outbox is empty. */
 export async function lastSent(pool: Pool): Promise<string | undefined> {
   const [row] = await askBriefly<{ last: string | null }>(pool, 'select max(n)::text as last from ingestion.outbox');
   return row?.last ?? undefined;
@@ -62,7 +62,7 @@ export async function readOutbox(pool: Pool, { limit, last }: { limit: number; l
 }
 
 export async function confirmOutbox(pool: Pool, sent: readonly Sent[]): Promise<void> {
-  // After a failover, a new message may reuse the number of a lost one, so the ID has to match, too.
+  // After a failover, a new message may reuse a lost message's sequence number, so match on the ID as well.
   const text = `
     with gone as (delete from ingestion.outbox where n = any ($1::bigint[]) and message_id = any ($2::uuid[]) returning n)
     update ingestion.outbox_sent set messages = messages + (select count(*) from gone where n <> all ($3::bigint[]))`;
@@ -72,9 +72,9 @@ export async function confirmOutbox(pool: Pool, sent: readonly Sent[]): Promise<
   );
 }
 
-/** Counts the outbox messages of a source. After a handover, the messages that a source has already sent still count for it. */
+/** Counts a source's outbox messages. Messages sent before a handover still count toward the source that sent them. */
 export async function countOutbox(pool: Pool, source: string): Promise<{ rows: number; unpublished: number }> {
-  // Release 1.2.0 had no columns for sources.
+  // Use `to_jsonb`, because the source columns did not exist in release 1.2.0.
   const [row] = await askBriefly<{
     sent: { messages: number; source?: string | null; others?: object };
     unsent: number;

@@ -24,20 +24,20 @@ import { type BadBytes, isMarked, keyText, readTexts, unmarked } from './bad-byt
 import { asListed, isEntryOf, keyOfEntry } from './list.ts';
 import { changesOf, keyNames, keyOfRow, type TableShape } from './table.ts';
 
-/** An attached table, and what is published of its rows. */
+/** An attached table, plus the rows and columns to publish from it. */
 export interface Publishable {
   shape: TableShape;
   targets: readonly Selection[];
-  /** An SQL condition that must hold after a page was read. Otherwise, reading it rejects with a `TableChangedError`. */
+  /** An SQL condition checked after each page read. If it does not hold, the read rejects with a `TableChangedError`. */
   isCurrent?: string | undefined;
 }
 
-/** The table has changed since it was opened, so it has to be opened again before a page can be read. */
+/** The table has changed since it was opened. Reopen it before reading another page. */
 export class TableChangedError extends ConfigurationError {}
 
-/** Identifies entries of a change list. They are only valid while `serverOf` still returns `server`. */
+/** References to change list entries. Valid only while `serverOf` still returns `server`. */
 export interface Entries {
-  /** SQL arrays of the entries' numbers and ctids. A lookup by ctid is faster than one in the index. */
+  /** `numbers` and `places` are SQL arrays of entry numbers and ctids. A ctid lookup is faster than an index lookup. */
   numbers: string;
   places: string;
   server: string;
@@ -47,53 +47,53 @@ export interface Entries {
 export interface Rerun {
   kind: string;
   version: number;
-  /** The first and the last key. A bound may have fewer values than the key has columns, and one without values is open. */
+  /** `from` and `to` are inclusive key bounds. A bound may be a key prefix. An empty bound leaves that end of the range open. */
   from: Key;
   to: Key;
   /** The key types at the time of the request. The bounds are ignored once a migration changes these types. */
   types: string;
 }
 
-/** Rows that were read together. If two pages contain the same row, the one with the higher version has its later state. */
+/** Rows read together. If a row appears in two pages, the page with the higher version has the newer state. */
 export interface Page {
   version: number;
-  /** The rows as the first target gets them. */
+  /** The rows for the first target. */
   rows: PublishableRow[];
-  /** The same rows for each target. */
+  /** The rows for every target, indexed by target. */
   byTarget: PublishableRow[][];
-  /** The change list entries of these rows. Empty during a snapshot. */
+  /** The change list entries for these rows. Empty during a snapshot. */
   entries: Entries;
-  /** The reruns of the table that were requested before this version, oldest first. */
+  /** Reruns requested for the table before this version, oldest first. */
   reruns: readonly Rerun[];
   /** Whether more rows may follow. */
   isFull: boolean;
 }
 
-/** The maximum number of entries per page. A row may change a million times during an outage, and its remaining entries follow in the next run. */
+/** Maximum entries per page, since one row may change a million times during an outage. The next run picks up the remaining entries. */
 const MAX_ENTRIES = 50_000;
 
 interface Read {
-  /** The key after which the page begins. By default, it begins with the first one. */
+  /** Cursor: the page starts after this key, or at the first row if undefined. */
   after: readonly string[] | undefined;
   limit: number;
 }
 
-/** SQL for the key columns of table `t`. `orderOf` sorts by them, and `keyOf` selects them as text. */
+/** SQL for the key columns of table `t`. `orderOf` builds the ORDER BY list, and `keyOf` selects the columns as text. */
 const orderOf = (shape: TableShape) => keyOfRow(shape).join(', ');
 const keyOf = ({ key }: TableShape, select: Select) => key.map(({ name }) => select(`t.${name}::text`)).join(', ');
 
-/** The values of a key, as constants of type text. */
+/** Formats key values as SQL text literals. */
 const keyTexts = (values: readonly string[]) =>
   values.map((value) => (isMarked(value) ? unmarked : String)(`${pg.escapeLiteral(value)}::text`));
 
 const keyValues = ({ key }: TableShape, values: readonly string[]) =>
   key.map(({ type }, n) => `(${keyTexts(values)[n] ?? "''"})::${type}`).join(', ');
 
-/** Returns an extra selection for the key's values if any target needs them. It follows the selections of the targets. */
+/** Returns an extra selection for the key values, if any target needs them. It goes after the targets' own selections. */
 const keySelectionOf = (targets: readonly Selection[]): Selection[] =>
   targets.flatMap(({ keyValues: values }) => (values ? { values } : [])).slice(0, 1);
 
-/** Statements that read no row, but fail for the same reasons as reading a page. */
+/** Dry-run statements that read no rows but fail for the same reasons as a real page read. */
 export const probeOfRows = ({ shape, targets }: Publishable): string =>
   targets
     .map(
@@ -102,7 +102,7 @@ export const probeOfRows = ({ shape, targets }: Publishable): string =>
     )
     .join('; ');
 
-/** Selects `RowColumns` for the relation `c` of keys. `values` are their columns with the types of the table, or null. */
+/** Selects `RowColumns` for the keys in relation `c`. `values` has an expression per key column, cast to the table's type (null if invalid). */
 function lookUp({ shape, targets }: Publishable, c: string, values: readonly string[], select: Select): string {
   const texts = keyNames(shape).map((key) => `c.${key}::text`);
   const names = shape.key.map(({ name }) => name).join(', ');
@@ -118,7 +118,7 @@ function lookUp({ shape, targets }: Publishable, c: string, values: readonly str
            ${joinTexts(shape, targets, `from ${shape.name} t where ${isSame}`, texts)} ${keyData.join('')}`;
 }
 
-/** Reads rows that have changed, in the order of their keys, up to the entry `last` of the list. */
+/** Reads changed rows in key order, up to change list entry `last`. */
 export function readChanges(
   pool: Pool,
   table: Publishable,
@@ -128,7 +128,7 @@ export function readChanges(
   const keys = keyNames(shape);
   const order = keys.join(', ');
   const isLater = after ? `and (${order}) > (${asListed(shape, keyTexts(after)).join(', ')})` : '';
-  // Equal keys with different spellings have different messages. If a page ends between them, the others follow in the next run.
+  // Equal keys with different text (1 vs. 1.00) are separate messages. If a page boundary splits them, the next run picks up the rest.
   const spellings = shape.key.flatMap(({ baseType = '', customType }, n) =>
     ONE_SPELLING.test(baseType) || (customType && shape.isSchemaCurrent) ? [] : `k${n + 1}::text`,
   );
@@ -141,7 +141,7 @@ export function readChanges(
   return readPage(pool, table, limit, (select) => `${lookUp(table, entries, keyOfEntry(shape), select)} ${sorted}`);
 }
 
-/** Selects `RowColumns` of the rows that meet the `conditions` on their key. */
+/** Selects `RowColumns` for the rows whose keys satisfy `conditions`. */
 function rangeOf({ shape, targets }: Publishable, conditions: string[], limit: number, select: Select): string {
   const order = orderOf(shape);
   return `
@@ -157,17 +157,16 @@ export const comparedKey = (
   key: readonly string[] | null | undefined,
 ): string[] => (key ? [`(${orderOf(shape)}) ${operator} (${keyValues(shape, key)})`] : []);
 
-/** Reads all rows in the order of their keys. */
+/** Reads one page of the full table, in key order. */
 export function readRows(pool: Pool, table: Publishable, { after, limit }: Read): Promise<Page> {
   const { shape, targets } = table;
   const selected = { shape, targets: [...targets, ...keySelectionOf(targets)] };
   return readPage(pool, table, limit, (select) => rangeOf(selected, comparedKey(shape, '>', after), limit, select));
 }
 
-/** One target of a table. */
 export type OfTarget = Selection & { shape: TableShape };
 
-/** A key as a message or the destination spells it, and its spelling under the table's current types. `spelled` is null if they reject the key. */
+/** `key` is the key text from a message or the destination. `spelled` is its text under the table's current types, or null if the cast fails. */
 export interface SpelledKey {
   key: Key;
   spelled: Key | null;
@@ -179,7 +178,7 @@ function lookUpKeys(table: Publishable, keys: readonly SpelledKey[], select: Sel
   const given = `
     (select null as numbers, null as places, n, e, ${texts.join(', ')}
        from json_array_elements(${pg.escapeLiteral(JSON.stringify(keys))}) with ordinality k (e, n) offset 0) c`;
-  // A domain may reject null, so we do not cast it.
+  // Skip the cast for nulls, because a domain may reject them.
   const values = key.map(({ type }, n) => {
     const text = `(c.e -> 'spelled' ->> ${n})`;
     return `case when ${text} is not null then (${unmarked(text)})::${type} end`;
@@ -191,7 +190,7 @@ function lookUpKeys(table: Publishable, keys: readonly SpelledKey[], select: Sel
 export const readPageOfKeys = (pool: Pool, table: Publishable, keys: readonly SpelledKey[]): Promise<Page> =>
   readPage(pool, table, Infinity, (select) => lookUpKeys(table, keys, select));
 
-/** Yields the rows with these keys, in the same order, as pages would contain them. It assigns no version. */
+/** Yields the rows for these keys in the given order, serialized as in a page. Does not assign a version. */
 export async function* readKeys(
   pool: Pool,
   target: OfTarget,
@@ -212,10 +211,10 @@ export async function* readKeys(
   }
 }
 
-/** The condition `where` of a target cannot be used. */
+/** A target's `where` filter is invalid or fails at runtime. */
 export class FilterError extends ConfigurationError {}
 
-/** Replaces an error that a filter may have caused while rows were read. Its text is dropped, because it can quote the value of any column. */
+/** Converts a read error to a `FilterError` if a filter may have caused it. Drops the original message, which could leak any column's value. */
 export function blameFilters(error: unknown, table: string, targets: readonly Pick<Selection, 'where'>[]): unknown {
   const counts = targets.flatMap(({ where }) => (where === undefined ? [] : `count(*) filter (where ${where})`));
   if (counts.length === 0 || copyIn(error) || isTableError(error) || !isDatabaseError(error)) return error;
@@ -230,12 +229,12 @@ export const setLocally = (settings: Readonly<Record<string, string>>): string =
     .map(([name, value]) => `set_config('${name}', '${value}', true)`)
     .join(', ');
 
-/** Asynchronous commits are safe here. After a server crash, versions continue from its clock, and a lost confirmation only publishes rows again. */
+/** Asynchronous commit is safe here: after a crash, versions resume from the server's clock, and a lost confirmation only republishes rows. */
 export const WITHOUT_SYNC = { synchronous_commit: 'off' };
 
 /**
- * The settings for transactions that read or confirm pages. They force index scans: a fast-growing list has no statistics, so PostgreSQL would sort
- * all of it for each page. JIT is off because before PostgreSQL 18, the high cost of a disabled plan would trigger it.
+ * Settings for transactions that read or confirm pages. Index scans are forced because a fast-growing change list has no statistics, so PostgreSQL
+ * would sort the whole list for every page. JIT is off because the cost penalty for disabled plans triggers it before PostgreSQL 18.
  */
 const PAGE_SETTINGS = `${FINDS_OPERATORS}, ${setLocally({
   ...TEXT_SETTINGS,
@@ -250,25 +249,25 @@ export const withSettings = <T>(pool: Pool, work: (client: PoolClient) => Promis
     return work(client);
   });
 
-/** Identifies a server and the file of a list. After a failover or a rewrite, another entry may have the same number and ctid. */
+/** Identifies the server instance and the change list's data file. After a failover or rewrite, a different entry may have the same number and ctid. */
 export const serverOf = (shape: TableShape): string =>
   `concat_ws(' ', extract(epoch from pg_postmaster_start_time()), pg_relation_filenode('${changesOf(shape)}'))`;
 
-/** Limits how long the rest of a transaction waits for a locked table, which would hold up all others. In a deadlock, we give up first. */
+/** Sets a short lock timeout for this transaction, so one locked table cannot stall the other tables. In a deadlock, we time out first. */
 export const WAITS_BRIEFLY = setLocally({ lock_timeout: '200ms' });
 
-/** Whether a statement has given up on a locked table. */
+/** True if the error was caused by a lock timeout. */
 export const isLocked = (error: unknown): boolean =>
   error instanceof Error && isDatabaseError(error.cause, 'lock_not_available');
 
 /**
- * Runs statements without parameters in one transaction and one round trip, and resolves with the rows of the last one. It waits only briefly for a
- * locked table, and then rejects with an error that `isLocked` recognizes.
+ * Runs unparameterized statements in one transaction and one round trip, and resolves with the last statement's rows. Uses a short lock
+ * timeout, which callers can detect with `isLocked`.
  */
 export const askBriefly = <Row extends pg.QueryResultRow>(client: Database, text: string): Promise<Row[]> =>
   onSource(async () => {
     const settings = setLocally({ lock_timeout: '200ms', row_security: 'off' });
-    // The driver's types do not say that several statements have a list of results.
+    // A multi-statement query returns an array of results, which the driver's typings do not reflect.
     const results = (await client.query(
       `select ${settings}, ${FINDS_OPERATORS}; ${text}`,
     )) as unknown as pg.QueryResult<Row>[];
@@ -286,17 +285,17 @@ async function readPage(
   const { head, tail, rows } = await readTexts(pool, async (select) => {
     const statements = [
       `select ${PAGE_SETTINGS}`,
-      // The lock timeout is set after `next_version`, whose lock it must not affect. Read-only mode keeps functions in filters from writing.
+      // Set the lock timeout after `next_version`, so that it does not apply to the version lock. Read-only mode stops filter functions from writing.
       `select ingestion.next_version()::float8, ${serverOf(shape)}, ${WAITS_BRIEFLY}, ${setLocally({ transaction_read_only: 'on' })}`,
       // This is a separate statement, so that it sees all rows that were committed before the version was assigned.
       queryOf(select),
-      // Our read has locked the table against migrations, so `isCurrent` is reliable. `to_jsonb` copes with release 1.2.0, which lacks `reruns`.
+      // The read above holds a lock that blocks migrations, so `isCurrent` is reliable. `to_jsonb` handles release 1.2.0, which has no `reruns` column.
       `select ${isCurrent}, (select to_jsonb(a) -> 'reruns' from ingestion.attached_tables a where name = ${pg.escapeLiteral(shape.name)})`,
     ];
     const query = { text: statements.join(';'), rowMode: 'array' as const };
-    // The driver's types do not say that several statements have a list of results.
+    // A multi-statement query returns an array of results, which the driver's typings do not reflect.
     const [, first, page, last] = (await onSource(() => pool.query(query))) as unknown as { rows: unknown[][] }[];
-    // The result stays in memory until the next full garbage collection (see `runTogether`), so it must not keep the rows.
+    // Move the rows out of the result object, which stays in memory until the next full GC (see `runTogether`).
     return { head: first?.rows[0], tail: last?.rows[0], rows: (page?.rows.splice(0) ?? []) as RowColumns[] };
   }).catch((error: unknown) => {
     throw blameFilters(error, shape.name, targets);
@@ -320,7 +319,7 @@ async function readPage(
   );
   return {
     version,
-    // A page ends early at `MAX_ENTRIES`, and then has fewer rows.
+    // A page that hits `MAX_ENTRIES` is full even if it has fewer than `limit` rows.
     isFull: isCut || rows.length === limit || (numbers.match(/,/g)?.length ?? 0) + 1 >= MAX_ENTRIES,
     rows: byTarget[0] ?? [],
     byTarget,
@@ -331,11 +330,11 @@ async function readPage(
 
 interface ListedRow {
   key: string[];
-  /** Whether a version of it has ever been published. */
+  /** Whether any version of the row has been published. */
   published: boolean;
 }
 
-/** Lists the rows of a table in the order of their keys. An empty `after` means the first one. */
+/** Lists a table's rows in key order. If `after` is empty, starts at the first row. */
 export async function listRows(pool: Pool, { shape }: Publishable, { after = [], limit }: Read): Promise<ListedRow[]> {
   const order = orderOf(shape);
   const isSame = isEntryOf(shape, keyOfRow(shape));

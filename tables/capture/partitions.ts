@@ -1,4 +1,4 @@
-// No trigger fires when a partition is attached, detached or dropped with its rows. These checks detect when a table needs a snapshot as a result.
+// Attaching, detaching or dropping a partition adds or removes rows without firing triggers. These checks detect when that requires a snapshot.
 import pg from 'pg';
 import { responseTimeout } from '../../runtime/response-timeout.ts';
 import { isDatabaseError } from '../../db/errors.ts';
@@ -9,7 +9,7 @@ import { askBriefly, type Entries, isLocked } from './pages.ts';
 import { isCanceled } from './server.ts';
 import { changesOf, keyNames, keyOfRow, type TableShape } from './table.ts';
 
-/** Resolves with the reason why rows may have changed since the definition `before`, or with undefined if the change list is complete. */
+/** Resolves with a reason if rows may have changed unnoticed since `before`, or with undefined if the change list is complete. */
 export async function partitionChange(
   pool: Pool,
   shape: TableShape,
@@ -17,7 +17,7 @@ export async function partitionChange(
   now: Definition,
 ): Promise<string | undefined> {
   const known = Object.keys(before.files);
-  // If all OIDs are new, the table was restored or replaced, which is not a change of partitions.
+  // If every OID is new, the table was restored or replaced. That does not count as a partition change.
   if (!shape.isPartitioned || !known.some((id) => id in now.files)) return undefined;
   if (known.some((id) => !(id in now.files))) return 'a partition was dropped or detached';
   const watched = new Set(Object.keys(before.triggers).map((name) => /^(\d+) ingestion_truncate_/.exec(name)?.[1]));
@@ -32,8 +32,8 @@ export async function partitionChange(
 }
 
 /**
- * Whether new partitions may have rows that the change list lacks. No page is read from an unknown partition, so each row that was inserted after it
- * was attached still has its entry.
+ * Checks whether new partitions may contain rows missing from the change list. Pages are never read from unknown partitions, so any row
+ * inserted since the partition was attached still has its entry.
  */
 async function mayHaveUnlistedRows(pool: Pool, shape: TableShape, ids: readonly string[]): Promise<boolean> {
   const list = changesOf(shape);
@@ -58,7 +58,7 @@ async function mayHaveUnlistedRows(pool: Pool, shape: TableShape, ids: readonly 
   }
 }
 
-/** SQL for whether a table has no other partitions than those of a definition. */
+/** SQL that checks that the table has no partitions beyond those in the definition. */
 export function hasPartitionsOf({ isPartitioned }: TableShape, { files }: Definition): string {
   if (!isPartitioned) return 'true';
   const parents = Object.keys(files).filter((id) => files[id] === 0);
@@ -66,7 +66,7 @@ export function hasPartitionsOf({ isPartitioned }: TableShape, { files }: Defini
                        except select unnest('{${Object.keys(files).join()}}'::oid[]))`;
 }
 
-/** Whether one of the entries belongs to a new row that is gone without a deletion. Its partition came and went between two checks. */
+/** True if an entry's newly inserted row has vanished with no delete recorded, meaning that its partition was added and removed between checks. */
 export async function hasVanishedRow(pool: Pool, shape: TableShape, { places }: Entries): Promise<boolean> {
   const list = changesOf(shape);
   const isSameEntry = keyNames(shape).map((name) => `e.${name} = c.${name}`);

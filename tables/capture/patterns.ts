@@ -1,4 +1,4 @@
-// Expands the patterns among the arguments of `attach` and `detach`.
+// Expands table name patterns in the `attach` and `detach` arguments.
 import type pg from 'pg';
 import { isPattern, matches } from '../../messages/table-names.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
@@ -7,8 +7,8 @@ import { isAttached } from './detach.ts';
 import { listTables } from './listing.ts';
 
 /**
- * `skipped` says which matching tables cannot be sources, and why. Tables with missing permissions are not skipped, because the `--dry-run` script
- * grants them.
+ * `skipped` lists the matching tables that cannot be attached, with reasons. Missing permissions do not cause a skip, because the
+ * `--dry-run` script grants them.
  */
 export async function tablesToAttach(
   client: pg.ClientBase,
@@ -34,7 +34,7 @@ export async function tablesToDetach(client: pg.ClientBase, given: readonly stri
   return expand(given, attached, 'attached table');
 }
 
-/** A pattern without a match is an error, because both commands mean the whole database if they get no table. */
+/** Throws if a pattern matches nothing, because `attach` and `detach` treat an empty table list as the whole database. */
 function expand(given: readonly string[], names: readonly string[], what: string): string[] {
   const expanded = given.flatMap((one) => {
     const found = isPattern(one) ? names.filter((name) => matches(one, name)) : [one];

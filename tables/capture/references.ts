@@ -3,15 +3,15 @@ import type { Publishable } from './pages.ts';
 import type { Database } from '../../db/pool.ts';
 
 /**
- * Sorts tables so that each comes after those that its foreign keys refer to, as far as cycles allow. A destination with the same foreign keys
- * would otherwise reject every row of a table that comes too early.
+ * Sorts tables in foreign key dependency order, as far as cycles allow. Otherwise, a destination with the same foreign keys would reject
+ * every child row that arrives before its parent.
  */
 export async function referencedFirst<Table extends Publishable>(
   client: Database,
   tables: readonly Table[],
 ): Promise<Table[]> {
   const references = await askSource<{ child: string; parent: string }>(client, {
-    // A foreign key may be defined on single partitions.
+    // Foreign keys can be defined on individual partitions, so map each partition to its root table.
     text: `
       with given as materialized (select name, to_regclass(name) as id from unnest($1::text[]) name)
       select distinct child.name as child, parent.name as parent

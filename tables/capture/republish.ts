@@ -1,7 +1,6 @@
-// Requests to publish rows again. They use the snapshots and the change list, so they survive crashes like any other change.
-//
-// A rerun also has to make consumers process rows that they have already processed. The source keeps the version at which it was requested, and every
-// later version of those rows carries that number. So it does not matter which of them reaches a consumer first, or how often.
+// Republish requests. They go through snapshots and the change list, so they survive crashes like any other change. A rerun must also force
+// consumers to reprocess rows. The source records the version at the time of the request and stamps it on every later version of the
+// affected rows, so delivery order and duplicates do not matter.
 import { castOf, type Key } from './compare.ts';
 import { hasRow, type Pool, type PoolClient, rowsOf } from '../../db/pool.ts';
 import { FINDS_OPERATORS } from '../../db/search-path.ts';
@@ -15,7 +14,7 @@ import { nextVersion } from './targets.ts';
 
 type Bounds = Pick<Rerun, 'from' | 'to'>;
 
-/** How long the rerun of a range is kept, so that ranges do not pile up. The unit is microseconds, as for versions. */
+/** Retention for range reruns, so that they do not pile up. In microseconds, the same unit as versions. */
 const RANGE_KEPT = 30 * 24 * 60 * 60 * 1_000_000;
 
 const typesOf = ({ key }: TableShape): string[] =>
@@ -25,7 +24,7 @@ const typesOf = ({ key }: TableShape): string[] =>
 
 const isWhole = ({ from, to }: Bounds): boolean => from.length + to.length === 0;
 
-/** SQL for whether the key in `columns` is within the bounds. It adds its parameters to `values`. */
+/** SQL that checks whether the key in `columns` is within the bounds. Appends the query parameters to `values`. */
 function isWithin(shape: TableShape, columns: readonly string[], { from, to }: Bounds, values: unknown[]): string {
   const types = typesOf(shape);
   const compare = (operator: string, bound: Key) =>
@@ -35,12 +34,12 @@ function isWithin(shape: TableShape, columns: readonly string[], { from, to }: B
   return `${compare('>=', from)} and ${compare('<=', to)}`;
 }
 
-/** Whether the database can store reruns, which it cannot if release 1.2.0 attached it. */
+/** Whether the database can store reruns. False for databases attached by release 1.2.0. */
 export const keepsReruns = (pool: Pool): Promise<boolean> => attachmentsHave(pool, 'reruns');
 
 /**
- * Requests that the rows within the bounds are published again, and that the kind `rerun` processes them even if they are unchanged. Resolves
- * with their number, or with undefined for a whole table. Rejects with the database's error if a bound does not fit the key.
+ * Queues the rows within the bounds for republishing. If `rerun` names a kind, that kind reprocesses even unchanged rows. Resolves with the
+ * row count, or undefined for a whole table. Rejects with the database error if a bound is invalid for the key's types.
  */
 export const requestRepublish = (
   pool: Pool,
@@ -78,10 +77,7 @@ async function listRange(client: PoolClient, shape: TableShape, bounds: Bounds):
   return rowCount ?? 0;
 }
 
-/**
- * `next_version` holds its lock until the commit, so every page with a higher version is read afterwards. With `isIdle`, all earlier ranges
- * have been published.
- */
+/** `next_version` holds its lock until commit, so any page with a higher version sees this rerun. `isIdle` means that all earlier ranges have been published. */
 async function addRerun(
   client: PoolClient,
   shape: TableShape,
@@ -102,7 +98,7 @@ async function addRerun(
   ]);
 }
 
-/** Resolves with the version of the latest rerun of each row of a page, by kind. It is 0 for a row that has none. */
+/** Maps each kind to the latest rerun version for each row in the page. Rows with no rerun get 0. */
 export async function findReruns(
   pool: Pool,
   shape: TableShape,
@@ -121,7 +117,7 @@ export async function findReruns(
   return versions;
 }
 
-/** Resolves with the indexes of the rows that are within each of the ranges. Only the database knows how keys sort. */
+/** For each range, finds the indexes of the rows inside it. This runs in SQL because only the database knows how the keys sort. */
 async function findWithin(
   pool: Pool,
   shape: TableShape,
@@ -129,7 +125,7 @@ async function findWithin(
   rows: Page['rows'],
 ): Promise<number[][]> {
   const names = keyNames(shape);
-  // The types may reject the key of a deleted row, which needs no rerun.
+  // Skip deleted rows. They need no rerun, and their keys may be invalid for the current types.
   const exists = ({ text, tooLarge, badBytes, isFiltered }: Page['rows'][number]) =>
     text ?? tooLarge ?? badBytes ?? isFiltered;
   const values: unknown[] = names.map((_, n) => rows.map((row) => (exists(row) ? row.key[n] : null)));
@@ -137,7 +133,7 @@ async function findWithin(
   const lists = ranges.map(
     (range) => `array_to_json(array(select n from keys where ${isWithin(shape, names, range, values)}))`,
   );
-  // The empty half of the union gives the keys the collations of their columns.
+  // The empty branch of the union makes the keys inherit the columns' collations.
   const text = `
     with keys (${names.join(', ')}, n) as materialized (
       select ${shape.key.map(({ name }) => name).join(', ')}, 0 from ${shape.name} where false

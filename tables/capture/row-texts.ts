@@ -4,67 +4,67 @@ import { MAX_ROW_BYTES, MAX_ROW_JSON } from '../../messages/body.ts';
 import { BadBytes, keyText } from './bad-bytes.ts';
 import type { Column, TableShape } from './table.ts';
 
-/** The rows and columns of a table that one kind gets. */
+/** The rows and columns that one kind receives from a table. */
 export interface Selection {
-  /** SQL expressions on table `t` for the fields of a JSON object, or a single expression for the whole text of a row. */
+  /** Maps JSON field names to SQL expressions on table `t`. Alternatively, a single expression for the row's entire text. */
   values: Readonly<Record<string, string>> | string;
-  /** An SQL condition on the columns of the table. Rows for which it is not true have no values. */
+  /** An SQL filter on the table's columns. Rows that do not match are returned without values. */
   where?: string | undefined;
-  /** The same as `values` for the columns of the key. If it is set, rows that are deleted or filtered get `keyData`. */
+  /** Like `values`, but for the key columns. If set, deleted and filtered rows include `keyData`. */
   keyValues?: Readonly<Record<string, string>> | undefined;
 }
 
 /** A row as it was when a page was read. */
 export interface PublishableRow {
-  /** The values of the primary key as text. */
+  /** The primary key values as text. */
   key: readonly string[];
-  /** The serialized `values` of the selection. Undefined if the row was deleted, is filtered, is too large, or has bad bytes. */
+  /** The selection's serialized `values`. Undefined if the row is deleted, filtered out, too large, or not convertible to UTF-8. */
   text: string | undefined;
-  /** The size and the largest column of a row that exceeds `MAX_ROW_BYTES` or `MAX_ROW_JSON`. */
+  /** If the row exceeds `MAX_ROW_BYTES` or `MAX_ROW_JSON`, its size and largest column. */
   tooLarge: { bytes: number; column: string } | undefined;
-  /** Set if the row now spells its key differently, such as 1.00 for 1. The old spelling then counts as deleted. */
+  /** The new key text, if it has changed (e.g. from 1 to 1.00). The old key text is then treated as deleted. */
   successor?: readonly string[];
-  /** The text, or else a value of the key, if it cannot be converted to UTF-8. */
+  /** The first value that cannot be converted to UTF-8. The row's text is checked before its key values. */
   badBytes?: BadBytes;
-  /** The `keyValues` of a row that is deleted or filtered, as JSON text. */
+  /** For a deleted or filtered row, its `keyValues` as JSON. */
   keyData?: string;
-  /** The row exists, but does not meet the condition `where`. */
+  /** The row exists but does not match the `where` filter. */
   isFiltered?: true;
-  /** The row was deleted or filtered, and the destination never had it, because its key has bad bytes. */
+  /** Marks a deleted or filtered row that never reached the destination because its key cannot be converted to UTF-8. */
   hasBadKey?: true;
 }
 
 /** Wraps the SQL for a text value, so that `readTexts` can read it as bytes if it is not valid UTF-8. */
 export type Select = (text: string) => string;
 
-/** The columns of a page: numbers and ctids of the entries, the text for each target, and the key. */
+/** One result row of a page query: entry numbers, ctids, one text column per target, then the key values. */
 export type RowColumns = [string | null, string | null, ...(string | BadBytes | null)[]];
 
-/** Markers that replace a row's text. The last two are followed by the JSON of the `PublishableRow` field with the same name. */
+/** Markers that replace a row's text. `tooLarge` and `successor` are followed by the JSON for the matching `PublishableRow` field. */
 const MARKS = { filtered: '', unread: '>', tooLarge: '!', successor: '=' };
 
 /**
- * A transaction-local setting that counts down the page's byte budget. The page ends with the row that exceeds it. SQL cannot stop at a running
- * total, and a window function would serialize all rows first.
+ * A transaction-local setting that tracks the page's remaining byte budget. The row that exceeds the budget ends the page. Plain SQL cannot
+ * stop at a running total, and a window function would serialize all rows first.
  */
 const ROOM = 'ingestion.room';
 export const EMPTY_PAGE = { [ROOM]: String(8 * 1024 * 1024) };
-/** Rows with fewer bytes do not count against the budget, because counting would slow down reading them. */
+/** Rows up to this many bytes are not charged to the budget, because the bookkeeping would slow down reads. */
 const SMALL_ROW = 1_000;
 
-/** PostgreSQL knows the length of these values without reading them. */
+/** True for types whose length PostgreSQL can report without reading the value. */
 const hasLength = ({ baseType = '' }: Column): boolean => /^(text|bytea|character( varying)?)$/.test(baseType);
 
-/** SQL for the size of a column of row `t`, in bytes. It does not read the value, so types without `hasLength` count with their stored size. */
+/** SQL for a column's byte size in row `t`. To avoid reading the value, falls back to the stored size if `hasLength` is false. */
 export const sizeOf = (column: Column): string =>
   `coalesce(${hasLength(column) ? 'octet_length' : 'pg_column_size'}(t.${column.name}), 0)::int8`;
 
-/** `sizes` is a relation of the names and sizes of columns. */
+/** `sizes` is a relation of (column name, size) pairs. */
 const tooLargeOf = (sizes: string): string => `
   (select '${MARKS.tooLarge}' || json_build_object('bytes', sum(size) over (), 'column', name)::text
      from ${sizes} s (name, size) order by size desc limit 1)`;
 
-/** SQL for the values of row `t`. */
+/** SQL that serializes the selected values of row `t`. */
 export function textOf({ values }: Selection): string {
   if (typeof values === 'string') return values;
   const named = Object.entries(values).map(([name, value]) => `${value} as ${pg.escapeIdentifier(name)}`);
@@ -72,12 +72,12 @@ export function textOf({ values }: Selection): string {
 }
 
 /**
- * Selects the `text` of row `t`, or one of the `MARKS`. `spelling` has SQL for the texts that its key must have. Without `offset 0`, PostgreSQL
- * may scan the whole table for each page.
+ * Selects the `text` of row `t`, or one of the `MARKS`. `spelling` contains SQL expressions for the expected key text. Without `offset 0`,
+ * PostgreSQL may scan the whole table for each page.
  */
 export function rowText(shape: TableShape, target: Selection, from: string, spelling?: readonly string[]): string {
   const { values, where = 'true' } = target;
-  // The condition needs the row in the innermost scope, where no other column has the same name. It may end with a comment.
+  // Evaluate the filter with the row as the innermost scope, to avoid name clashes. The newline terminates any trailing SQL comment.
   const isWanted = `(${where}\n)`;
   const key = shape.key.map(({ name }) => `t.${name}::text collate "C"`).join(', ');
   const successor = `case when ${isWanted} then '${MARKS.successor}' || json_build_array(${key})::text collate "default" end`;
@@ -93,7 +93,7 @@ export function rowText(shape: TableShape, target: Selection, from: string, spel
                 else ${textOf(target)} end as text ${from} offset 0)`;
 }
 
-/** Joins the texts of a row as `r0`, `r1` and so on, and counts their bytes. */
+/** Joins each target's row text as `r0`, `r1`, etc., and charges the bytes to the page budget. */
 export function joinTexts(
   shape: TableShape,
   targets: readonly Selection[],
@@ -116,7 +116,7 @@ export const textColumns = (targets: readonly Selection[], select: Select): stri
     })
     .join(', ');
 
-/** Removes the rows for which the page had no room, and returns whether there were any. */
+/** Drops the rows that did not fit in the page. Returns true if any were dropped. */
 export function dropUnread(rows: RowColumns[], targets: number): boolean {
   const end = rows.findIndex((row) => row.lastIndexOf(MARKS.unread, 1 + targets) >= 0);
   if (end >= 0) rows.length = end;

@@ -13,7 +13,7 @@ export async function refuseStandby(pool: Database): Promise<void> {
   throw new CodedError('DATABASE_IS_STANDBY', message);
 }
 
-/** The source database is unavailable. Every function that queries it rejects with this error if retrying may help. */
+/** The source database is unavailable. All source queries reject with this error when the failure is retryable. */
 export class SourceUnavailableError extends Error {
   readonly code = 'DATABASE_UNAVAILABLE';
   override readonly name = 'SourceUnavailableError';

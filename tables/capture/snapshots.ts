@@ -6,7 +6,7 @@ import { changesOf } from './table.ts';
 import type { KeptTarget } from './targets.ts';
 
 interface Snapshot {
-  /** The version at which it began. Another process may have ended it, and begun the next one. */
+  /** The snapshot's starting version. Used to detect that another process has finished this snapshot and started a new one. */
   version: string;
   /** The key of the last row that was published. */
   after: string[] | undefined;
@@ -16,7 +16,7 @@ interface Snapshot {
   skips: string[];
 }
 
-/** Returns the snapshot that is in progress, and begins one if it has been requested. */
+/** Returns the snapshot in progress, first starting one if requested. */
 export async function continueSnapshot(pool: Pool, { shape }: Publishable): Promise<Snapshot | undefined> {
   const [row] = await askSource<
     Pick<Snapshot, 'version' | 'rows' | 'beganAt'> & { walked: string[] | null; targets: KeptTarget[] | null }
@@ -50,10 +50,10 @@ export async function advanceSnapshot(
   return sourceHas(pool, text, [shape.name, rows.at(-1)?.key, rows.length, version]);
 }
 
-/** Recounts a table's published rows and applies `changes`, if its attachment meets `condition`. Rows in the change list are not published yet. */
+/** If the attachment matches `condition`, recounts the table's published rows and applies `changes`. Changes still in the change list are excluded. */
 const countPublished = (pool: Pool, { shape }: Publishable, condition: string, changes = ''): Promise<void> =>
   inSourceTransaction(pool, async (client) => {
-    // Another process must not confirm new rows in the meantime, because they would be missing in `published`.
+    // Lock the attachment. If another process confirmed new rows during the count, `published` would miss them.
     const lock = `select from ingestion.attached_tables where name = $1 and ${condition} for update`;
     if (!(await hasRow(client, lock, [shape.name]))) return;
     await client.query(`select ${WAITS_BRIEFLY}`);
@@ -70,11 +70,11 @@ const countPublished = (pool: Pool, { shape }: Publishable, condition: string, c
 export const endSnapshot = (pool: Pool, table: Publishable, { version }: Snapshot): Promise<void> =>
   countPublished(pool, table, `walk = ${BigInt(version)}`, 'walk = null, walked = null, last_walk = walk,');
 
-/** Corrects the number of rows, unless a snapshot will do that. */
+/** Corrects the published row count. No-op if a snapshot is running or requested, since the snapshot recounts anyway. */
 export const recountRows = (pool: Pool, table: Publishable): Promise<void> =>
   countPublished(pool, table, 'walk is null and not walk_requested');
 
-/** Requests that all rows are published again. A snapshot that is in progress ends first. */
+/** Requests a republish of all rows. Any snapshot in progress finishes first. */
 export async function requestSnapshot(pool: Pool | PoolClient, { shape }: Pick<Publishable, 'shape'>): Promise<void> {
   const text = 'update ingestion.attached_tables set walk_requested = true where name = $1';
   await askSource(pool, text, [shape.name]);

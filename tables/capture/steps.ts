@@ -3,30 +3,30 @@ import pg from 'pg';
 import { CodedError, reasonOf } from '../../runtime/logger.ts';
 import { isDatabaseError } from '../../db/errors.ts';
 
-/** SQL that runs in a separate transaction, and locks at most one table of the application. */
+/** SQL that runs in its own transaction and locks at most one application table. */
 export interface Step {
-  /** The object that it changes, such as the name of the table. */
+  /** The name of the object being changed, such as a table. */
   subject: string;
   sql: string;
-  /** Whether it creates tables or columns, which a subscriber of logical replication would lack. */
+  /** True if the step creates tables or columns, which would be missing on logical replication subscribers. */
   addsTables?: boolean;
   /** True if the step only improves performance. */
   isOptional?: boolean;
-  /** The list that it rebuilds. Writers wait for that, and the longer the list is, the longer they wait. */
+  /** The change list that this step rebuilds. The rebuild blocks writers, and takes longer for larger lists. */
   rebuilds?: string;
 }
 
 /** How long to retry a step while its table is busy, in milliseconds. */
 const RETRY_FOR = 60_000;
-/** The shortest pause between two attempts, in milliseconds. */
+/** Minimum delay between retries, in milliseconds. */
 const SHORTEST_PAUSE = 50;
 
-/** Runs the steps in order. If one fails, those before it stay in effect. */
+/** Runs the steps in order. If a step fails, earlier steps are not rolled back. */
 export async function runPlan(client: pg.ClientBase, steps: readonly Step[]): Promise<void> {
   for (const step of steps) await runStep(client, step);
 }
 
-/** SQL that an administrator can run as it is. */
+/** Renders the steps as a script that an administrator can run as is. */
 export const asScript = (steps: readonly Step[], lockTimeout = '2s'): string =>
   steps.map(({ sql }) => `begin;\nset local lock_timeout = '${lockTimeout}';\n${sql}\ncommit;\n`).join('\n');
 
@@ -44,7 +44,7 @@ async function runStep(client: pg.ClientBase, step: Step): Promise<void> {
         const why = `transactions or a vacuum have been using ${step.subject} for a minute. Repeat the command when it is less busy`;
         throw new CodedError('TABLE_BUSY', why, { cause: error });
       }
-      // We pause for longer than the attempt has blocked writers, so that they can catch up.
+      // Back off for longer than the attempt blocked writers, so they can catch up.
       await setTimeout(SHORTEST_PAUSE + 1.5 * (Date.now() - startedAt));
     }
   }
@@ -58,7 +58,7 @@ function failureOf({ subject }: Step, error: unknown): CodedError {
   return new CodedError('ATTACH_FAILED', `${subject}: ${reasonOf(error)}${advice}`, { cause: error });
 }
 
-/** Quotes the body of a function with a tag that none of the names in it contains. */
+/** Dollar-quotes a function body, choosing a tag that does not occur in the body. */
 export function dollarQuoted(body: string): string {
   let tag = '$$';
   while (`${body}\n`.includes(tag)) tag = `$_${tag.slice(1)}`;
@@ -66,9 +66,9 @@ export function dollarQuoted(body: string): string {
 }
 
 /**
- * SQL that makes a step lose any deadlock. It follows the step's first lock, after which writers can be waiting for us. PostgreSQL would abort such a
- * writer after `deadlock_timeout` if we also wait for it, so the step has to fail sooner. Set `isExclusive` if the following locks conflict with
- * readers, too.
+ * SQL that makes the step the victim of any deadlock. Place it after the step's first lock, when writers may start waiting on us. If we
+ * then wait on such a writer, PostgreSQL aborts the writer after `deadlock_timeout`, so the step must fail first. Set `isExclusive` if the
+ * step's later locks also conflict with readers.
  */
 export function avoidDeadlock(table: string, isExclusive: boolean): string {
   const readers = isExclusive ? '' : ` and mode not in ('AccessShareLock', 'RowShareLock')`;

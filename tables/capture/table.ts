@@ -9,49 +9,49 @@ export interface Column extends NumberedColumn {
   /** The SQL identifier, quoted if necessary. */
   name: string;
   type: string;
-  /** The type without its domains and modifiers. */
+  /** The underlying type, with domains resolved and modifiers stripped. */
   baseType?: string;
-  /** The type without its domains, unless that is a built-in type. A change list stores such key columns as text. */
+  /** The underlying type with domains resolved, or null if it is built in. Change lists store custom-typed key columns as text. */
   customType?: string | null;
 }
 
-/** A table of the user, as the database describes it. */
+/** An application table, as described by the catalog. */
 export interface TableShape {
   /** The schema-qualified SQL name. */
   name: string;
   /** The key columns come first. */
   columns: readonly Column[];
-  /** The primary key, or the unique key that stands in for it. */
+  /** The primary key, or the unique key used in its place. */
   key: readonly Column[];
   hasPrimaryKey: boolean;
   isPartitioned: boolean;
-  /** Our triggers on it, as `TRIGGERS` names them. Empty unless it is attached. */
+  /** Which of our `TRIGGERS` exist on the table. Empty if the table is not attached. */
   triggers: readonly string[];
-  /** The suffix of the names of the table's objects in schema `ingestion`, such as `public_invoices`. It stays the same if the table is renamed. */
+  /** The name suffix for this table's objects in the `ingestion` schema, e.g. `public_invoices`. Stable across table renames. */
   stem: string;
   /**
-   * False if schema `ingestion` is still from release 1.3.0 or older. It then lacks `is_valid` and `former_keys`, and change lists store custom key
-   * types as they are, not as text.
+   * False if the `ingestion` schema dates from release 1.3.0 or earlier. Those schemas have no `is_valid` or `former_keys`, and their
+   * change lists store custom key types natively instead of as text.
    */
   isSchemaCurrent?: boolean;
 }
 
-/** Types with lower IDs are built in, and never change. */
+/** Types with a lower OID are built in and never change. */
 export const FIRST_CUSTOM_ID = 16_384;
 
 /** The triggers of an attached table. Each calls a function whose name ends with the stem. */
 export const TRIGGERS = ['ingestion_truncate', 'ingestion_insert', 'ingestion_update', 'ingestion_delete'] as const;
 
-/** SQL for the name of a trigger without the suffix that it has on a partitioned table. */
+/** SQL for a trigger's name, minus the suffix added on partitioned tables. */
 const TRIGGER_NAME = `regexp_replace(tgname, '(insert|update|delete)_[0-9a-f]{8}$', '\\1')`;
 
-/** Selects our triggers as `g`, with their `stem`. It leaves out the copies that partitions inherit. */
+/** Subquery `g`: our triggers and their `stem`, excluding the clones inherited by partitions. */
 export const OWN_TRIGGERS = `
   (select tgrelid, ${TRIGGER_NAME} as tgname, substring(proname from '^note_[a-z]+_(.*)') as stem
      from pg_trigger join pg_proc p on p.oid = tgfoid join pg_namespace on nspname = 'ingestion' and pg_namespace.oid = pronamespace
     where tgname ~ '^ingestion_(insert|update|delete|truncate$)' and tgparentid = 0) g`;
 
-/** Finds a table by its name in SQL. Throws a `ConfigurationError` that says why it cannot be a source. */
+/** Looks up a table by its SQL name. If the table cannot be used as a source, throws a `ConfigurationError` with the reason. */
 export async function describeTable(client: Database, given: string): Promise<TableShape> {
   const [table] = await askSource<{
     id: number;
@@ -104,7 +104,7 @@ export async function describeTable(client: Database, given: string): Promise<Ta
 
 export const digestOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 8);
 
-/** The stem that a table gets when it is attached under this name. */
+/** Derives the stem for a newly attached table from its name. */
 export function stemOf(name: string): string {
   const plain = name.replaceAll(/[^a-z0-9_]+/gi, '_').toLowerCase();
   // Stems must be unique, and PostgreSQL truncates names to 63 characters, so long or ambiguous names get a hash.

@@ -1,64 +1,64 @@
-// A *target* is a table together with one of its kinds. The source database records each target's message IDs and publishing options.
+// A *target* is a (table, kind) pair. The source database records each target's message IDs and publishing options.
 import { isDeepStrictEqual } from 'node:util';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { RUNNING_DATABASE_ID } from '../../db/same-database.ts';
 import { askSource } from './server.ts';
 import type { Database } from '../../db/pool.ts';
 
-/** An entry of `ingestion.attached_tables.targets`. It remains after its kind has left the config. */
+/** An entry in `ingestion.attached_tables.targets`. Retained even after the kind is removed from the config. */
 export interface KeptTarget {
-  /** The slot is part of the target's message IDs, so it never changes. It is empty for a table's first kind, which keeps the IDs of release 1.2.0. */
+  /** Part of the target's message IDs, so it never changes. Empty for a table's first kind, to keep IDs compatible with release 1.2.0. */
   slot: string;
   kind: string;
-  /** A hash of the options that determine its messages. Null if the config no longer names it. */
+  /** A hash of the options that affect the target's messages. Null if the target was removed from the config. */
   digest: string | null;
-  /** The current columns of a copy whose config lists none, and which therefore follows its table. */
+  /** The current columns, for a copy that has no column list in the config and so tracks the table's schema. */
   columns?: readonly string[];
   /** The columns that are no longer published. The destination still has their last values. */
   former?: readonly string[];
-  /** A hash of the files of the table, if new columns may start without a snapshot. A rewrite changes it. */
+  /** A hash of the table's data files, used to detect rewrites. Only set if columns may be added without a snapshot. */
   files?: string;
   /** The columns that are withheld until an operator allows or hides them. */
   waiting?: readonly string[];
-  /** The `RUNNING_DATABASE_ID` with which a source has last opened it. With that, a consumer notices that its destination is the source. */
+  /** The `RUNNING_DATABASE_ID` from when a source last opened the target. Lets a consumer detect that its destination is the source database. */
   database?: string;
   /** The target skipped all snapshots after its own `lastWalk`, up to and including version `until`. */
   skipped?: { until: number; lastWalk: number | null };
 }
 
-/** The versions at which the current and the last complete snapshot of a table began. */
+/** The starting versions of a table's current snapshot (`walk`) and last completed snapshot (`lastWalk`). */
 interface SnapshotVersions {
   walk: number | null;
   lastWalk: number | null;
 }
 
 export interface KeptTargets extends SnapshotVersions {
-  /** Null until a source has opened the table. Undefined if the database has no column for them, because release 1.2.0 attached it. */
+  /** Null until a source opens the table. Undefined if the database was attached by release 1.2.0 and has no `targets` column. */
   targets: readonly KeptTarget[] | null | undefined;
   isRequested: boolean;
 }
 
-/** A kind that the config gives to a table. */
+/** A kind configured for a table. */
 export interface WantedTarget extends Pick<KeptTarget, 'kind' | 'columns' | 'files' | 'waiting' | 'database'> {
-  /** The columns that may have had values as soon as they were added, such as those with a default. */
+  /** Columns that may have been populated as soon as they were added, e.g. by a default. */
   filled?: readonly string[];
   aliases: readonly string[];
   digest: string;
-  /** True if the target uses only options of release 1.2.0, so that release probably published the same messages. */
+  /** True if the target only uses options that existed in 1.2.0, in which case 1.2.0 probably published identical messages. */
   isPlain: boolean;
 }
 
 export const namespaceOf = (namespace: string, slot: string): string => (slot ? `${namespace}/${slot}` : namespace);
 
-/** The snapshots of a table as one of its targets sees them. */
+/** Returns the table's snapshot versions for one target, ignoring snapshots that the target skipped. */
 export function snapshotsOf({ walk, lastWalk }: SnapshotVersions, target: KeptTarget | undefined): SnapshotVersions {
   const { until = 0, lastWalk: own = null } = target?.skipped ?? {};
   return { walk: (walk ?? 0) > until ? walk : null, lastWalk: (lastWalk ?? 0) > until ? lastWalk : own };
 }
 
 /**
- * Gives each wanted kind the slot that it had under its name or an alias, or a new one. Returns the entries to keep, and the slots whose rows
- * have to be published again. Throws a `ConfigurationError` if it is not known which kind owns the existing messages.
+ * Assigns a slot to each configured kind, reusing any slot recorded under the kind's name or an alias. Returns the entries to store and the
+ * slots that need republishing. Throws a `ConfigurationError` if the owner of the existing messages is ambiguous.
  */
 export function planTargets(table: string, kept: KeptTargets, wanted: readonly WantedTarget[]) {
   const wasPublished = kept.walk !== null || kept.lastWalk !== null;
@@ -71,13 +71,13 @@ export function planTargets(table: string, kept: KeptTargets, wanted: readonly W
   const active = before.filter(({ digest }) => digest !== null);
   const targets: KeptTarget[] = before.map((one) => ({ ...one, digest: null }));
   const outdated: string[] = [];
-  // We sort by name, because the order in the config must not decide which kind gets the first slot.
+  // Sort by name, so that config order does not affect which kind gets the first slot.
   for (const { aliases, isPlain, filled = [], ...target } of wanted.toSorted((a, b) => (a.kind < b.kind ? -1 : 1))) {
     const { kind } = target;
     const previous =
       before.find((one) => one.kind === kind) ??
       before.find((one) => aliases.includes(one.kind)) ??
-      // The only kind of a table passes its messages on to the one that replaces it.
+      // If a table's only kind is replaced, the new kind inherits the existing messages.
       (wanted.length === 1 && active.length === 1 ? active[0] : undefined);
     let slot = previous?.slot ?? '';
     for (let n = 1; !previous && targets.some((one) => one.slot === slot); n++) slot = n === 1 ? kind : `${kind} ${n}`;
@@ -95,7 +95,7 @@ function isOutdated(before: KeptTarget | undefined, now: KeptTarget, filled: rea
   if (before?.digest !== now.digest) return true;
   if (before.waiting?.some((name) => !now.waiting?.includes(name))) return true;
   if (isDeepStrictEqual(before.columns, now.columns)) return false;
-  // A column that begins with nulls on both sides needs no snapshot, because the triggers record each row that gets a value.
+  // A column that starts out null on both sides needs no snapshot, because the triggers capture every later write.
   const { columns = [], former = [], files } = now;
   const beginsEmpty = (name: string) => !filled.includes(name) && !former.includes(name);
   return (
@@ -108,7 +108,7 @@ function isOutdated(before: KeptTarget | undefined, now: KeptTarget, filled: rea
 
 type TargetPlan = ReturnType<typeof planTargets>;
 
-/** Assigns a version. It takes a lock that lasts until the end of the transaction. */
+/** Allocates the next version. Holds a lock until the transaction ends. */
 export const nextVersion = async (client: Database): Promise<number> =>
   (await askSource<{ version: number }>(client, 'select ingestion.next_version()::float8 as version'))[0]?.version ?? 0;
 
@@ -126,8 +126,8 @@ export async function readTargets(client: Database, namespace: string): Promise<
 }
 
 /**
- * Stores a plan, and begins a snapshot for its outdated targets alone, so that the handlers of other kinds do not run again. That replaces a snapshot
- * in progress, and includes its targets. Resolves with false, and changes nothing, if the database no longer matches `kept`.
+ * Saves a plan and starts a snapshot for just the outdated targets, so that other kinds' handlers do not rerun. If a snapshot is in progress, the new
+ * snapshot replaces it and covers its targets too. Resolves with false without saving if the database no longer matches `kept`.
  */
 export async function saveTargets(
   client: Database,
@@ -136,7 +136,7 @@ export async function saveTargets(
   plan: TargetPlan,
 ): Promise<boolean> {
   if (kept.targets === undefined || isDeepStrictEqual(kept.targets, plan.targets)) return true;
-  // A snapshot that is already requested covers all targets, so we do not begin another one.
+  // Do not start a snapshot if one is already requested, since a requested snapshot covers all targets.
   const version = plan.outdated.length === 0 || kept.isRequested ? null : await nextVersion(client);
   const targets = plan.targets.map((target): KeptTarget => {
     if (version === null) return target;
@@ -159,7 +159,7 @@ export async function saveTargets(
   return changed.length > 0;
 }
 
-/** SQL for whether the database still has these targets. Another process of the source may have recorded those of another config. */
+/** SQL that checks that the stored targets still match. Another source process with a different config may have overwritten them. */
 export const hasTargets = (namespace: string, targets: readonly KeptTarget[]): string => `
   (select jsonb_path_query_array(targets, '$[*].digest') from ingestion.attached_tables where namespace = '${namespace}')
   = '${JSON.stringify(targets.map(({ digest }) => digest))}'::jsonb`;

@@ -1,4 +1,4 @@
-// The triggers must not change the result of any statement of the application. `test/differential` checks that.
+// The triggers must never change the result of an application statement. `test/differential` verifies this.
 import pg from 'pg';
 import { dollarQuoted, avoidDeadlock } from './steps.ts';
 import { changesOf, digestOf, FIRST_CUSTOM_ID, keyNames, type TableShape, TRIGGERS } from './table.ts';
@@ -7,7 +7,7 @@ type Stem = Pick<TableShape, 'stem'>;
 
 const noteOf = ({ stem }: Stem, what: string): string => `ingestion.note_${what}_${stem}`;
 
-/** The function with which a source adapts a list that it does not own. */
+/** Names the function that lets a source alter a change list it does not own. */
 export const adapterOf = ({ stem }: Stem): string => `ingestion.adapt_list_${stem}()`;
 
 const shortenerOf = ({ stem }: Stem): string => `ingestion.shorten_list_${stem}`;
@@ -18,8 +18,8 @@ export const keyLiteral = ({ key }: TableShape): string =>
 export const keyNumbersOf = ({ key }: TableShape): string => `'{${key.map(({ number }) => number).join()}}'`;
 
 /**
- * SQL that creates or replaces the functions of a table. They run with the rights of their owner for everyone who writes to the table. The row
- * triggers avoid the cost of setting `search_path`, so they must not use an operator, which the writer could override.
+ * DDL for a table's trigger functions. They are SECURITY DEFINER, and run for anyone who writes to the table. For speed, the row triggers
+ * do not set `search_path`, so they must not use operators, which a writer could override.
  */
 export function functionsSql(table: TableShape): string {
   const { key, stem } = table;
@@ -51,7 +51,7 @@ export function functionsSql(table: TableShape): string {
         return `${isThere} and pg_catalog.int4lt(pg_catalog.pg_column_size(${row}_k${n + 1}), ${Math.floor(SHORT_KEY / key.length)})`;
       })
       .join(' and ');
-  // COALESCE turns a domain into its base type. The inserts stay outside this block, in which each would use up a transaction ID.
+  // COALESCE reduces a domain to its base type. Keep the inserts outside the exception block, or each insert would consume a transaction ID.
   const read = (row: string, statement: string) => `
   -- Writes must not fail if a column of the key has been renamed, has another type than the list, or has lost its constraints.
   begin
@@ -92,7 +92,7 @@ ${permit(what)};
         : `pg_catalog.record_image_eq(row(${now}), row(coalesce(${before}, null)))`;
     })
     .join(' and ');
-  // PL/pgSQL prepares each expression again in every transaction, so the usual changes evaluate as few as possible.
+  // PL/pgSQL re-prepares each expression in every transaction, so evaluate as few expressions as possible in the common cases.
   const classify = `if ${isSameKey} and ${isListable('new')} then is_same := true;
       elsif pg_catalog.texteq(tg_op, 'INSERT') then is_new := ${isListable('new')};
       else ${copy('old')} is_moved := ${isListable('new')} and ${isListable('old')};
@@ -141,9 +141,9 @@ create or replace function ${adapterOf(table)} returns void language sql securit
 }
 
 /**
- * SQL for the function that keeps a list short while no source reads it. Writers call it now and then. It merges the entries that share the key of
- * the entry at `place` into a new one. A source confirms entries by ctid and number, so it cannot remove the new one unread. The oldest entry stays,
- * because it shows how long the row has been waiting and whether it is new.
+ * DDL for the function that compacts a change list while no source is reading it. Writers call the function occasionally to merge all
+ * entries with the same key as the entry at `place`. Sources confirm entries by ctid and number, so the merged entry cannot be deleted
+ * unread. The oldest entry is kept, because it shows how long the row has been waiting and whether the row is new.
  */
 function shortenerSql(table: TableShape): string {
   const list = changesOf(table);
@@ -171,16 +171,16 @@ $$;
 `;
 }
 
-/** Types whose values are short and have only one spelling, with the functions that compare them. */
+/** Maps each small type with a single text form to its equality function. */
 const FIXED_SIZE: Readonly<Record<string, string>> = {
   ...{ smallint: 'int8eq', integer: 'int8eq', bigint: 'int8eq', uuid: 'uuid_eq', date: 'date_eq' },
   ...{ 'timestamp without time zone': 'timestamp_eq', 'timestamp with time zone': 'timestamptz_eq' },
 };
-/** A key of fewer bytes always fits into the index of its list. */
+/** Keys smaller than this many bytes always fit in the change list's index. */
 const SHORT_KEY = 2_000;
 /**
- * True for one change in 64. A counter would always pick the same rows if they change in rotation, and `random()` would disturb a writer that has
- * called `setseed`.
+ * True for 1 in 64 changes. A counter would keep picking the same rows under round-robin updates, and `random()` would interfere with
+ * writers that call `setseed`.
  */
 const SHOULD_MERGE =
   "pg_catalog.int4eq(pg_catalog.int4and(pg_catalog.hashfloat8(pg_catalog.date_part('epoch', pg_catalog.clock_timestamp())), 63), 0)";
@@ -189,9 +189,8 @@ const FIXED_PATH = '\n  set search_path = pg_catalog, pg_temp';
 const typeOf = (value: string): string => `pg_catalog.pg_typeof(${value})`;
 
 /**
- * SQL that adds the triggers that a table lacks. They fire for each row, because triggers for each statement miss what is written directly to
- * a partition or comes by logical replication. They name no column: PostgreSQL would refuse to change its type, and a restore would not find
- * the operators of an extension.
+ * DDL for a table's missing triggers. They are row-level, because statement-level triggers miss direct writes to partitions and logical replication.
+ * They reference no columns, because that would block column type changes, and a restore would fail to find extension operators.
  */
 export function triggersSql(table: TableShape): string {
   const { name } = table;
@@ -204,7 +203,7 @@ export function triggersSql(table: TableShape): string {
     ingestion_delete: rest('after delete', 'row', 'gone'),
   };
   const missing = TRIGGERS.filter((one) => !table.triggers.includes(one));
-  // The trigger for TRUNCATE comes first, because it does not lock the partitions.
+  // Create the TRUNCATE trigger first, because doing so does not lock the partitions.
   const [first, ...others] = missing.map((one) => `create trigger ${triggerName(table, one)} ${definitions[one]};`);
   if (first === undefined) return '';
   const always = `alter table ${name} ${missing.map((one) => `enable always trigger ${triggerName(table, one)}`).join(', ')};`;
@@ -216,16 +215,16 @@ ${others.join('\n')}
 ${ifPermitted(always)}`;
 }
 
-/** Inherited triggers have a suffix, because a table cannot become a partition while it has a trigger with the same name. */
+/** Inherited triggers get a suffix, because a table cannot be attached as a partition if one of its trigger names clashes with the parent's. */
 const triggerName = ({ isPartitioned, stem }: TableShape, trigger: string): string =>
   isPartitioned && trigger !== 'ingestion_truncate' ? `${trigger}_${digestOf(stem)}` : trigger;
 
-/** Selects the triggers that release 1.3.0 or an older one has given a partitioned table. They lack the suffix. */
+/** Selects the unsuffixed triggers that release 1.3.0 or earlier created on a partitioned table. */
 export const unsuffixedTriggers = (table: TableShape): string => `
     select from pg_trigger where tgname ~ '^ingestion_(insert|update|delete)$' and ${table.isPartitioned}
        and tgfoid in (to_regproc('${noteOf(table, 'new')}'), to_regproc('${noteOf(table, 'gone')}'))`;
 
-/** Replaces the `unsuffixedTriggers`. Only the owner of the table could rename them, and before PostgreSQL 15, their copies would keep the old names. */
+/** Recreates the `unsuffixedTriggers`. A rename would require table ownership, and would not propagate to partitions before PostgreSQL 15. */
 export const replaceTriggersSql = (table: TableShape): string => `
 do ${dollarQuoted(`
 begin
@@ -245,7 +244,7 @@ exception when insufficient_privilege then null;
 end`)};
 `;
 
-/** A query for the partitions that have no trigger for TRUNCATE yet. It skips those that the function of the trigger may not read. */
+/** Selects partitions with no TRUNCATE trigger yet, skipping any that the trigger function has no permission to read. */
 export const unwatchedPartitions = (table: TableShape): string => `
     with recursive tree (relid) as (
       select inhrelid from pg_inherits where inhparent = ${pg.escapeLiteral(table.name)}::regclass
@@ -257,7 +256,7 @@ export const unwatchedPartitions = (table: TableShape): string => `
        and not exists (select from pg_trigger where tgrelid = relid and tgfoid = p.oid)`;
 
 export function partitionsSql(table: TableShape): string {
-  // The name differs between tables, because a partition can move from one to another.
+  // Use a per-table trigger name, because a partition can be moved to another table.
   const trigger = `ingestion_truncate_${digestOf(table.stem)}`;
   return `${avoidDeadlock(table.name, false)}
 -- Partitions inherit the triggers for rows, but not the one for TRUNCATE.
@@ -274,7 +273,7 @@ end`)};
 `;
 }
 
-/** The table that has the triggers of a list. */
+/** The table whose triggers feed a change list. */
 export type Holder = Pick<TableShape, 'name' | 'isPartitioned'> & { isPartition?: boolean };
 
 /** Drops functions and, by cascade, their triggers. Only the table's owner could drop the triggers directly. */
@@ -292,7 +291,7 @@ function dropSql(stem: Stem, functions: readonly string[], table: Holder | undef
   );
 }
 
-/** DROP finds the triggers before it has their locks. A partition that is created in between would keep triggers that make each write fail. */
+/** DROP looks up triggers before acquiring their locks. A partition created in between would keep orphaned triggers that fail every write, so abort in that case. */
 const REFUSE_ORPHANS = `do $$
 begin
   if exists (select from pg_trigger where tgname ~ '^ingestion_' and not exists (select from pg_proc where oid = tgfoid)
@@ -304,12 +303,11 @@ $$;
 `;
 const NOTE_FUNCTIONS = `select set_config('ingestion.functions', array(select oid from pg_proc where proname ~ '^note_')::text, true) is null;`;
 
-/** Release 1.2.0 noted changed keys with a fifth trigger. */
+/** Release 1.2.0 used a fifth trigger to record key changes. */
 export const hasMoveTrigger = (table: TableShape): string =>
   `select where to_regprocedure('${noteOf(table, 'moved')}()') is not null`;
 export const dropMoveTriggerSql = (table: TableShape): string => dropSql(table, ['moved'], table);
 
-/** Drops the triggers, the functions and the list. */
 export const dropAllSql = (
   stem: Stem,
   table: Holder | undefined,

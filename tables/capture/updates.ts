@@ -1,4 +1,4 @@
-// A running source keeps its objects in the application's database up to date: after an upgrade, a renamed key, or a new partition.
+// Keeps a running source's objects in the application database up to date after an upgrade, a key rename or a new partition.
 import type pg from 'pg';
 import { type Logger, reasonOf } from '../../runtime/logger.ts';
 import { isDatabaseError } from '../../db/errors.ts';
@@ -16,9 +16,9 @@ export const OUTDATED =
   'The database has triggers or functions of an earlier release, which change lastval() and can block migrations of the application. ' +
   'Run: order-ingestion attach DATABASE_URL. If this user may not, let an administrator run what the command prints with --dry-run';
 
-/** A list with more entries is not rebuilt until it has been published, because writers wait during the rebuild. */
+/** A rebuild blocks writers, so a change list with more entries than this must drain first. */
 const MAX_REBUILT_ENTRIES = 100_000;
-/** Milliseconds until a failed update is repeated. Each attempt on a busy table delays its writers. */
+/** Retry delays for a failed update, in milliseconds. Every attempt on a busy table stalls its writers. */
 const RETRY = { busy: 5_000, refused: 60_000 };
 
 type Plan = (client: pg.ClientBase) => Promise<Step[]>;
@@ -28,7 +28,7 @@ const isNeeded = (steps: readonly Step[]): boolean => steps.some(({ isOptional }
 const attachmentsOf = async (client: Database, system: string): Promise<Attachment[]> =>
   (await readAttachments(client)).filter(({ stem, source = system }) => stem !== undefined && source === system);
 
-/** Whether `OUTDATED` applies to a source. Changes nothing. */
+/** Read-only check for whether the `OUTDATED` warning applies to a source. */
 export async function isOutdated(client: pg.ClientBase, system: string): Promise<boolean> {
   if (!(await hasOutbox(client))) return false;
   if (isNeeded(await planShared(client))) return true;
@@ -39,22 +39,22 @@ export async function isOutdated(client: pg.ClientBase, system: string): Promise
 interface Options {
   pool: Pool;
   system: string;
-  /** If false, the source only checks. */
+  /** If false, the source checks for pending updates but does not apply them. */
   migrates: boolean;
   logger: Logger;
 }
 
 /**
- * Returns a function that updates what it can, and resolves with whether `OUTDATED` still applies. It takes the names of the tables that have
- * not changed since the last call, and rejects only if the database is unavailable.
+ * Returns a function that applies whatever updates it can and resolves with true if `OUTDATED` still applies. Pass it the names of the
+ * tables unchanged since the last call. It only rejects if the database is unavailable.
  */
 export function createUpdater({ pool, system, migrates, logger }: Options) {
-  /** When to try again, for each subject that has steps left. */
+  /** Maps each subject with remaining steps to its next retry time. */
   const pending = new Map<string, number>();
-  /** The shared objects are updated once, so that sources of two releases do not keep overwriting each other. */
+  /** Shared objects are only updated once, so that sources on different releases do not keep overwriting each other's changes. */
   let hasShared = false;
 
-  /** Resolves with the steps that are left. */
+  /** Resolves with the remaining steps. */
   async function update(subject: string, plan: Plan): Promise<Step[]> {
     const steps = await onSource(() => withClient(pool, plan));
     const retryAt = pending.get(subject) ?? 0;
@@ -104,7 +104,7 @@ export function createUpdater({ pool, system, migrates, logger }: Options) {
 
 const isRefusal = (error: unknown): boolean => isDatabaseError(error) || isLocked(error);
 
-/** Whether steps would stop the subscribers of a publication, or keep writers waiting. */
+/** True if the steps would break logical replication subscribers or block writers for too long. */
 async function wouldDisturb(pool: Pool, steps: readonly Step[]): Promise<boolean> {
   for (const { addsTables, rebuilds } of steps) {
     if (addsTables && (await onSource(() => withClient(pool, warnOfPublications))).length > 0) return true;

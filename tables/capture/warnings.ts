@@ -2,12 +2,12 @@ import type pg from 'pg';
 import { relationExists, rowsOf } from '../../db/pool.ts';
 import { warnOfSearchPath } from '../../db/search-path.ts';
 
-/** Any trigger refers to a function, and `pg_dump -t` never includes functions, so this cannot be avoided. */
+/** This limitation is unavoidable: every trigger references a function, and `pg_dump -t` never dumps functions. */
 export const PARTIAL_DUMPS =
   'A dump of single schemas or tables (pg_dump -n or -t) will contain our triggers, but not the schema ingestion that they need. To restore ' +
   "it elsewhere, leave them out: pg_restore -l DUMP | grep -v ' TRIGGER .* ingestion_' > list; pg_restore -L list -d DATABASE_URL DUMP";
 
-/** Returns warnings about the setup of a database and these tables, each with its remedy. Changes nothing. */
+/** Returns setup warnings for the database and these tables, each with a suggested fix. Read-only. */
 export const warnOfSetup = async (client: pg.ClientBase, names: readonly string[]): Promise<string[]> => [
   ...(await warnOfEncoding(client)),
   ...(await warnOfSearchPath(client)),
@@ -48,9 +48,9 @@ async function warnOfTriggers(client: pg.ClientBase, names: readonly string[]): 
   );
 }
 
-/** Returns a warning if publications include, or would include, the tables of our schema. */
+/** Returns a warning for each publication that includes, or would include, our schema's tables. */
 export async function warnOfPublications(client: pg.ClientBase): Promise<string[]> {
-  // PostgreSQL 15 added publications for the tables of a schema.
+  // Schema-level publications were added in PostgreSQL 15.
   const hasSchemas = await relationExists(client, 'pg_catalog.pg_publication_namespace');
   const ofSchema = ` or p.oid in (select pnpubid from pg_publication_namespace join pg_namespace n on n.oid = pnnspid where nspname = 'ingestion')`;
   const publications = await rowsOf<{ name: string }>(

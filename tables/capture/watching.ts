@@ -1,4 +1,4 @@
-// The queries with which a running source polls its database. Their number does not depend on the number of tables.
+// Polling queries for a running source. The query count is independent of the number of tables.
 import pg from 'pg';
 import type { Pool } from '../../db/pool.ts';
 import { readAttachments } from './attachments.ts';
@@ -8,11 +8,10 @@ import { OUTBOX } from './outbox.ts';
 import { askSource, askTogether } from './server.ts';
 import { digestOf, OWN_TRIGGERS, type TableShape } from './table.ts';
 
-/** The pending work of a source. */
 export interface Work {
-  /** The last entry of each change list that is not empty, by the name of its table, and the last message in the outbox. */
+  /** Maps each table with pending changes to its last change list entry, and the outbox to its last message. */
   changes: ReadonlyMap<string, string>;
-  /** The tables for which a snapshot is running or due. */
+  /** Tables with a running or pending snapshot. */
   snapshots: ReadonlySet<string>;
   /** The tables that have former keys to publish. */
   former: ReadonlySet<string>;
@@ -21,8 +20,8 @@ export interface Work {
 const WAITS_BRIEFLY = { name: 'wait_briefly', text: `select set_config('lock_timeout', '200ms', true)` };
 
 /**
- * Asks all lists for work with one prepared statement. It does not touch the tables of the application, so their locks do not affect it. Rejects with
- * an error that `isLocked` recognizes if one of our own tables is locked.
+ * Polls all change lists with one prepared statement. Never touches application tables, so it is unaffected by their locks. If one of our
+ * own tables is locked, rejects with a lock timeout (see `isLocked`).
  */
 export async function findWork(
   pool: Pool,
@@ -55,7 +54,7 @@ export async function findWork(
   return { changes, snapshots, former };
 }
 
-/** Each change of a row in the catalog gives it another `xmin`. Only the statistics of a table are updated in place. */
+/** Any change to a catalog row gives it a new `xmin`. Only table statistics are updated in place. */
 const stampOf = (rows: string): string =>
   `(select count(*) || ' ' || coalesce(sum(hashtext(c.xmin::text)), 0) from ${rows})`;
 
@@ -70,7 +69,7 @@ const STAMP = `
            ${stampOf('pg_enum c')}) as stamp
     from attached`;
 
-/** Reads a fingerprint that changes with nearly every migration. It is much cheaper to read than the definitions of the tables. */
+/** Reads a fingerprint that changes with nearly every migration. This is much cheaper than reading the table definitions. */
 export const readCatalogStamp = async (pool: Pool): Promise<string | undefined> =>
   (await askSource<{ stamp: string }>(pool, { name: 'read_catalog_stamp', text: STAMP }))[0]?.stamp;
 
@@ -83,8 +82,8 @@ const CONDITIONS = `
    where tgname = 'ingestion_insert'`;
 
 /**
- * Returns a fingerprint for each attached table. It covers what publishing depends on besides the `Definition`: keys, permissions, the change list,
- * the source and exclusive locks. A table with unlisted changes gets none, because it must be reopened to move them to its list.
+ * Fingerprints each attached table's publishing prerequisites beyond its `Definition`: keys, permissions, change list, source and exclusive
+ * locks. Tables with unlisted changes are omitted, because they must be reopened to move those changes to the change list.
  */
 export async function readConditions(pool: Pool): Promise<Map<string, string>> {
   const all = await readAttachments(pool);

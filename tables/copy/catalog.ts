@@ -5,8 +5,8 @@ import { FINDS_OPERATORS } from '../../db/search-path.ts';
 import type { Statement } from '../../db/together.ts';
 
 /**
- * Describes the tables of copies in the destination. A foreign key that was just added must not delete rows, so a transaction may only use an
- * earlier description after `findUnchanged` has confirmed it.
+ * Describes copied tables in the destination. A transaction must revalidate a cached description with `findUnchanged` before using it.
+ * Otherwise, a newly added foreign key could delete rows.
  */
 
 export interface Column {
@@ -17,24 +17,24 @@ export interface Column {
   isPrimary: boolean;
   isNullable: boolean;
   isGenerated: boolean;
-  /** Whether equal values may have different texts, such as 1.0 and 1.00. */
+  /** Whether equal values can have different text forms, such as 1.0 and 1.00. */
   hasSpellings: boolean;
-  /** The sequence of a column that is `generated always as identity`. */
+  /** The backing sequence, if the column is `generated always as identity`. */
   sequence: string | null;
 }
 
 export interface Table {
   id: number;
   columns: Column[];
-  /** Whether a foreign key changes other rows when a row of this table is deleted. */
+  /** Whether deleting a row triggers a foreign key action that modifies other rows. */
   actsOnDelete: boolean;
-  /** The columns whose updates make a foreign key change other rows. */
+  /** Updating any of these columns triggers a foreign key action that modifies other rows. */
   actsOnUpdateOf: string[];
-  /** Whether COPY does the same as an insert, and no trigger runs before an insert finds that its row exists. */
+  /** True if COPY is equivalent to INSERT, and no BEFORE INSERT trigger would fire ahead of the conflict check. */
   isPlain: boolean;
-  /** Whether row-level security applies to the consumer, and the table has no policy for it. */
+  /** True if row-level security applies to the consumer and no policy allows the consumer to write. */
   isClosed: boolean;
-  /** The columns of each unique index that applies to all rows, and is checked at once. */
+  /** The columns of each unique index that is neither partial nor deferrable. */
   uniqueKeys: string[][];
   /** Changes whenever the rest of this description may have changed. */
   fingerprint: string;
@@ -42,13 +42,13 @@ export interface Table {
 
 /** The values that a constraint compares in one table. */
 export interface Side {
-  /** The OID of the table. For a partition, it is that of the partitioned table. */
+  /** The table's OID. For a partition, the root table's OID. */
   id: number;
   /** The SQL name of the table or partition. */
   table: string;
   /** SQL expressions with unqualified column names. */
   values: string[];
-  /** Selects the rows to which the constraint applies. */
+  /** SQL condition for the rows that the constraint covers. */
   where: string;
   /** The columns that `values` and `where` use. */
   columns: string[];
@@ -65,7 +65,7 @@ export interface ForeignKey {
   onUpdate: Action;
   /** Whether `onDelete` deletes rows. */
   deletes: boolean;
-  /** The positions of the child's table in the list of copies. */
+  /** Indexes of the entries in `copies` that refer to the child table. */
   childCopies: number[];
 }
 
@@ -82,7 +82,7 @@ const namesOf = (table: string, numbers: string, name = 'attname::text') =>
   `array(select ${name} from unnest(${numbers}) with ordinality k (attnum, place)
            join pg_attribute n on n.attrelid = ${table} and n.attnum = k.attnum order by place)`;
 
-/** Pins how values are parsed and compared until the transaction ends. Run it before `describeTables`, whose type names depend on it. */
+/** Pins parsing and comparison settings for the transaction. Run before `describeTables`, because the settings affect type names. */
 export const FIX_SETTINGS = {
   name: 'fix_copy_settings',
   text: `select set_config('array_nulls', 'on', true), set_config('xmloption', 'content', true), ${FINDS_OPERATORS}`,
@@ -91,7 +91,7 @@ export const FIX_SETTINGS = {
 const isClosed = (id: string) => `(row_security_active(${id}) and not exists (
   select from pg_policy, unnest(polroles) role where polrelid = ${id} and polcmd <> 'r' and (role = 0 or pg_has_role(role, 'usage'))))`;
 
-/** Every change of a row in the catalog gives it another `xmin`. Types and sequences can be renamed without touching the table's rows. */
+/** Any change to a catalog row gives it a new `xmin`. Type and sequence names are included because renaming them leaves the table's catalog rows untouched. */
 const fingerprintOf = (id: string) => `md5(concat(row_security_active(${id}), ${isClosed(id)},
   (select array[oid::text, xmin::text] from pg_class where oid = ${id}),
   array(select concat(xmin, format_type(atttypid, atttypmod), (select xmin from pg_type where oid = atttypid),
@@ -100,14 +100,14 @@ const fingerprintOf = (id: string) => `md5(concat(row_security_active(${id}), ${
   array(select concat(indexrelid, indisvalid) from pg_index where indrelid = ${id} order by indexrelid),
   array(select concat(g.oid, ' ', g.xmin) from ${withPartitions(id)} p (part) join pg_trigger g on tgrelid = part order by g.oid)))`;
 
-/** A statement that returns one row if a description still matches the table with this name. */
+/** A statement that returns one row if the cached description still matches the named table. */
 export const findUnchanged = (name: string, { fingerprint }: Table): Statement => ({
   name: 'find_unchanged_copy',
   text: `select from (select to_regclass($1)::oid as id offset 0) t where ${fingerprintOf('id')} = $2`,
   values: [name, fingerprint],
 });
 
-/** Resolves with one table for each name. */
+/** Resolves with one description per name, in the same order. */
 export const describeTables = (client: Database, names: readonly string[]): Promise<Table[]> =>
   rowsOf<Table>(client, {
     name: 'describe_copies',
@@ -147,7 +147,7 @@ const isReadable = (table: string) =>
   `(select has_table_privilege(oid, 'select') and has_schema_privilege(relnamespace, 'usage') from pg_class where oid = ${table})`;
 const inPartition = (table: string) => `coalesce(pg_get_partition_constraintdef(${table}), 'true')`;
 
-/** Reads the foreign keys from and to some tables, unless the user cannot read their other table. `copies` names all copied tables. */
+/** Reads these tables' incoming and outgoing foreign keys, skipping any that involve an unreadable table. `copies` lists all copied tables. */
 export const readForeignKeys = (
   client: pg.ClientBase,
   ids: readonly number[],

@@ -1,11 +1,11 @@
-// Collects the chunks of large rows.
+// Stores and reassembles the chunks of large rows.
 import pg from 'pg';
 import type { Chunk } from '../../messages/message.ts';
 import { hasRow, type Pool, withClient } from '../../db/pool.ts';
 import { selectionOf } from '../../db/selection.ts';
 import { runTogether } from '../../db/together.ts';
 
-/** Resolves with false, and stores nothing, if the message already has this version or a newer one. */
+/** Stores a chunk. If the message is already at this version or newer, skips the chunk and resolves with false. */
 export const keepChunk = (pool: Pool, { messageId, version, start, bytes }: Chunk): Promise<boolean> =>
   hasRow(
     pool,
@@ -20,7 +20,7 @@ const CHUNK = selectionOf<[start: number, bytes: Buffer]>([
   ['bytes', 'bytea'],
 ]);
 
-/** Resolves with the body to which a chunk belongs, or with undefined unless all of its chunks are stored. */
+/** Reassembles the body that this chunk belongs to. Resolves with undefined if any chunk is still missing. */
 export async function joinChunks(pool: Pool, { messageId, version, size }: Chunk): Promise<Buffer | undefined> {
   const from = `from ingestion.chunks where message_id = ${pg.escapeLiteral(messageId)} and version = ${version}`;
   let body: Buffer | undefined;
@@ -32,7 +32,7 @@ export async function joinChunks(pool: Pool, { messageId, version, size }: Chunk
   return body;
 }
 
-/** Deletes the chunks that are no longer needed. A source that was interrupted in the middle of a row publishes a newer version of it. */
+/** Deletes obsolete chunks. This also cleans up incomplete rows, because a source interrupted mid-row republishes with a newer version. */
 export async function forgetChunks(pool: Pool): Promise<void> {
   await pool.query(`
     delete from ingestion.chunks where ctid = any (array(

@@ -4,7 +4,7 @@ import { type Database, hasRow, rowsOf } from '../../db/pool.ts';
 
 /** Catalog queries about copied tables that only `doctor` needs. */
 
-/** Resolves with the types of a table's columns by name, without their domains. */
+/** Maps a table's column names to their types, with domains resolved. */
 export async function readTypes(client: Database, table: string): Promise<Map<string, string>> {
   const text = `select attname::text, ${baseTypeOf('atttypid', 'atttypmod')} from pg_attribute
                  where attrelid = to_regclass($1) and attnum > 0 and not attisdropped order by attnum`;
@@ -12,18 +12,18 @@ export async function readTypes(client: Database, table: string): Promise<Map<st
 }
 
 export interface Trigger {
-  /** The OID of the table. */
+  /** The table's OID. */
   id: number;
   table: string;
   name: string;
-  /** Whether it can change a row before it is written. */
+  /** True for a row-level BEFORE trigger, which can modify the row. */
   isBefore: boolean;
-  /** The body of its function, without comments. */
+  /** The trigger function's body, with comments stripped. */
   source: string;
   firstArgument: string;
 }
 
-/** Reads the triggers that fire for our writes, including those of partitions. */
+/** Reads the triggers that fire on our writes, including triggers on partitions. */
 export const readTriggers = (client: pg.ClientBase, ids: readonly number[]): Promise<Trigger[]> =>
   rowsOf(
     client,
@@ -36,15 +36,15 @@ export const readTriggers = (client: pg.ClientBase, ids: readonly number[]): Pro
   );
 
 interface Sequence {
-  /** The OID of the table. */
+  /** The table's OID. */
   id: number;
   column: string;
   sequence: string;
-  /** The statement that advances it. */
+  /** SQL that advances the sequence. */
   setval: string;
 }
 
-/** Reads the sequences of integer columns that have never been used, or that are behind the primary key of their table. */
+/** Finds integer column sequences that have never been used or that lag behind the table's highest primary key. */
 export async function readLaggingSequences(client: pg.ClientBase, ids: readonly number[]): Promise<Sequence[]> {
   const sequences = await rowsOf<
     Omit<Sequence, 'setval'> & { table: string; name: string; last: string | null; isKey: boolean }

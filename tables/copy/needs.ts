@@ -22,13 +22,13 @@ import { copiesAmong, hasAll, isSameRow, type Part, POSITION, quoted, withChange
  * - A unique value can only arrive once it has left its previous row.
  */
 
-/** A change can only be written together with `other` or after it. Without `other`, the change that it needs is not among the given ones. */
+/** A dependency: `attempt` must be written with or after `other`. If `other` is undefined, the required change is not in this batch. */
 export interface Need {
   attempt: Attempt;
   other: Attempt | undefined;
   /** The error to report while the dependency is not met. */
   reason: string;
-  /** Set if PostgreSQL checks the constraint row by row. It names the column of `other` in which a temporary value resolves the conflict. */
+  /** The column in `other` where a temporary value would resolve the conflict. Only set if PostgreSQL checks the constraint row by row. */
   spare: Spare | undefined;
 }
 
@@ -37,7 +37,7 @@ export interface Spare {
   mayBeNull: boolean;
 }
 
-/** A query that finds `Need`s. It selects the position `n` of a change, and the position `other` of the change that it needs. */
+/** A query that finds `Need`s. It selects two positions: `n` for the change and `other` for its dependency. */
 type Question = Pick<Need, 'reason'> & { text: string; spare?: Spare | undefined };
 
 export async function findNeeds(client: pg.ClientBase, parts: readonly Part[], kinds: Kinds): Promise<Need[]> {
@@ -54,9 +54,9 @@ export async function findNeeds(client: pg.ClientBase, parts: readonly Part[], k
 }
 
 /**
- * Rejects with a `StillReferencedError` if one statement with these changes would make a foreign key change or delete rows of a copy. Only their
- * source may do that: it does not republish unchanged rows, so nothing would bring such a row back. `when` is `before parking` if temporary values
- * are going to separate the old children of a value from its new ones.
+ * Rejects with a `StillReferencedError` if writing these changes in one statement would cascade to copied rows. Only the source may update
+ * or delete copied rows: it never republishes unchanged rows, so nothing would repair the damage. Pass `before parking` if temporary values
+ * will separate a value's old children from its new children.
  */
 export async function refuseCascades(
   client: pg.ClientBase,
@@ -82,17 +82,17 @@ export async function refuseCascades(
     ...(when ? [] : getsChildren(parts, reference)),
   ]);
   if (questions.length === 0) return;
-  // The locks come first, so that no other transaction can add a child after the check.
+  // Lock first, so that no other transaction can add a child after the check.
   const { text, values } = withChanges(parts);
   await client.query(`${text} select ${locks.join(', ')}`, values);
   const unmet = (await ask(client, parts, questions)).find(({ other }) => !other);
   if (unmet) throw new StillReferencedError(unmet.reason);
 }
 
-/** An action is `guarded` if it would change a copy. We treat it like `restrict`. */
+/** A foreign key action is `guarded` if it would modify a copied table. Guarded actions are treated like `restrict`. */
 type Reference = Omit<ForeignKey, 'onDelete' | 'onUpdate'> &
   Record<'onDelete' | 'onUpdate', Action | 'guarded'> & {
-    /** Whether it refers to the natural key of its parent. */
+    /** Whether the foreign key references the parent's natural key. */
     isNatural: boolean;
   };
 
@@ -107,7 +107,7 @@ async function referencesOf(client: pg.ClientBase, parts: readonly Part[], kinds
           copying?.hasAllColumns === true || key.child.columns.some((name) => columns.includes(name)),
       );
       const guard = (action: Action, isHarmful: boolean) => (action === 'changes' && isHarmful ? 'guarded' : action);
-      // The consumer does not know the key of the child's source, so an update may change a copied column that is not listed.
+      // Guard all updates: the child's source key is copied even if not listed, and the consumer does not know which columns it uses.
       return {
         ...key,
         onDelete: guard(key.onDelete, key.deletes ? children.length > 0 : isCopied),
@@ -136,8 +136,8 @@ async function referencesOf(client: pg.ClientBase, parts: readonly Part[], kinds
 }
 
 /**
- * A change of the primary key arrives as a deletion and a new row. If children refer to other columns of that row, its *natural key*, they
- * stay as they are and forbid the deletion. So a new row that has the natural key of a deleted one is written as an update of it.
+ * A primary key change arrives as a delete plus an insert. Children that reference the row by other columns (its *natural key*) do not
+ * change, so they would block the delete. A delete and an insert with the same natural key are therefore written as one update.
  */
 export async function withNaturalKeys(client: pg.ClientBase, parts: readonly Part[], kinds: Kinds): Promise<Part[]> {
   if (!parts.some(({ put, gone }) => put.length > 0 && gone.length > 0)) return [...parts];
@@ -187,7 +187,7 @@ function needsChildren(parts: readonly Part[], reference: Reference, actions: ty
   return [{ text, reason: stillReferenced(reference) }];
 }
 
-/** The parents that leave, each with the `successor` that keeps its children: a change that gives the same value to another row. */
+/** SQL for the parent values being removed. `successor` is the change, if any, that moves the value to another row and so keeps the children valid. */
 function leavingParents(parts: readonly Part[], reference: Reference): string | undefined {
   const { parent, isNatural } = reference;
   const parents = leaving(parts, parent);
@@ -199,7 +199,7 @@ function leavingParents(parts: readonly Part[], reference: Reference): string | 
     : `(select a.*, case when ${succeeds} then b.n end as successor from ${outerJoin(parents, successors, valuesOf(parent))})`;
 }
 
-/** Finds parents that leave while a reference to them arrives. Actions run at the end of a statement, so they would reach the new child. */
+/** Finds parents that are removed while gaining a new child. Foreign key actions run at the end of the statement, so they would hit that child. */
 function getsChildren(parts: readonly Part[], reference: Reference): Question[] {
   const [parents, children] = [leavingParents(parts, reference), arriving(parts, reference.child)];
   if (parents === undefined || children === undefined) return [];
@@ -212,7 +212,7 @@ function getsChildren(parts: readonly Part[], reference: Reference): Question[] 
 const stillReferenced = ({ name, child }: Reference): string =>
   `it violates foreign key constraint "${name}", because rows of table ${child.table} still refer to it`;
 
-/** Whether leaving parent `a` triggers one of the actions. */
+/** SQL that checks whether removing parent `a` triggers any of `actions`. */
 const hasAction = ({ onDelete, onUpdate }: Reference, actions: typeof WAITING): string =>
   `case when a.is_gone then ${String(actions.includes(onDelete))} else ${String(actions.includes(onUpdate))} end`;
 
@@ -226,7 +226,7 @@ function needsValue(parts: readonly Part[], index: UniqueIndex, references: read
   return [{ text, reason, spare: index.isDeferrable ? undefined : spareColumn(part, index, references) }];
 }
 
-/** Chooses the column of a unique index in which a temporary value does the least harm. */
+/** Picks the unique index column where a temporary value does the least harm. */
 function spareColumn({ columns, key }: Part, index: UniqueIndex, references: readonly Reference[]): Spare | undefined {
   const isIn = (side: 'parent' | 'child', name: string) =>
     references.some((one) => one[side].id === index.id && one[side].columns.includes(name));
@@ -234,9 +234,9 @@ function spareColumn({ columns, key }: Part, index: UniqueIndex, references: rea
     (column) =>
       index.columns.includes(column.name) && !(key.includes(column) || column.isGenerated || column.sequence !== null),
   );
-  // A null would cascade to the children, which would then lose their parent.
+  // Never null a referenced column: the null would cascade and orphan the children.
   const nullable = candidates.find(({ name, isNullable }) => isNullable && index.allowsNulls && !isIn('parent', name));
-  // A column of a foreign key only accepts a temporary value if the key is deferred.
+  // Avoid foreign key columns, which only accept a temporary value if the constraint is deferred.
   const { name } = nullable ?? candidates.findLast((column) => !isIn('child', column.name)) ?? candidates[0] ?? {};
   return name === undefined ? undefined : { column: name, mayBeNull: nullable !== undefined };
 }
@@ -264,11 +264,11 @@ const selected = (side: Side, part?: Part): string =>
     ...(part?.key ?? []).map((column, n) => `${quoted(column)} as k${n}`),
   ].join(', ');
 
-/** The rows of the table that a constraint applies to. */
+/** SQL for the existing rows that a constraint covers. */
 const stored = (side: Side, part?: Part): string =>
   `(select tableoid as relation, ctid as place, ${selected(side, part)} from ${side.table} where ${side.where})`;
 
-/** For each part of a table, the changes that a constraint can see. `n` is their position among all changes. */
+/** For each of the table's parts, SQL for the changes relevant to a constraint. `n` is a change's position across all parts. */
 function changesOf(parts: readonly Part[], side: Side): { part: Part; put?: string; gone?: string }[] {
   let before = -1;
   return parts.flatMap((part, n) => {
@@ -288,7 +288,7 @@ function changesOf(parts: readonly Part[], side: Side): { part: Part; put?: stri
 const unionOf = (selects: readonly string[]): string | undefined =>
   selects.length === 0 ? undefined : `(${selects.join(' union all ')})`;
 
-/** The changes that give their row a value that it does not have yet, with this value and whether the row is new. Undefined if there can be none. */
+/** SQL for the changes that give a row a new value. Selects the value and `is_new`. Returns undefined if no such change is possible. */
 function arriving(parts: readonly Part[], side: Side): string | undefined {
   const values = valuesOf(side);
   return unionOf(
@@ -303,7 +303,7 @@ function arriving(parts: readonly Part[], side: Side): string | undefined {
   );
 }
 
-/** The changes that remove a value from their row, with this value and the row's `PLACE`. Undefined if there can be none. */
+/** SQL for the changes that remove a value from a row. Selects the value and the row's `PLACE`. Returns undefined if no such change is possible. */
 function leaving(parts: readonly Part[], side: Side): string | undefined {
   const values = valuesOf(side);
   return unionOf(

@@ -11,8 +11,8 @@ const PAUSE = 10_000;
 const pausedUntil = new WeakMap<TableKind, number>();
 
 /**
- * Inserts the rows of new messages with COPY, which parses values like our other statements. Rejects with a unique violation if a row exists.
- * Resolves with false, and writes nothing, if COPY does not apply, for example because no unique key would catch an existing row.
+ * Inserts rows for new messages using COPY, which parses values the same way as our other statements. Rejects with a unique violation if a
+ * row already exists. Resolves with false without writing if COPY cannot be used, e.g. because no unique key would catch duplicates.
  */
 export async function copyNewRows(client: pg.ClientBase, part: Part): Promise<boolean> {
   const { kind, table, columns, put } = part;

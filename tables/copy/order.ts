@@ -4,21 +4,21 @@ import { inTransaction, type Pool } from '../../db/pool.ts';
 import { findNeeds, type Need, type Spare } from './needs.ts';
 import { partsOf } from './parts.ts';
 
-/** Attempts whose changes can only be written in one statement. */
+/** Attempts whose changes must be written in a single statement. */
 export interface Group {
   attempts: Attempt[];
-  /** The rows that have to give up a unique value before that statement, and the column in which they get a temporary one. */
+  /** Rows that must release a unique value before the statement runs, each with the column to set to a temporary value. */
   parked: ({ attempt: Attempt } & Spare)[];
 }
 
 interface Order {
-  /** Each group comes after the groups that it depends on. Adjacent groups can be merged. */
+  /** In dependency order. Adjacent groups can be merged. */
   groups: Group[];
-  /** The attempts that need a change that is missing, directly or through others. */
+  /** Attempts that depend, directly or transitively, on a missing change. */
   blocked: { attempt: Attempt; reason: string }[];
 }
 
-/** Finds an order in which the constraints of the destination accept the changes of copies. Writes nothing. */
+/** Orders the changes to copied tables so that they satisfy the destination's constraints. Read-only. */
 export const orderCopies = (pool: Pool, attempts: readonly Attempt[], kinds: Kinds): Promise<Order> =>
   inTransaction(pool, async (client) =>
     orderOf(attempts, await findNeeds(client, await partsOf(client, attempts), kinds)),
@@ -54,15 +54,12 @@ function orderOf(attempts: readonly Attempt[], needs: readonly Need[]): Order {
   return order;
 }
 
-/**
- * The strongly connected components of a graph, each after those that it points to (Tarjan's algorithm). It does not recurse, because a
- * chain of rows can be longer than the stack.
- */
+/** Returns a graph's strongly connected components in dependency order (Tarjan's algorithm). Iterative, because a long chain of rows could overflow the stack. */
 function componentsOf<Node>(nodes: readonly Node[], targetsOf: (node: Node) => Node[]): Node[][] {
   const components: Node[][] = [];
-  /** Visited nodes without a component. */
+  /** Visited nodes not yet assigned to a component. */
   const open: Node[] = [];
-  /** The position of each visited node in `open`. It becomes infinite when the node gets its component. */
+  /** Maps each visited node to its index in `open`, or to Infinity once the node is assigned to a component. */
   const positions = new Map<Node, number>();
   const path: { position: number; lowest: number; targets: Node[] }[] = [];
   const visit = (node: Node) => {

@@ -7,7 +7,7 @@ import { withoutOutdated } from '../../db/destination/messages/replaced-keys.ts'
 import { tableOf } from '../../db/destination/sinks/table.ts';
 import { type Column, describeTables, FIX_SETTINGS, type Table } from './catalog.ts';
 
-/** The changes of one copy, with the table description that their statements need. */
+/** One copy's changes, plus the table description needed to build their SQL. */
 export interface Part {
   kind: TableKind;
   table: Table;
@@ -15,10 +15,10 @@ export interface Part {
   key: Column[];
   /** The key and the other copied columns. */
   columns: Column[];
-  /** The attempts that store a row, and those that delete one. */
+  /** `put` holds the attempts that store a row, and `gone` holds the deletions. */
   put: Attempt[];
   gone: Attempt[];
-  /** The columns by which a new row is recognized as a deleted one whose primary key has changed. */
+  /** Columns used to pair an inserted row with a deleted row when the primary key has changed. */
   naturalKey?: Column[];
   /** Maps key column names in the messages to the names in the table, where they differ. */
   renamed?: ReadonlyMap<string, string>;
@@ -28,21 +28,21 @@ export const usesCopySink = (kind: AnyKind): kind is TableKind => kind.sink === 
 
 export const copiesAmong = (kinds: Kinds): TableKind[] => [...kinds.values()].filter(usesCopySink);
 
-/** Whether an attempt changes the table of a copy. */
+/** Whether an attempt modifies a copied table. */
 export const changesCopy = ({ outcome }: Attempt): boolean =>
   (outcome.state === 'stored' || (outcome.state === 'deleted' && outcome.deletion.isFollowed)) &&
   usesCopySink(outcome.kind);
 
-/** Changes of one copy with the same columns. */
+/** Changes that belong to one copy and share the same columns. */
 interface Changes extends Pick<Part, 'kind' | 'put' | 'gone'> {
   key: readonly string[];
-  /** If the copy has no list of columns, they come from the first stored row, and are undefined until then. */
+  /** If the copy has no column list, this is taken from the first stored row and is undefined until then. */
   columns: readonly string[] | undefined;
-  /** The version of one of the changes. */
+  /** A representative version, used for sorting. */
   version: number;
 }
 
-/** Groups the changes of copies by table, in the order in which their source published them, which is parents first. */
+/** Groups the changes by copied table. The groups are in publishing order, which puts parents first. */
 export function changesOf(attempts: readonly Attempt[]): Changes[] {
   const found: Changes[] = [];
   for (const attempt of attempts) {
@@ -67,13 +67,13 @@ export function changesOf(attempts: readonly Attempt[]): Changes[] {
   return found.sort((a, b) => a.version - b.version);
 }
 
-/** Only the body of a new message is sure to have the original key. Later, an operator may have edited it, so we use the key of the version. */
+/** Only trust the body's key if the message is new. An operator may have edited an older body, so use the key stored with the version. */
 const keyOf = ({ state, content, version }: Message): object =>
   state === 'new' && content && 'message' in content
     ? fieldsOf(fieldsOf(content.message).key)
     : (JSON.parse(version?.key ?? '{}') as object);
 
-/** Whether an object has exactly these fields in this order. It runs for every row, so it allocates nothing. */
+/** Checks that an object has exactly these fields, in this order. Runs for every row, so it avoids allocations. */
 function hasNames(fields: object, names: readonly string[]): boolean {
   let n = 0;
   for (const name in fields) {
@@ -83,7 +83,7 @@ function hasNames(fields: object, names: readonly string[]): boolean {
   return n === names.length;
 }
 
-/** Groups the changes of copies like `changesOf`, and describes their tables. */
+/** Groups changes with `changesOf` and attaches each group's table description. */
 export async function partsOf(client: pg.ClientBase, attempts: readonly Attempt[]): Promise<Part[]> {
   const changes = changesOf(await withoutOutdated(client, attempts));
   return changes.length === 0 ? [] : partsIn(await describeTablesOf(client, changes), changes);
@@ -97,7 +97,7 @@ export async function describeTablesOf(client: pg.ClientBase, changes: readonly 
   );
 }
 
-/** `tables` has one table for each entry of `changes`. */
+/** `tables` and `changes` are parallel arrays. */
 export const partsIn = (tables: readonly Table[], changes: readonly Changes[]): Part[] =>
   changes.map(({ kind, key, columns, put, gone }, n) => {
     const table = tables[n] as Table;
@@ -106,7 +106,7 @@ export const partsIn = (tables: readonly Table[], changes: readonly Changes[]): 
       const rename = (names: readonly string[]) => names.map((name) => renamed.get(name) ?? name);
       return { ...emptyPart(kind, table, rename(key), rename(columns ?? kind.columns)), put, gone, renamed };
     }
-    // Only the source knows the key of a copy, so the consumer could not check its columns at startup.
+    // Only the source knows a copy's key, so the consumer could not validate the key columns at startup.
     if (!hasAll(table.columns, key))
       throw new RowLeftOutError(
         `table ${kind.table} lacks a column of the source's primary key (${key.join(', ')}): add it`,
@@ -114,7 +114,7 @@ export const partsIn = (tables: readonly Table[], changes: readonly Changes[]): 
     return { ...emptyPart(kind, table, key, columns), put, gone };
   });
 
-/** `create` renames a column of the key when the source does, while messages with the previous name may still be on their way. */
+/** Maps old key column names to new names. `create` mirrors the source's renames, but in-flight messages may still use the old names. */
 function renamesOf({ columns, uniqueKeys }: Table, key: readonly string[]): Map<string, string> | undefined {
   if (uniqueKeys.some((names) => names.every((name) => key.includes(name)))) return undefined;
   const primary = columns.filter(({ isPrimary }) => isPrimary);
@@ -141,37 +141,37 @@ export const quoted = ({ name }: Pick<Column, 'name'>): string => pg.escapeIdent
 export const hasAll = (columns: readonly Column[], names: readonly string[]): boolean =>
   names.every((name) => columns.some((column) => column.name === name));
 
-/** Whether the table cannot have two rows with the same key of the source. */
+/** Whether a unique index in the destination enforces uniqueness of the source key. */
 export const hasUniqueKey = ({ table, key }: Part): boolean => table.uniqueKeys.some((names) => hasAll(key, names));
 
-/** Matches two rows by some columns. */
+/** SQL condition that rows `a` and `b` are equal on `columns`. */
 export const agreeIn = (columns: readonly Column[], a: string, b: string): string =>
   columns.map((column) => `${a}.${quoted(column)} = ${b}.${quoted(column)}`).join(' and ');
 
-/** Matches row `t` of the table with change `s`. */
+/** SQL condition that matches table row `t` to change `s`. */
 export const isSameRow = ({ key }: Part): string => agreeIn(key, 't', 's');
 
-/** Whether two rows have the same texts in some columns. */
+/** SQL condition that rows `a` and `b` have identical text in `columns`. */
 function spellAlike(columns: readonly Column[], a: string, b: string): string {
   const textOf = (row: string) =>
     `row(${columns.map((column) => `${row}.${quoted(column)}::text`).join(', ')})::text collate "C"`;
   return `${textOf(a)} = ${textOf(b)}`;
 }
 
-/** Matches row `t` of the table with deletion `s`. A row that spells the key differently belongs to another message. */
+/** SQL condition that matches table row `t` to deletion `s`. A row with different key text belongs to another message and must not match. */
 export function isDeletedRow(part: Part): string {
   const loose = part.key.filter(({ hasSpellings }) => hasSpellings);
   return loose.length > 0 ? `${isSameRow(part)} and ${spellAlike(loose, 't', 's')}` : isSameRow(part);
 }
 
-/** The column of `put` and `gone` that numbers their rows, starting at 1. */
+/** The 1-based row number column in `put` and `gone`. */
 export const POSITION = '"ingestion.position"';
-/** The column of `put` that names a column whose amount of money would be rounded. */
+/** An extra column in `put`. If a money value would be rounded, it holds the affected column's name. */
 export const ROUNDED = '"ingestion.rounded"';
 
 /**
- * The start of a statement about some parts, and its parameters. It defines the relations `put0` and `gone0` with the changes of the first
- * part, `put1` and `gone1`, and so on. Their columns have the names and types of the table's columns.
+ * Builds a WITH clause and its parameters. Each part's changes become a pair of CTEs (`put0` and `gone0`, `put1` and `gone1`, etc.), with
+ * the same column names and types as the table.
  */
 export function withChanges(parts: readonly Part[]): { text: string; values: string[] } {
   const relations = parts.flatMap((part, n) => [
@@ -182,11 +182,11 @@ export function withChanges(parts: readonly Part[]): { text: string; values: str
   return { text: `with ${relations.join(', ')}`, values };
 }
 
-/** The rows or keys of some attempts of a part, with the names of the table's columns. */
+/** Returns the attempts' rows (or keys, for deletions), using the destination's column names. */
 export const rowsIn = (part: Part, attempts: readonly Attempt[]): Row[] =>
   attempts.map((attempt) => withNamesOf(part, rowOf(attempt) ?? {}));
 
-/** Applies the renames to a row. They overwrite any field with the new name, which belongs to a column that has since been dropped. */
+/** Applies the renames to a row. Any field that already has the new name comes from a since-dropped column, so it is overwritten. */
 const withNamesOf = ({ renamed }: Part, row: Row): Row =>
   renamed ? { ...row, ...Object.fromEntries([...renamed].map(([from, to]) => [to, row[from] ?? null])) } : row;
 
@@ -199,7 +199,7 @@ const keysOfGone = (part: Part): Row[] =>
     return successor ? { ...key, [SUCCESSOR.name]: [withNamesOf(part, successor.key)] } : key;
   });
 
-/** SQL for the deletions, except those that would hit a row whose key has another spelling. A `numeric(10, 2)` column even stores 1 and 1.00 alike. */
+/** SQL for the deletions, skipping any that would hit a row with different key text. Note that `numeric(10, 2)` stores 1 and 1.00 identically. */
 function goneFrom(part: Part, json: string): string {
   const { key, gone, kind } = part;
   if (gone.length === 0 || !(gone.some(successorOf) || key.some(({ hasSpellings }) => hasSpellings)))
@@ -215,13 +215,13 @@ const rowOf = ({ outcome }: Attempt): Row | undefined =>
 
 export const isMoney = ({ baseType }: Column): boolean => baseType === 'money' || baseType === 'money[]';
 
-/** All values arrive as JSON strings, which the input function of their type reads. Unlike a cast, it never truncates a value. */
+/** Values arrive as JSON strings and are parsed by each type's input function, which, unlike a cast, never truncates. */
 function rowsFrom({ key }: Part, columns: readonly Column[], json: string): string {
-  // The input of `money` depends on `lc_monetary`, so amounts arrive as numbers.
+  // Parsing `money` depends on `lc_monetary`, so amounts are sent as plain numbers.
   const amounts = columns.filter((column) => isMoney(column) && !key.includes(column));
   const readAs = (column: Column): string => {
     if (amounts.includes(column)) return column.baseType.replace('money', 'numeric');
-    // A JSON type would keep the string as a JSON string.
+    // Read JSON columns as text. Otherwise the value would stay a JSON string instead of being parsed.
     return column.baseType === 'json' || column.baseType === 'jsonb' ? 'text' : column.type;
   };
   const values = columns.map((column) => {

@@ -9,17 +9,17 @@ import { TOTALS_NOW } from '../../db/destination/totals.ts';
 import type { Group } from './order.ts';
 import { writeCopies } from './write.ts';
 
-/** The limits of one read. Large rows have a separate byte budget of the same size, so that they do not crowd out the others. */
+/** Per-read limits. Large rows get their own `MAX_BYTES` budget, so that they do not crowd out small rows. */
 const MAX_MESSAGES = 50_000;
 const MAX_BYTES = 32 * 1024 * 1024;
 
-/** If more messages wait than can be read, each sort order selects a different subset. The IDs of numbered rows ascend with their keys. */
+/** When too many messages are waiting for one read, each sort order picks a different subset. For integer keys, message ID order follows key order. */
 export const SELECTIONS = ['message_id desc', 'message_id', 'random()'] as const;
 
-/** Copies have no handler that could fail, so a transient error means that the row waits for others. */
+/** Copies have no handler that could fail, so a transient error always means that the row is waiting for other rows. */
 const WAITS = `m.error_kind = 'transient' and (m.due_at is not null or (m.died_at is not null and m.state = 'dead'))`;
 
-/** A cheap check: do these kinds have any message that is waiting or dead? */
+/** Cheap check for whether these kinds have any waiting or dead messages. */
 export const hasUnfinished = (pool: Pool, kinds: readonly string[]): Promise<boolean> =>
   hasRow(
     pool,
@@ -27,7 +27,7 @@ export const hasUnfinished = (pool: Pool, kinds: readonly string[]): Promise<boo
     [kinds],
   );
 
-/** Reads the messages of copies that wait for other rows or became dead letters while waiting, except in paused lanes. */
+/** Reads copy messages that are waiting for other rows or were dead-lettered while waiting. Skips paused lanes. */
 export async function readWaiting(
   pool: Pool,
   kinds: readonly string[],
@@ -53,9 +53,9 @@ export async function readWaiting(
 }
 
 /**
- * Writes the changes of waiting messages in one statement, and lets these messages begin a new cycle, whose first attempt will find its row
- * in place. It skips messages that have ended or begun another cycle, and passes the others, as they were, to `beforeCommit` and to the caller.
- * It does not settle the messages, because it holds no delivery that would bring back a lost attempt record.
+ * Writes the waiting messages' changes in one statement and starts a new cycle for each message, so its next attempt finds the row already
+ * written. Skips messages that have finished or changed cycle. The rest are passed to `beforeCommit` and returned, in their pre-update
+ * state. The messages are not settled here: with no delivery in hand, a lost attempt record could not be recovered.
  */
 export const writeAhead = (
   pool: Pool,
@@ -64,7 +64,7 @@ export const writeAhead = (
   beforeCommit: (messages: readonly KeptMessage[]) => Promise<void>,
 ): Promise<KeptMessage[]> =>
   inTransaction(pool, async (client) => {
-    // A message may have failed again since it was read. Its content is the same as long as its cycle is.
+    // Match on the cycle only. A message may have failed again since it was read, but its content never changes within a cycle.
     const inSameCycle = `join unnest($1::uuid[], $2::int[]) i (id, cycle) on m.message_id = i.id and m.cycle = i.cycle
                         where m.state in ('waiting', 'dead') order by m.message_id for update of m`;
     const values = [attempts.map(({ message }) => message.messageId), attempts.map(({ message }) => message.cycle)];
@@ -77,7 +77,7 @@ export const writeAhead = (
     return messages;
   });
 
-/** A row that was refused just before its table changed may be marked dead after that. So the cutoff moves by 30 s once that time has passed. */
+/** A row rejected just before a schema change may be marked dead just after it. To cover this race, extend the cutoff by 30 s once 30 s have passed. */
 const REFUSED_BEFORE_CHANGE = `
   select message_id
     from (select kind, max(applied_at) as at from ingestion.descriptions where kind = any ($1) and applied_at is not null group by kind) d,
@@ -86,7 +86,7 @@ const REFUSED_BEFORE_CHANGE = `
                      and died_at < case when now() > at + interval '30 s' then at + interval '30 s' else at end offset 0) m
    limit 200`;
 
-/** Begins a new cycle for some of the dead letters that their table refused before it last followed its source. Otherwise like `writeAhead`. */
+/** Starts a new cycle for a batch of dead letters that were rejected before the table's last schema change. See `writeAhead` for `beforeCommit` and the result. */
 export async function retryRefused(
   pool: Pool,
   kinds: readonly string[],

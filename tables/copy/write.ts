@@ -30,7 +30,7 @@ import {
   withChanges,
 } from './parts.ts';
 
-/** Keeps a table equal to a table of a source. The values are in the source's own text form, so they need no check. */
+/** Keeps a destination table in sync with a source table. Values arrive in the source's own text format, so they need no validation. */
 const copySink: Sink<TableKind> = {
   accept: (kind, row) => ({ state: 'stored', kind, row: row as Row }),
   statements: (_, { deletes }) => (deletes ? ['replace', 'delete'] : ['replace']),
@@ -42,7 +42,7 @@ const copySink: Sink<TableKind> = {
 
 export const ALL_SINKS = createSinks(copySink);
 
-/** The last description of each copy's table. Confirming it costs a fraction of reading it, and needs no extra round trip. */
+/** Caches each copy's table description. Revalidating is much cheaper than rereading, and needs no extra round trip. */
 const described = new WeakMap<TableKind, Table>();
 
 function planCopies(attempts: readonly Attempt[], options: PlanOptions): Plan {
@@ -76,8 +76,8 @@ function planCurrent(attempts: readonly Attempt[], options: PlanOptions): Plan {
 }
 
 /**
- * Writes the changes of copies among the attempts. `client` must be in a transaction, which has to be rolled back if this rejects. A row that
- * is already equal is left alone, so writing a change twice fires no row trigger twice.
+ * Writes these attempts' changes to the copied tables. `client` must be in a transaction, and the caller must roll back on error. Unchanged
+ * rows are skipped, so replaying a change does not fire row triggers again.
  */
 export async function writeCopies(
   client: pg.ClientBase,
@@ -109,12 +109,12 @@ async function writeInOrder(client: pg.ClientBase, parts: readonly Part[], optio
   }
 }
 
-/** Rejects with the database's error if it would not run the statement that writes a copy. Writes nothing, and fires no trigger. `client` must be in a transaction. */
+/** Dry-runs a copy's write statement and rejects with any database error. Writes nothing and fires no triggers. `client` must be in a transaction. */
 export async function probeCopy(client: pg.ClientBase, kind: TableKind, isFollowed = false): Promise<void> {
   await client.query(FIX_SETTINGS.text);
   const [table] = (await describeTables(client, [tableOf(kind)])) as [Table];
   await refuseClosed(client, kind, table);
-  // The primary key of the destination stands in for that of the source.
+  // Use the destination's primary key as a stand-in for the source's key.
   const primary = table.columns.filter(({ isPrimary }) => isPrimary).map(({ name }) => name);
   const part = emptyPart(kind, table, primary);
   if (part.columns.length === 0) return;
@@ -123,7 +123,7 @@ export async function probeCopy(client: pg.ClientBase, kind: TableKind, isFollow
   await client.query(`explain ${text}, ${[...steps.put, ...(isFollowed ? steps.gone : [])].join(', ')} select`, values);
 }
 
-/** Whether the types of a copy reject the key of a deletion, so that it cannot have such a row. */
+/** True if a deletion's key is invalid for the destination's column types, in which case the row cannot exist there. */
 export async function rejectsKey(client: pg.ClientBase, attempt: Attempt): Promise<boolean> {
   try {
     const parts = await partsOf(client, [attempt]);
@@ -138,14 +138,14 @@ export async function rejectsKey(client: pg.ClientBase, attempt: Attempt): Promi
   }
 }
 
-/** Row-level security would make deletions miss their rows without an error. This makes PostgreSQL report the missing permission instead. */
+/** Row-level security would make deletes silently miss their rows. Force PostgreSQL to raise a permission error instead. */
 async function refuseClosed(client: pg.ClientBase, kind: TableKind, { isClosed }: Table): Promise<void> {
   if (isClosed) await client.query(`set local row_security to off; select from ${tableOf(kind)} limit 0`);
 }
 
-/** The result of a statement for each part. */
+/** The write statement's result for one part. */
 interface Result {
-  /** The rows that were written or were already equal. */
+  /** The number of rows written or already up to date. */
   stored?: number;
   rounded?: string | null;
 }
@@ -157,7 +157,7 @@ async function writeParts(client: pg.ClientBase, parts: readonly Part[]): Promis
   });
   const changes = withChanges(parts);
   const text = `${changes.text}, ${steps.join(', ')} select ${parts.map(resultOf).join(', ')}`;
-  // Only single-table statements are prepared. Their plans last as long as the connection, and there are too many combinations of tables.
+  // Only prepare single-table statements. Plans live as long as the connection, and there are too many possible table combinations.
   const name = parts.length === 1 ? { name: hash('md5', text) } : {};
   const [results = []] = await rowsOf<Result[]>(client, { ...name, text, values: changes.values, rowMode: 'array' });
   for (const [n, part] of parts.entries()) {
@@ -177,13 +177,13 @@ async function writeParts(client: pg.ClientBase, parts: readonly Part[]): Promis
 
 const outsideKey = ({ columns, key }: Part): Column[] => columns.filter((column) => !key.includes(column));
 const identitiesOf = (part: Part): Column[] => outsideKey(part).filter(({ sequence }) => sequence !== null);
-/** The columns that an update sets. They include key columns whose values may be equal but spelled differently. */
+/** The columns that an UPDATE sets. Includes key columns where equal values can differ in text form. */
 const updatedOf = (part: Part): string[] =>
   [...part.key.filter(({ hasSpellings }) => hasSpellings), ...outsideKey(part)].flatMap((column) =>
     column.isGenerated || column.sequence !== null ? [] : quoted(column),
   );
 
-/** Compares the bytes of the values, because some types have no equality, and others take different values as equal. */
+/** Uses binary comparison, because some types have no equality operator and others treat distinct values as equal. */
 function differs(part: Part): string {
   const names = updatedOf(part);
   const rowOf = (alias: string) => `row(${names.map((name) => `${alias}.${name}`).join(', ')})`;
@@ -195,7 +195,7 @@ function stepsOf(part: Part, n: number, isSame = isSameRow(part)): Record<'put' 
   const table = tableOf(part.kind);
   const inserted = part.columns.flatMap((column) => (column.isGenerated ? [] : quoted(column))).join(', ');
   const set = updatedOf(part).map((name) => `${name} = s.${name}`);
-  // The rows of new messages rarely exist, and other rows nearly always do. So the likelier step runs first, and the other only if rows remain.
+  // New messages almost always need an insert, and other messages an update. Run the likelier step first, and the second only if rows remain.
   const areNew = part.put.length > 0 && part.put.every(({ message }) => message.state === 'new' && !message.replaces);
   const ifLeftBy = (step: string) => `and (select count(*) from ${step}${n}) < (select count(*) from put${n})`;
   const update = `update ${table} t set ${set.join(', ')} from put${n} s
@@ -226,8 +226,8 @@ function stepsOf(part: Part, n: number, isSame = isSameRow(part)): Record<'put' 
 }
 
 /**
- * SQL for a part's `Result`. Each step runs when its rows are first counted, so a deletion frees its unique values for the updates, and an update
- * frees them for the inserts. Its other subqueries see the table as it was before the statement.
+ * SQL for a part's `Result`. Each CTE runs when it is first counted, so deletes free up unique values for updates, and updates free them
+ * for inserts. The remaining subqueries see the table as it was before the statement.
  */
 function resultOf(part: Part, n: number): string {
   const count = (relation: string) => `(select count(*) from ${relation})`;
@@ -244,7 +244,7 @@ function resultOf(part: Part, n: number): string {
   return `json_build_object(${fields.join(', ')})`;
 }
 
-/** Corrects the rows that have another value in an identity column. */
+/** Fixes rows whose identity column value differs from the source. */
 async function renumber(client: pg.ClientBase, part: Part, column: Column): Promise<void> {
   const { text, values } = withChanges([part]);
   const different = await rowsOf<{ n: number }>(
@@ -256,7 +256,7 @@ async function renumber(client: pg.ClientBase, part: Part, column: Column): Prom
     await setIdentity(client, { ...part, put: part.put.slice(n - 1, n), gone: [] }, column);
 }
 
-/** A column that is `generated always` can only be set to the next value of its sequence, so we set the sequence temporarily. */
+/** A `generated always` column can only be updated to its sequence's next value, so temporarily reposition the sequence. */
 async function setIdentity(client: pg.ClientBase, part: Part, column: Column): Promise<void> {
   const { sequence } = column;
   const mayMove = `select pg_advisory_xact_lock(hashtextextended($1, 0))
@@ -281,7 +281,7 @@ async function setIdentity(client: pg.ClientBase, part: Part, column: Column): P
   if (!after?.is_equal) throw new RowLeftOutError(`${problem}: make it "generated by default" in the destination`);
 }
 
-/** PostgreSQL checks a unique index after each row, so rows that exchange their values first get temporary ones. */
+/** PostgreSQL checks unique indexes after each row, so rows that swap values need temporary values first. */
 async function park(client: pg.ClientBase, part: Part, parked: Readonly<Group['parked']>): Promise<void> {
   const own = new Set(part.put);
   for (const column of part.columns) {
@@ -300,7 +300,7 @@ async function park(client: pg.ClientBase, part: Part, parked: Readonly<Group['p
   }
 }
 
-/** SQL for a value that no stored or incoming row has. Undefined if we cannot generate one for the type. */
+/** SQL for a value not used by any stored or incoming row. Undefined if the type is not supported. */
 function temporaryValue({ kind }: Part, column: Column): string | undefined {
   const { baseType } = column;
   const name = quoted(column);
@@ -309,7 +309,7 @@ function temporaryValue({ kind }: Part, column: Column): string | undefined {
     return `${highest} + s."ingestion.rank"`;
   if (/^timestamp with(out)? time zone$/.test(baseType)) return `${highest} + s."ingestion.rank" * interval '1 s'`;
   if (baseType === 'uuid') return 'gen_random_uuid()';
-  // The old text stays at the end, because a check constraint may require its format.
+  // Keep the old text as a suffix, in case a check constraint enforces a format.
   if (/^(text|character|character varying|(.*\.)?citext)$/.test(baseType))
     return `left(md5(random()::text), 8) || t.${name}`;
   return undefined;

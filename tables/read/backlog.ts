@@ -11,24 +11,24 @@ import { responseTimeout } from '../../runtime/response-timeout.ts';
 import type { OpenedTables } from './tables.ts';
 import { attachedOf, ignoreTableProblem, lasting } from './problems.ts';
 
-/** Milliseconds between two readings of the backlog, which is also the precision of the lag. */
+/** Backlog polling interval in milliseconds. This is also the resolution of the lag metric. */
 const INTERVAL = 5_000;
-/** Counting a large backlog is slow, so a reading is cached for this multiple of its duration. */
+/** Counting a large backlog is slow, so cache each result for this many times as long as the count took. */
 const RESTS = 20;
-/** How long a scrape waits for a new reading before it uses the previous one, in milliseconds. */
+/** How long a scrape waits for fresh values before falling back to the previous values, in milliseconds. */
 const SCRAPE_TIMEOUT = 1_000;
 
 interface Options {
   pool: Pool;
   registry: Registry;
-  /** Receives the lag of each table in seconds, unless the source only publishes on request. */
+  /** Populated with each table's lag in seconds. Left empty if the source only publishes on request. */
   lags?: Map<string, number>;
   openTables: () => Promise<OpenedTables>;
   isContinuous: boolean;
   logger: Logger;
 }
 
-/** Adds the metrics of each table and the outbox, and returns the task that keeps them current. */
+/** Registers the table and outbox metrics, and returns the task that refreshes them. */
 export function backlogTask({ pool, registry, lags, openTables, isContinuous, logger }: Options): Task {
   let tables = new Map<string, { isStopped: boolean; size: number | undefined; ages: Ages }>();
 
@@ -94,12 +94,12 @@ export function backlogTask({ pool, registry, lags, openTables, isContinuous, lo
   return { name: 'backlog', interval: INTERVAL, runOnce: (stop) => unlessAborted(read(), stop) };
 }
 
-/** Beyond this number of sightings, every second one is forgotten. */
+/** Above this many sightings, the history is thinned by dropping every other entry. */
 const MAX_SIGHTINGS = 1_000;
 
 /**
- * Estimates how long entries have been waiting, from their ascending numbers alone, because a timestamp would slow down writers. An entry is at least
- * as old as our first sighting of its number or a higher one.
+ * Estimates entry ages from the ascending entry numbers alone, because storing a timestamp would slow down writers. An entry has been
+ * waiting at least since we first saw an equal or higher number.
  */
 export function createAges() {
   let sightings: { newest: number; at: number }[] = [];

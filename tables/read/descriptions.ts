@@ -1,11 +1,11 @@
-// Decides when the descriptions of copied tables are published. Each one precedes the rows that need it.
+// Decides when to publish the descriptions of copied tables. A description always precedes the rows that depend on it.
 import type { Lanes } from '../../messages/lanes.ts';
 import { publicationsOfDescription, type TableDescription } from '../../rabbitmq/descriptions.ts';
 import type { Publication, PublisherSession } from '../../rabbitmq/publisher.ts';
 import type { SourceBatch } from './inlet.ts';
 import type { Target } from './targets.ts';
 
-/** After this many milliseconds, the description is sent again with the next rows, because the destination may have been restored or replaced. */
+/** After this many milliseconds, resend the description with the next batch, in case the destination has been restored or replaced. */
 const REPEATED_AFTER = 10_000;
 
 export const descriptionsOf = (targets: readonly Target[]): TableDescription[] =>
@@ -15,13 +15,13 @@ type Tables = readonly { targets: readonly Target[] }[];
 
 /** Publishes each description once, even if its table is empty or has no changes. */
 export function createAnnouncements() {
-  /** The ID of the latest description of each kind. */
+  /** Maps each kind to the ID of its last published description. */
   const announced = new Map<string, string>();
   const newIn = (tables: Tables) =>
     tables.flatMap(({ targets }) => descriptionsOf(targets)).filter(({ id, kind }) => announced.get(kind) !== id);
   return {
     areDue: (tables: Tables): boolean => newIn(tables).length > 0,
-    /** Returns the batch of the descriptions that have not been published yet, if there are any. */
+    /** Returns one batch with all unpublished descriptions, or an empty array if there are none. */
     batchesOf(tables: Tables): SourceBatch[] {
       const descriptions = newIn(tables);
       const confirm = () => {
@@ -35,10 +35,10 @@ export function createAnnouncements() {
 }
 export type Announcements = ReturnType<typeof createAnnouncements>;
 
-/** The descriptions that each session has sent. A new session starts with none, because the broker may have lost its data. */
+/** Tracks sent descriptions per session. A new session resends everything, because the broker may have lost its data. */
 const sentIn = new WeakMap<PublisherSession, Map<string, { id: string; at: number }>>();
 
-/** The descriptions that have to precede a batch. They count as sent, because a session ends if one of its publications fails. */
+/** Returns the descriptions to send ahead of a batch. Marking them as sent right away is safe, because a failed publish ends the session. */
 export function describeBefore(
   { descriptions = [], size }: SourceBatch,
   session: PublisherSession,

@@ -8,19 +8,19 @@ import type { DroppedTable } from './matching.ts';
 import type { Addition, TableState } from './table-state.ts';
 import type { StoppedTable } from './problems.ts';
 
-/** The inlet of a source. `publishInlet` publishes its batches, and confirms each one once the broker has confirmed its messages. */
+/** A source's inlet. `publishInlet` publishes each batch, then confirms the batch once the broker has confirmed all its messages. */
 export interface SourceInlet extends Inlet<Outgoing> {
   /**
-   * Yields the messages that are waiting now, and ends even if more keep arriving. A batch that was not confirmed is yielded again by the
-   * next call, with the same message IDs. If `messages` or `confirm` fails permanently, its error is thrown at the `yield`, where the inlet may handle it.
+   * Yields the currently pending messages, then ends even if more keep arriving. The next call yields unconfirmed batches again, with the
+   * same message IDs. If `messages` or `confirm` fails permanently, the error is thrown into the generator, so the inlet can handle it.
    */
   read(reading: Reading): Batches;
-  /** A cheap check of whether `read` has something to do. */
+  /** Cheap check for whether `read` has any work. */
   hasWork(): Promise<boolean>;
   counts(): Promise<SourceCounts>;
   /** Called before `read`. If it rejects, publishing does not start. */
   begin?(reading: Pick<Reading, 'isRequested'>): Promise<void>;
-  /** Makes `read` yield everything again. An inlet that deletes what it has published cannot do that. */
+  /** Makes `read` yield everything again. Not available on inlets that delete messages after publishing. */
   resync?(): Promise<void>;
 }
 
@@ -31,22 +31,22 @@ export interface SourceBatch extends Batch<Outgoing> {
   version?: number;
   /** The primary key of the last row. */
   lastKey?: readonly string[] | undefined;
-  /** The rows were read for a snapshot, and have not necessarily changed. */
+  /** True if the rows were read for a snapshot, so they have not necessarily changed. */
   isSnapshot?: boolean;
-  /** Forces the messages to be sent in lists even if there are few, for example because more are waiting. */
+  /** Forces the messages to be packed into lists even if the batch is small, e.g. because more are pending. */
   inLists?: boolean;
-  /** The messages are in the order in which they were sent, and may have any kind. */
+  /** True if the messages are in send order and may be of any kind. */
   isSequence?: boolean;
-  /** The descriptions of the copies that the rows belong to. A batch without rows only publishes these. */
+  /** Descriptions of the copied tables that these rows belong to. An empty batch publishes only the descriptions. */
   descriptions?: readonly TableDescription[];
 }
 
 export interface Reading {
-  /** True if a client has requested publishing and relies on its result. Otherwise, `read` will soon be called again. */
+  /** True if a client requested this run and depends on the result. If false, `read` will be called again soon. */
   isRequested: boolean;
-  /** Repeats a step while its server is unavailable. Rejects after too long without progress, or once publishing is stopped. */
+  /** Retries a step while the server is unavailable. Rejects if progress stalls for too long or publishing is stopped. */
   retry: <T>(step: () => Promise<T>) => Promise<T>;
-  /** Reports why the inlet is waiting. Pass undefined when it continues. Throws after too long without progress. */
+  /** Reports why the inlet is waiting. Pass undefined when the wait is over. Throws if progress stalls for too long. */
   waitFor: (reason: string | undefined) => void;
   signal: AbortSignal;
   logger: Logger;
@@ -63,10 +63,10 @@ interface SourceCounts {
   outdated?: string | undefined;
 }
 
-/** A server that a plugin's source needs is unavailable. Publishing waits for it, and the API answers 503 with the `code`. */
+/** A server required by a plugin's source is unavailable. Publishing waits until it is back, and the API responds with 503 and `code`. */
 export abstract class ServerUnavailableError extends Error {
   abstract readonly code: string;
-  /** The server's name, as the subject of a sentence. */
+  /** The server's display name, phrased to work as the subject of a sentence. */
   abstract readonly server: string;
 }
 
@@ -76,7 +76,7 @@ export interface SourceContext {
   lanes: Lanes;
   /** The maximum number of rows in a page. */
   pageSize: number;
-  /** Whether the source may change its own tables. */
+  /** Whether the source may migrate its own tables. */
   migrates: boolean;
   logger: Logger;
 }

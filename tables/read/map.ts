@@ -1,11 +1,11 @@
-// Applies the option `map` of a copy. Its error messages reach the broker, so they never quote a value.
+// Applies a copy's `map` option. Error messages are sent to the broker, so they must never include row values.
 import { fieldsOf } from '../../messages/body.ts';
 import type { TextRow } from '../../messages/message-kind.ts';
 
-/** The JSON of a mapped row, or a `fault` that completes a sentence beginning with the row's name. */
+/** Either the mapped row's JSON or a `fault`, an error text to append to the row's name. */
 type Mapped = { json: string; fault?: undefined } | { json?: undefined; fault: string };
 
-/** `json` has the published columns of a row, and `key` the values of the columns named `keyNames`. Never throws. */
+/** Runs `map` on a row. `json` contains the published columns, and `key` contains the values for `keyNames`. Never throws. */
 export function mapRow(
   map: (row: TextRow) => unknown,
   json: string,
@@ -13,7 +13,7 @@ export function mapRow(
   key: readonly string[],
 ): Mapped {
   const data = JSON.parse(json) as Record<string, string | null>;
-  // The function gets a copy, so that it may change its argument.
+  // Pass a copy, so that `map` is free to mutate its argument.
   const given = { ...data };
   for (const [n, name] of keyNames.entries()) given[name] ??= key[n] ?? '';
   try {
@@ -46,7 +46,7 @@ export function mapRow(
   }
 }
 
-/** Converts a boolean, a bigint or a number to a string. Other values stay as they are, including NaN and numbers that may have lost digits. */
+/** Stringifies booleans, bigints and numbers. Returns anything else unchanged, including NaN and numbers that may have lost precision. */
 export function asText(value: unknown): unknown {
   const isSafeNumber = typeof value === 'number' && Math.abs(value) <= Number.MAX_SAFE_INTEGER;
   return isSafeNumber || typeof value === 'boolean' || typeof value === 'bigint' ? String(value) : value;
@@ -54,7 +54,7 @@ export function asText(value: unknown): unknown {
 
 const refused = (what: string): Mapped => ({ fault: `was not published, because map ${what}` });
 
-/** Returns the class of an error, with the first file and line in its stack. */
+/** Returns the error's class name and the file and line of its top stack frame. */
 function describeThrown(error: unknown): string {
   if (!(error instanceof Error)) return 'something that is not an Error';
   const [, frames = ''] = error.stack?.split(`${error.message}\n`, 2) ?? [];

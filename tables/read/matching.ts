@@ -1,5 +1,5 @@
-// Finds the tables that the patterns of a source match, and keeps up with those that are created, dropped and renamed. The messages of a matched
-// table belong to its name, as its copy does: a renamed table is a new one, and a table that takes an old name takes over its message IDs.
+// Finds the tables that match a source's patterns, and tracks creates, drops and renames. A matched table's messages and copy are tied to
+// its name: a renamed table counts as new, and a table that reuses an old name inherits the old message IDs.
 import { isDeepStrictEqual } from 'node:util';
 import { asArgument, type Attachment, readAttachments } from '../capture/attachments.ts';
 import { attachBriefly, detachBriefly, hasPublishedNothing } from '../capture/by-source.ts';
@@ -18,15 +18,15 @@ import { concernsTable, explain, ignoreTableProblem, type StoppedTable, TablePro
 
 export interface Matching extends ConfiguredTables {
   system: string;
-  /** The kinds of matched tables are added here. A table whose kind collides with another one is stopped. */
+  /** The registry that matched tables' kinds are added to. A table is stopped if its kind collides with an existing kind. */
   kinds?: Kinds | undefined;
-  /** Whether the caller is the source itself, which reserves what it opens. Otherwise, nothing is changed. */
+  /** True if the caller is the source itself, which claims the tables it opens. If false, nothing is modified. */
   claims?: boolean;
   /** Lets the source attach and detach tables. */
   attaching?: { pool: Pool; logger: Logger } | undefined;
 }
 
-/** A matched table that no longer exists. Its copies stay as they are, so the balance counts whatever the destination has of their kinds. */
+/** A matched table that no longer exists. Its copies are left untouched, so the balance uses the destination's counts for these kinds. */
 export interface DroppedTable {
   table: string;
   kinds: string[];
@@ -45,10 +45,10 @@ interface State extends Matching {
   attachments: readonly Attachment[];
 }
 
-/** Resolves with the targets that are worth opening, and with the reasons why the other matched tables are not. */
+/** Resolves with the targets to open, plus a reason for each matched table that was skipped. */
 export async function matchTables(client: Database, matching: Matching): Promise<Matched> {
   const listed = matching.patterns?.length ? await listTables(client) : undefined;
-  // Detaching removes what an earlier release has recorded about a table, so the guard comes first.
+  // Create the guard first, because detaching a table deletes the metadata that earlier releases recorded for it.
   let guard = await guardHidden(client, matching);
   if (!listed) return { targets: matching.tables, stopped: [], dropped: [], guard };
   const read = async (): Promise<State> => ({
@@ -61,7 +61,7 @@ export async function matchTables(client: Database, matching: Matching): Promise
     if (await detachOutdated(state)) state = await read();
   } catch (error) {
     if (!concernsTable(error)) throw error;
-    // Without our own tables, it is not known whether a matched table may be published.
+    // If our own tables are unreadable, we cannot tell which matched tables are safe to publish, so stop them all.
     const stopped: StoppedTable[] = [];
     for (const { name } of listed) if (isMatched(matching, name)) stopped.push(await explain(client, name, error));
     return { targets: matching.tables, stopped, dropped: [], guard };
@@ -80,7 +80,7 @@ export async function matchTables(client: Database, matching: Matching): Promise
     } catch (error) {
       stopped.push(withAdvice(await explain(client, table.name, error)));
     }
-  // Attaching a table may have changed its key, and has created the table for the inventory if that was missing.
+  // Rebuild the guard: attaching may have changed a table's key or created the inventory table.
   if (matching.attaching && !isDeepStrictEqual(state.attachments, await readAttachments(client)))
     guard = await guardHidden(client, matching);
   const refused = new Set(stopped.map(({ table }) => identityOf(table)));
@@ -93,7 +93,7 @@ export async function matchTables(client: Database, matching: Matching): Promise
   };
 }
 
-/** Adds the advice to exclude the table. Use it for tables that only a pattern has matched. */
+/** Appends a hint about excluding the table. Use only for tables matched by a pattern rather than by name. */
 export const withAdvice = (stopped: StoppedTable): StoppedTable =>
   ['unusable', 'permission', 'policy', 'not_attached'].includes(stopped.problem) && !stopped.reason.includes("': []")
     ? {
@@ -111,7 +111,7 @@ export const isNamed = ({ tables }: ConfiguredTables, name: string): boolean =>
 const holderOf = ({ listed }: State, attachment: Attachment | undefined): ListedTable | undefined =>
   listed.find(({ stem }) => stem !== undefined && stem === attachment?.stem);
 
-/** Whether to attach a table automatically although the config names it. We do if a pattern also matches it, unless its predecessor was renamed. */
+/** Whether to auto-attach a table that the config lists by name. True if a pattern also matches it, unless the name's previous table was renamed. */
 function isOverride(state: State, { name, stem }: ListedTable): boolean {
   if (stem !== undefined || !isNamed(state, name) || !isMatched({ ...state, tables: [] }, name)) return false;
   const previous = state.attachments.find((one) => one.name === name);
@@ -138,7 +138,7 @@ async function detachOutdated(state: State): Promise<boolean> {
   return isChanged;
 }
 
-/** Whether the balance can forget a table that is gone. The copy of an empty one may still have rows, for example those of a dropped partition. */
+/** Whether the balance can forget a dropped table. Even an empty table's copy may still have rows, e.g. from a dropped partition. */
 async function leavesNothing(state: State, attachment: Attachment): Promise<boolean> {
   return !staysAsCopy(state, attachment.name) && hasPublishedNothing(state.client, attachment);
 }
@@ -146,13 +146,13 @@ async function leavesNothing(state: State, attachment: Attachment): Promise<bool
 const matchedKindsOf = (state: State, table: string) =>
   tablesOf(state, [table]).flatMap(({ kind, pattern }) => (pattern === undefined ? [] : kind));
 
-/** Whether the copies of a dropped table remain. A `~` suffix means that another table has taken its name, and with it its kind. */
+/** Whether a dropped table's copies are kept. A `~` suffix means that another table has taken over both the name and the kind. */
 const staysAsCopy = (state: State, table: string): boolean =>
   matchedKindsOf(state, table).every(({ copying }) => copying) && !/~[\da-f]{8}$/.test(table);
 
 /**
- * Whether a table that was renamed to a name in the config keeps its attachment. If it replaces a copied table, it takes over that table's messages
- * instead.
+ * Whether a table keeps its attachment after being renamed to a name listed in the config. If it replaces a copied table, it inherits that
+ * table's messages instead.
  */
 function keepsAttachment(state: State, name: string): boolean {
   const entries = state.tables.filter(({ table }) => identityOf(table) === identityOf(name));
@@ -171,7 +171,7 @@ async function prepareMatched(state: State, table: ListedTable, targets: readonl
   await prepare(state, table);
 }
 
-/** Attaches a table if necessary. Rejects with the reason why it cannot be published. */
+/** Attaches a table if necessary. If the table cannot be published, rejects with the reason. */
 async function prepare(state: State, table: ListedTable): Promise<void> {
   const { system, attachments, attaching } = state;
   const { name, stem, obstacle } = table;
@@ -180,7 +180,7 @@ async function prepare(state: State, table: ListedTable): Promise<void> {
   const attach = `order-ingestion attach DATABASE_URL ${asArgument(name)}`;
   const owner = (own ?? previous)?.source ?? system;
   if (own && owner !== system) return;
-  // An attached table may need fewer permissions, so these are checked when it is opened.
+  // An already attached table may need fewer permissions, so defer that check until the table is opened.
   if (obstacle && (!own || obstacle.problem === 'unusable')) throw new TableProblem(obstacle.problem, obstacle.reason);
   if (own && own.name !== name) {
     if (isNamed(state, own.name))
@@ -210,7 +210,7 @@ async function prepare(state: State, table: ListedTable): Promise<void> {
   }
 }
 
-/** Finds the matched tables that the source has published, and that no longer exist. */
+/** Finds matched tables that this source has published but that no longer exist. */
 async function findGone(state: State): Promise<(DroppedTable | StoppedTable)[]> {
   const { system, listed, attachments } = state;
   const names = new Set(listed.map(({ name }) => name));
@@ -218,7 +218,7 @@ async function findGone(state: State): Promise<(DroppedTable | StoppedTable)[]> 
   for (const attachment of attachments) {
     const { name: table, source } = attachment;
     if (source !== system || names.has(table) || !isMatched(state, table)) continue;
-    // A table that was renamed to a name in the config is not gone, and keeps its messages.
+    // A table renamed to a name listed in the config still exists and keeps its messages.
     const holder = holderOf(state, attachment);
     if ((holder && isNamed(state, holder.name)) || (await leavesNothing(state, attachment))) continue;
     if (staysAsCopy(state, table)) gone.push({ table, kinds: matchedKindsOf(state, table).map(({ name }) => name) });

@@ -2,14 +2,14 @@ import { confirmOutbox, countOutbox, lastSent, readOutbox } from '../capture/out
 import type { SourceContext, SourceInlet } from './inlet.ts';
 import { messageOfSent } from './outgoing.ts';
 
-/** The messages that an application has sent with `ingestion.send`, oldest first. Confirming them deletes them. */
+/** An inlet for messages sent with `ingestion.send`, oldest first. Confirmed messages are deleted from the outbox. */
 export const outboxInlet = ({
   system,
   pool,
   pageSize,
 }: Pick<SourceContext, 'system' | 'pool' | 'pageSize'>): SourceInlet => ({
   async *read({ retry }) {
-    // Later messages wait for the next call, so that a busy application cannot keep the tables waiting.
+    // Leave newer messages for the next call, so that a busy outbox cannot starve the tables.
     const last = await retry(() => lastSent(pool));
     while (last !== undefined) {
       const sent = await retry(() => readOutbox(pool, { limit: pageSize, last }));

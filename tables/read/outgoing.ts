@@ -1,4 +1,4 @@
-// Turns the rows of attached tables and the entries of the outbox into messages.
+// Converts table rows and outbox entries to messages.
 import { type BadBytes, isMarked } from '../capture/bad-bytes.ts';
 import { OUTBOX, type Sent } from '../capture/outbox.ts';
 import type { PublishableRow } from '../capture/row-texts.ts';
@@ -17,21 +17,20 @@ import type { AttachedTable } from '../../messages/source-table.ts';
 import { TICKET_TYPE } from '../../rabbitmq/tickets.ts';
 import { mapRow } from './map.ts';
 
-/** Where rows come from, and what to do in the destination when they are deleted. */
+/** Metadata shared by a target's rows: where they come from, and how the destination handles deletes. */
 export interface RowStamp {
   system: string;
   kind: string;
-  /** The name of the table. */
   table: string;
-  /** The names of the columns of the primary key. */
+  /** The primary key column names. */
   key: readonly string[];
   deletes: 'keep' | 'follow';
   map?: AttachedTable['map'];
-  /** The ID of the description that the destination table has to fit. */
+  /** The ID of the description that the destination table must match. */
   description?: string | undefined;
 }
 
-/** The message of a row in an attached table. */
+/** Builds the message for a row from an attached table. */
 export function messageOfRow(read: PublishableRow, stamp: RowStamp, id: string, successorId?: string): Outgoing {
   const { kind, system: source, table, description } = stamp;
   const key = namedKey(stamp, read.key);
@@ -58,7 +57,7 @@ const namedKey = ({ key }: RowStamp, values: readonly string[]) =>
 const nameOfRow = ({ key }: PublishableRow, stamp: RowStamp): string =>
   `the row of ${stamp.table} with ${stamp.key.map((name, n) => `${name} = "${key[n]?.slice(0, 200) ?? ''}"`).join(', ')}`;
 
-/** Returns why a row has to become a dead letter, or undefined if it can be sent. */
+/** Returns the reason to dead-letter a row, or undefined if the row can be sent. */
 function refusalOfRow(read: PublishableRow, text: string | undefined, stamp: RowStamp): string | undefined {
   const { key, tooLarge, badBytes } = read;
   if (tooLarge !== undefined)
@@ -76,7 +75,7 @@ function refusalOfRow(read: PublishableRow, text: string | undefined, stamp: Row
 const faultOfBytes = ({ encoding }: BadBytes): string =>
   encoding === 'SQL_ASCII' ? 'has bytes that are not UTF-8' : `has bytes that are not characters of ${encoding}`;
 
-/** Returns the columns of a row that have invalid bytes. We can only tell for the encoding SQL_ASCII. */
+/** Returns the columns that contain invalid bytes. This can only be determined for the SQL_ASCII encoding. */
 function columnsWith({ encoding, lossy }: BadBytes): string[] {
   const fields = encoding === 'SQL_ASCII' ? fieldsOf(parsedOf(Buffer.from(lossy))) : {};
   return Object.keys(fields).filter((name) => JSON.stringify(fields[name]).includes('\uFFFD'));
@@ -86,7 +85,7 @@ function columnsWith({ encoding, lossy }: BadBytes): string[] {
 const DEEPEST_DATA = DEEPEST_NESTING - 2;
 const LARGEST_DATA = MAX_BODY_BYTES - 2_000;
 
-/** Finds data for which a consumer would refuse the whole body, together with the other messages of its list. */
+/** Detects data that would make a consumer reject the whole delivery, including the other messages in the same list. */
 function faultOfJson(json: string, limit = LARGEST_DATA): string | undefined {
   if (json.length <= 2 * DEEPEST_DATA) return undefined;
   // The database has checked the size in its own encoding, but UTF-8 may need more bytes.
@@ -99,17 +98,17 @@ function faultOfJson(json: string, limit = LARGEST_DATA): string | undefined {
 
 /** AMQP limits the `type` property to this many bytes. */
 const LONGEST_KIND = 255;
-/** How many characters of oversized data a dead letter keeps. They fit into a message even if all of them are escaped. */
+/** How many characters of oversized data to keep in the dead letter. Small enough to fit in a message even if fully escaped. */
 const KEPT_OF_LARGE = 40_000;
 
-/** The message of an entry in the outbox. One that cannot be sent as it is becomes a dead letter, which shows what was sent. */
+/** Builds the message for an outbox entry. An invalid entry becomes a dead letter that includes the original payload. */
 export function messageOfSent({ n, messageId: id, kind, data, sendAt, cancels }: Sent, source: string): Outgoing {
   const isKind =
     typeof kind === 'string' && kind !== '' && kind !== TICKET_TYPE && Buffer.byteLength(kind) <= LONGEST_KIND;
   const shown = (text: string | BadBytes) => (typeof text === 'string' ? text : text.escaped);
   if (cancels) return { kind: shown(kind), id, source, command: 'cancel' };
   const faultOfData = typeof data === 'string' ? faultOfJson(data) : faultOfBytes(data);
-  // An entry is numbered with its time in microseconds, except by release 1.2.0, which counted from 1.
+  // Entry numbers are microsecond timestamps, except in release 1.2.0, which counted up from 1.
   const sentAt = Number(n) > 1e15 ? Math.ceil(Number(n) / 1_000) : undefined;
   if (isKind && faultOfData === undefined) return { kind, id, source, json: shown(data), sendAt, sentAt };
   const fault = isKind ? faultOfData : `has "${shown(kind).slice(0, 80)}" as its kind, which is not the name of a kind`;
@@ -121,6 +120,6 @@ export function messageOfSent({ n, messageId: id, kind, data, sendAt, cancels }:
   return { ...whole, notice: { refused_by_source: refused, beginning } };
 }
 
-/** The same row always gets the same ID. IDs ascend with numeric keys, because random IDs are slower to insert. */
+/** Derives a deterministic message ID for a row. For numeric keys, IDs follow key order, because random IDs are slower to insert. */
 export const rowMessageId = (namespace: string, key: readonly string[]): string =>
   timeOrderedId(numberOfRow(key), JSON.stringify([namespace, ...key]));

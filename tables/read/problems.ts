@@ -9,7 +9,7 @@ import type { Database } from '../../db/pool.ts';
 import { ConfigurationError } from '../../runtime/configuration.ts';
 import { reasonOf } from '../../runtime/logger.ts';
 
-/** `unusable`: the table does not exist, or cannot be a source. `failed`: any other error of the database. */
+/** `unusable`: the table does not exist or cannot be used as a source. `failed`: any other database error. */
 export const PROBLEMS = [
   'unusable',
   'not_attached',
@@ -23,27 +23,27 @@ export const PROBLEMS = [
 ] as const;
 type Problem = (typeof PROBLEMS)[number];
 
-/** A table that has a change list, and the kinds of its messages. Their slots may be unknown while it is stopped. */
+/** A table that has a change list, plus its message kinds. Slots may be unknown while the table is stopped. */
 export interface Attached {
   shape: TableShape;
   targets: readonly { type: string; slot?: string }[];
 }
 
-/** A table that cannot be published now. Its changes wait in its list. */
+/** A table that cannot currently be published. Changes accumulate in its change list. */
 export interface StoppedTable {
   table: string;
   problem: Problem;
-  /** Names the table, and says what is wrong and what to do. */
+  /** Includes the table name, the problem and the fix. */
   reason: string;
   /** Undefined unless the table exists and is attached. */
   attached?: Attached;
-  /** True if the table has not been locked long enough to be reported. */
+  /** True if the table is locked, but not yet for long enough to report. */
   isBrief?: boolean;
-  /** True if a retry is due. Only publishing shows whether the table works again, so it is also listed among the open tables. */
+  /** True if a retry is due. The table is then also listed as open, because only publishing can show whether it has recovered. */
   isRetried?: boolean;
 }
 
-/** Stops the table that is being opened. */
+/** Thrown while opening a table to mark that table as stopped. */
 export class TableProblem extends ConfigurationError {
   readonly problem: Problem;
   constructor(problem: Problem, reason: string) {
@@ -52,7 +52,7 @@ export class TableProblem extends ConfigurationError {
   }
 }
 
-/** Whether the error of a statement says that something is wrong with its table, and not with the server. */
+/** True if a query error is specific to one table, as opposed to a server problem. */
 export const concernsTable = (error: unknown): boolean =>
   isDatabaseError(error) ||
   isLocked(error) ||
@@ -60,12 +60,12 @@ export const concernsTable = (error: unknown): boolean =>
   error instanceof TableChangedError ||
   isCanceled(error);
 
-/** A `catch` handler that rethrows an error unless it `concernsTable`. */
+/** A `catch` handler that swallows table-specific errors and rethrows everything else. */
 export function ignoreTableProblem(error: unknown): undefined {
   if (!concernsTable(error)) throw error;
 }
 
-/** Says what an error means for a table. Rethrows errors that do not concern the table, such as outages. */
+/** Converts an error to a `StoppedTable`. Rethrows errors that are not table-specific, such as outages. */
 export async function explain(client: Database, table: string, error: unknown): Promise<StoppedTable> {
   const stopped = (problem: Problem, reason: string) => ({ table, problem, reason });
   if (error instanceof FilterError) return stopped('filter', error.message);
@@ -91,7 +91,7 @@ export async function explain(client: Database, table: string, error: unknown): 
   return stopped('permission', `User ${user} may not publish ${table}: ${cause}. As an administrator, run: ${grants}`);
 }
 
-/** Throws a `TableProblem` if changes of the table are not being recorded. `command` creates missing triggers. */
+/** Throws a `TableProblem` if the table's triggers are missing or disabled. `command` is the suggested fix for missing triggers. */
 export function requireTriggers(table: string, definition: Definition, command: string): void {
   const missing = missingTriggers(definition);
   if (missing.length > 0)
@@ -109,10 +109,10 @@ export function requireTriggers(table: string, definition: Definition, command: 
   );
 }
 
-/** The tables that are reported as stopped. */
+/** Filters out briefly locked tables, which are not reported as stopped. */
 export const lasting = (stopped: readonly StoppedTable[]): StoppedTable[] => stopped.filter(({ isBrief }) => !isBrief);
 
-/** Returns one message for all stopped tables, or undefined if there is none. */
+/** Returns a combined error message for all stopped tables, or undefined if there are none. */
 export const describeStopped = (stopped: readonly StoppedTable[]): string | undefined =>
   lasting(stopped)
     .map(({ table, reason }) => `${table} is stopped: ${reason}`)

@@ -1,4 +1,4 @@
-// Notices that the key of a table was replaced. Copies with `create` start over automatically, and other kinds wait for an operator.
+// Detects when a table's key has been replaced. Copies with `create` start over automatically. Other kinds wait for an operator.
 import { isDeepStrictEqual } from 'node:util';
 import {
   asArgument,
@@ -29,7 +29,7 @@ import type { Database } from '../../db/pool.ts';
 type Guarded = Matching & { guard: Guard };
 type KeyColumns = NonNullable<KeyShape['columns']>;
 
-/** Compares the key of a table with the one under which its name was published. Resolves with undefined if it was never attached. */
+/** Compares a table's current key with the key previously published under this table name. Resolves with undefined if never attached. */
 export async function compareKey(client: Database, shape: TableShape, entries: readonly AttachedTable[]) {
   const all = await readAttachments(client);
   const own = attachmentOf(all, shape);
@@ -48,7 +48,7 @@ export async function compareKey(client: Database, shape: TableShape, entries: r
   return { attachment, displaced, columns, isAutomatic, isReplaced, isListed: !!own && hasListedKey };
 }
 
-/** A column that has taken the name of another one in the same table may or may not have its values. With `isStrict`, it counts as another key. */
+/** A column that takes over another column's name in the same table may hold different values. With `isStrict`, that counts as a new key. */
 function isSameKey(
   { columns: before = [], wasRenamed, wasRetyped }: KeyShape,
   now: KeyColumns,
@@ -57,7 +57,7 @@ function isSameKey(
   const isSame = (old: KeyColumns[number], n: number): boolean => {
     const column = now[n];
     if (!column || areUnrelated(old.type, column.type)) return false;
-    // If the copy converted such a key in place, its spelling would change, and later deletions would miss their rows.
+    // Converting such a key in place would change its text in the copy, so later deletes would miss their rows.
     const becomesString = !isString(old.type) && isString(column.type);
     if (isStrict && ((wasRetyped && becomesString) || countFields(old.type) !== countFields(column.type))) return false;
     if (old.id === column.id) return true;
@@ -74,7 +74,7 @@ function isSameKey(
 const countFields = (type: DataType): number =>
   partsOf(type).flatMap((one) => ('fields' in one ? one.fields : [])).length;
 
-/** Updates the shape of a key that was not replaced, and records whether its columns were ever renamed or changed their types. */
+/** Updates the shape of a key that was not replaced, tracking whether a key column was ever renamed or retyped. */
 function continued({ columns: before = [], wasRenamed, wasRetyped }: KeyShape, columns: KeyColumns): KeyShape {
   const baseOf = ({ type }: KeyColumns[number]) => partsOf(type).filter(({ is }) => is === 'base');
   const differs = (of: (column: KeyColumns[number]) => unknown) =>
@@ -87,8 +87,8 @@ function continued({ columns: before = [], wasRenamed, wasRetyped }: KeyShape, c
 }
 
 /**
- * Lets a table start over if its key was replaced, and attaches one that has taken the place of a copied table. Resolves with true if the table
- * has new triggers, and has to be described again. Rejects with a `TableProblem` if an operator has to act.
+ * Restarts a table whose key was replaced, and attaches any table that has replaced a copied table. Resolves with true if the table has new
+ * triggers and must be described again. Rejects with a `TableProblem` if operator action is required.
  */
 export async function followKey(
   client: Database,
@@ -103,7 +103,7 @@ export async function followKey(
   const { name, stem, source, keyShape } = attachment;
   if (!isListed) {
     const holder = await findHolder(client, attachment);
-    // An operator has detached the table, or the attachment has moved on to another entry of the config.
+    // Do nothing if an operator has detached the table, or if the attachment now belongs to another config entry.
     if (stem === undefined || name !== shape.name || (holder && holder.name !== name && isNamed(matching, holder.name)))
       return false;
   }
@@ -138,7 +138,7 @@ async function attachAgain({ attaching, guard }: Guarded, attachment: Attachment
       `${name} or its key was replaced, so it has to be attached again${why}. As its owner, run: ${commands.join(' && ')}`,
     );
   if (!attaching) throw problem(', which a running source does unless MIGRATE is off');
-  // The guard has to see a replaced table before it is attached, or it would not look for hidden values in it.
+  // The guard must see a replacement table before it is attached. Otherwise the table would never be checked for hidden values.
   if (!(await sourceHas(attaching.pool, `select where ${guard.permitOf(name).isCurrent}`))) throw hasChanged(name);
   try {
     if (await attachAgainBriefly(attaching.pool, attachment, startsOver))

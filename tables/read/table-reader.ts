@@ -10,7 +10,7 @@ import type { Batches, Reading, SourceBatch, SourceContext } from './inlet.ts';
 import type { PublishedTable } from './tables.ts';
 import type { Target } from './targets.ts';
 
-/** Milliseconds between two log lines about the progress of a snapshot. */
+/** How often to log snapshot progress, in milliseconds. */
 const PROGRESS_INTERVAL = 5_000;
 
 type PageWithReruns = Page & { rerunsOfRows: ReadonlyMap<string, readonly number[]> };
@@ -29,10 +29,7 @@ export function createTableReader(
     return { ...page, rerunsOfRows: await retry(() => findReruns(pool, shape, page)) };
   }
 
-  /**
-   * Yields what has changed until now, or up to the entry `upTo` if the caller has just read it. Confirming a page removes its entries from the
-   * change list.
-   */
+  /** Yields all changes so far. Pass `upTo` if the last entry number is already known. Confirming a page removes its entries from the change list. */
   async function* changes(table: PublishedTable, upTo?: string): Batches {
     const last = upTo ?? (await retry(() => lastChange(pool, table)));
     if (last === undefined) return;
@@ -42,7 +39,7 @@ export function createTableReader(
     const { server } = page.entries;
     while (page.rows.length > 0) {
       const { entries, rows, isFull } = page;
-      // The next page is read while this one is published. Its error is handled when it is awaited.
+      // Prefetch the next page while this one is being published. Any error is handled when `next` is awaited.
       const next = isFull ? read(rows.at(-1)?.key) : undefined;
       next?.catch(() => undefined);
       const mayLackPartition = table.shape.isPartitioned && rows.some(({ text }) => text === undefined);
@@ -53,7 +50,7 @@ export function createTableReader(
         isSameServer &&= await confirmChanges(pool, table, entries);
       });
       if (!isSameServer) {
-        // A server that was restarted or replaced may have lost what was confirmed last.
+        // The server was restarted or replaced and may have lost recent confirmations, so start over.
         yield* changes(table);
         return;
       }
@@ -70,8 +67,8 @@ export function createTableReader(
   }
 
   /**
-   * Yields all rows if a snapshot is in progress or has been requested. It can take hours, so it asks for the `current` shape of the table
-   * before each page, ends if the table has stopped, and yields the batches of `between` after each page.
+   * Yields all rows if a snapshot is running or requested. Since this can take hours, it calls `current` before each page to refresh the
+   * table's shape, and ends if the table has stopped. After each page, it yields the batches from `between`.
    */
   async function* snapshot(
     table: PublishedTable,
@@ -80,15 +77,15 @@ export function createTableReader(
     const begun = await retry(() => continueSnapshot(pool, table));
     if (!begun) return;
     let loggedAt = 0;
-    /** The next page is read while one is published. It only counts if the table has not been opened again since. */
+    /** The prefetched next page. Discarded if the table has been reopened in the meantime. */
     let ahead: { of: PublishedTable; page: Promise<PageWithReruns> } | undefined;
     for (let { after } = begun; ;) {
       const now = await current();
       if (!now) return;
       const targets = now.targets.filter(({ slot }) => !begun.skips.includes(slot));
       if (targets.length === 0) {
-        // The snapshot's kinds are no longer in the config. Before ending it, we read an empty page, which fails if another process has a different
-        // config.
+        // None of the snapshot's kinds are in the config anymore. Before ending the snapshot, read an empty page, which fails if another
+        // process has a different config.
         await retry(() => readRows(pool, now, { after, limit: 0 }));
         break;
       }
@@ -129,7 +126,7 @@ export function createTableReader(
   return { changes, changesAndFormerKeys, snapshot };
 }
 
-/** The progress of a snapshot of `total` rows. The rate is in rows per second. */
+/** Computes progress for a snapshot of `total` rows. `rate` is in rows per second. */
 export function progressOf(total: number, { rows, seconds }: { rows: number; seconds: number }) {
   const rate = Math.round(rows / Math.max(1, seconds));
   return { rows, rate, seconds_left: rate > 0 ? Math.ceil(Math.max(0, total - rows) / rate) : null };
@@ -148,12 +145,12 @@ const batchOf = (
   version,
   lastKey: rows.at(-1)?.key,
   isSnapshot,
-  // Rows of copies are batched into lists. Other kinds get one delivery and one trace per message, unless the page is full.
+  // Copied rows are batched into lists. Other kinds get one delivery and one trace per message, unless the page is full.
   inLists: isFull || (rows.length > 1 && targets.every(({ given }) => given?.kind.copying)),
   descriptions: descriptionsOf(targets),
 });
 
-/** Deletions and rows that cannot be sent are not processed again. */
+/** Stamps messages with their rerun versions. Deletions and unsendable rows are never rerun. */
 const withReruns = (messages: Outgoing[], versions: readonly number[] | undefined): Outgoing[] =>
   versions
     ? messages.map((message, n) => (versions[n] && !message.notice ? { ...message, rerun: versions[n] } : message))

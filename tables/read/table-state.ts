@@ -7,7 +7,7 @@ export const SnapshotProgress = Type.Object({
   seconds_left: nullable(Type.Integer(), 'Null if it is not known yet.'),
 });
 
-/** The publishing progress of one table of a source. */
+/** Publishing progress for one source table. */
 export const TableState = Type.Object({
   table: Type.String(),
   kind: Type.String({ description: 'The kind of its messages.' }),
@@ -36,7 +36,7 @@ export type TableState = Static<typeof TableState>;
 /** How long a table or a column counts as new, in milliseconds. */
 export const REPORTED_FOR = 7 * 24 * 3_600_000;
 
-/** A table or a column that a migration has added. */
+/** A table or column added by a migration. */
 export const Addition = Type.Object({
   table: Type.String(),
   column: nullable(Type.String(), 'Null if the whole table is new.'),

@@ -17,20 +17,20 @@ import type { Step, TableWatch } from './watch.ts';
 
 type Context = Pick<SourceContext, 'pool' | 'pageSize'>;
 
-/** Milliseconds between two rounds while a table is locked. */
+/** Retry interval while a table is locked, in milliseconds. */
 const LOCKED_INTERVAL = 250;
 
 /**
- * The rows of attached tables: their changes, and their snapshots. The `outbox` of the same database takes turns with them. An error of
- * one table is left to `watch`, and the others continue.
+ * An inlet for the attached tables' changes and snapshots, interleaved with the same database's `outbox`. If one table fails, the error is
+ * reported to `watch` and the other tables continue.
  */
 export function tablesInlet(context: Context, watch: TableWatch, outbox?: SourceInlet): Required<SourceInlet> {
   const { pool } = context;
   const announcements = createAnnouncements();
-  /** The latest result of `hasWork`, which saves the next `read` a query. */
+  /** Cached result from the last `hasWork` call, which saves the next `read` a query. */
   let found: Work | undefined;
 
-  /** Each kind of a table has a separate balance. */
+  /** A table has a separate balance for each kind. */
   const countsOf = (table: Attached) =>
     Promise.all(
       table.targets.map(async ({ type: kind, slot }) => {
@@ -43,7 +43,7 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
   async function readCounts() {
     const opened = await watch.open();
     const stopped = lasting(opened.stopped);
-    // Only a table that is reported as stopped may be left out.
+    // Ignore counting errors only for tables already reported as stopped.
     const unlessStopped = (name: string) => (error: unknown) => {
       if (!concernsTable(error) || !stopped.some(({ table }) => table === name)) throw error;
       return undefined;
@@ -72,7 +72,7 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
     async hasWork() {
       const opened = await watch.open();
       const work = await workOf(pool, opened);
-      // Only reading a table shows whether it works again.
+      // The only way to tell whether a table has recovered is to read it.
       const isUnsure = opened.stopped.some(({ isBrief, isRetried }) => isBrief || isRetried);
       const hasWork =
         !work ||
@@ -96,11 +96,11 @@ export function tablesInlet(context: Context, watch: TableWatch, outbox?: Source
   };
 }
 
-/** Resolves with undefined if one list is locked or broken. The caller then reads each table separately, which isolates the faulty one. */
+/** Resolves with undefined if any change list is locked or broken. The caller then falls back to per-table reads to isolate the failure. */
 const workOf = (pool: Pool, { tables, isOutboxOpen }: OpenedTables): Promise<Work | undefined> =>
   findWork(pool, tables, isOutboxOpen).catch(ignoreTableProblem);
 
-/** Yields the changes of the tables that have any, and then their snapshots. Repeats that while it has to wait for a locked table. */
+/** Yields pending changes, then snapshots. Loops for as long as it is waiting on a locked table. */
 async function* readTables(
   context: Context & { announcements: Announcements },
   reading: Reading,
@@ -112,7 +112,7 @@ async function* readTables(
   /** The tables that were locked in this round. */
   const locked = new Set<string>();
 
-  /** Runs a step of one table or the outbox, whose failure must not affect the others. */
+  /** Runs a step for one table or the outbox, so that a failure does not affect other tables. */
   async function* isolated(step: Step, batches: Batches, used?: PublishedTable): Batches {
     const table = used?.shape.name ?? OUTBOX;
     try {
@@ -122,7 +122,7 @@ async function* readTables(
       if (!concernsTable(error)) throw error;
       const copy = copyIn(error);
       if (copy) used?.terms?.noteCopy(table, copy);
-      // Like a lock, a migration that has just changed the table only delays it.
+      // Treat a concurrent migration like a lock: it only delays the table.
       if (isLocked(error) || error instanceof TableChangedError) locked.add(table);
       await retry(() => watch.failed(table, step, error, used));
     }
@@ -150,7 +150,7 @@ async function* readTables(
     yield* changesOf(await ask());
   }
 
-  /** Continuous publishing does not wait for a table that has been locked for long, because it will come back to it. */
+  /** Continuous publishing does not wait on long-held locks, because a later run will retry the table. */
   async function isWaitingForLocks(): Promise<boolean> {
     for (const { table, problem, isBrief } of (await open()).stopped)
       if (problem === 'locked' && (isBrief || isRequested)) locked.add(table);
@@ -176,7 +176,7 @@ async function* readTables(
     await pause(LOCKED_INTERVAL, signal);
     signal.throwIfAborted();
   }
-  // The client must not assume that everything has been published.
+  // Fail the request if any table is stopped, so the client does not assume that everything was published.
   const problem = isRequested ? describeStopped((await watch.open()).stopped) : undefined;
   if (problem !== undefined) throw new CodedError('TABLE_STOPPED', problem);
 }

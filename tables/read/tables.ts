@@ -18,21 +18,20 @@ import { followKey } from './replaced-keys.ts';
 import { openTargets, type Target } from './targets.ts';
 import { explain, requireTriggers, type StoppedTable, TableProblem } from './problems.ts';
 
-/** A table whose rows a source publishes. */
 export interface PublishedTable extends Publishable {
-  /** The table's name as the config spells it. */
+  /** The table name as written in the config. */
   spelling: string;
-  /** The table's kinds, in the order of the config. They share its change list. */
+  /** The table's kinds, in config order. They all share one change list. */
   targets: readonly [Target, ...Target[]];
-  /** The names of the columns that any of its messages contain, including the key. */
+  /** All columns that appear in the table's messages, including the key columns. */
   published: readonly string[];
   /** The definition is read before the shape, so that the next check detects a migration between the two reads. */
   definition: Definition;
-  /** The permit and the database ID with which the table was opened. Undefined for the table of a plugin. */
+  /** The permit and database ID in effect when the table was opened. Undefined for plugin tables. */
   terms?: { permit: Permit; database: string } & Pick<Guard, 'noteCopy' | 'checkPage'>;
 }
 
-/** The tables of a source. A problem with one of them does not affect the others. */
+/** A source's tables. A problem with one table does not affect the rest. */
 export interface OpenedTables {
   /** The tables that can be published, in publishing order. */
   tables: PublishedTable[];
@@ -42,18 +41,16 @@ export interface OpenedTables {
   isOutboxOpen: boolean;
   dropped?: DroppedTable[];
   added?: Addition[];
-  /** Says what to run if the database still has the triggers of an earlier release. */
+  /** Upgrade instructions, set if the database still has triggers from an earlier release. */
   outdated?: string | undefined;
 }
 
 interface GivenTables extends Matching {
-  /** Tables that are already open, and have not changed since. */
+  /** Open tables that have not changed and can be reused. */
   unchanged?: readonly PublishedTable[];
 }
 
-/**
- * Opens the tables that the config names or matches, and the outbox. Rejects only if the database is unavailable, or is a standby.
- */
+/** Opens the outbox and every table that the config lists or matches. Rejects only if the database is unavailable or is a standby. */
 export async function openTables(
   client: Database,
   { claims = false, unchanged: known = [], ...matching }: GivenTables,
@@ -74,7 +71,7 @@ export async function openTables(
     return (claims ? claimTable : checkAttachment)(client, shape, system);
   };
   const command = (name: string) => `attach DATABASE_URL ${asArgument(name)}`;
-  // Tables are opened one at a time, so that they do not use up all connections.
+  // Open tables one at a time to avoid exhausting the connection pool.
   const opened: (PublishedTable | StoppedTable)[] = [];
   for (const table of new Set(tables.map((one) => one.table))) {
     const entries = tables.filter((one) => one.table === table);
@@ -108,7 +105,7 @@ function hasSameTerms({ shape, terms }: PublishedTable, guard: Guard, database: 
   try {
     return terms?.database === database && isDeepStrictEqual(terms.permit, guard.permitOf(shape.name));
   } catch {
-    // Opening it again reports why it has no permit.
+    // Reopening the table will report why the permit was denied.
     return false;
   }
 }
@@ -120,20 +117,20 @@ export const sortOut = (opened: readonly (PublishedTable | StoppedTable)[]) => (
 
 interface Opening {
   table: string;
-  /** The names of its kinds. */
+  /** The table's kind names. */
   types: readonly string[];
   describe: (client: Database, table: string) => Promise<TableShape>;
-  /** Resolves with true if it has attached the table again. */
+  /** Resolves with true if the table was reattached. */
   follow?: (shape: TableShape) => Promise<boolean>;
-  /** Rejects unless the table is attached, and this source may publish it. */
+  /** Rejects unless the table is attached and this source is allowed to publish it. */
   check: (shape: TableShape) => Promise<Attachment>;
-  /** The command that creates its triggers if they are missing. */
+  /** Returns the CLI command that recreates missing triggers. */
   command: (name: string) => string;
 }
 type Completion = Pick<PublishedTable, 'isCurrent' | 'terms'> & { targets: readonly Target[] };
 type Complete = (shape: TableShape, attachment: Attachment, definition: Definition) => Promise<Completion>;
 
-/** Checks everything that publishing a table needs. `complete` says how its rows become messages. */
+/** Validates all prerequisites for publishing a table. The `complete` callback supplies the targets, which convert rows to messages. */
 export async function openTable(
   client: Database,
   opening: Opening,

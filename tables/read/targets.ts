@@ -1,4 +1,4 @@
-// A target is a table together with one of its kinds. This file decides what each target gets of a row.
+// A target is a (table, kind) pair. This file decides which row data each target receives.
 import { asArgument } from '../capture/attachments.ts';
 import { unlessCopied } from '../capture/copied-values.ts';
 import type { Definition } from '../capture/definitions.ts';
@@ -27,20 +27,20 @@ import { TableProblem } from './problems.ts';
 import type { Database } from '../../db/pool.ts';
 
 export interface Target extends Selection {
-  /** The kind of its messages. */
+  /** The message kind. */
   type: string;
   /** Identifies the target in the source database. See `KeptTarget`. */
   slot: string;
-  /** Builds the message of a row that was read with this selection, and applies `map`. */
+  /** Builds the message for a row read with this selection, applying `map`. */
   messageOf: (row: PublishableRow) => Outgoing;
-  /** The names of the columns on which its messages depend, including those of the key and the filter. */
+  /** The columns that the messages depend on, including key and filter columns. */
   published: readonly string[];
-  /** The names of the columns that the destination stores as its messages have them. */
+  /** The columns that the destination stores exactly as sent. */
   verbatim: readonly string[];
   deletes: RowStamp['deletes'];
-  /** True if `map` may change values. The original values must then not leave the source. */
+  /** True if `map` may change values, in which case the original values must never leave the source. */
   isMapped?: boolean;
-  /** The target's entry in the config. Undefined for the table of a plugin. */
+  /** The target's config entry. Undefined for plugin tables. */
   given?: AttachedTable;
   /** Only set for a copy, and only in the source process. */
   description?: TableDescription | undefined;
@@ -52,14 +52,14 @@ interface Opening {
   definition: Definition;
   namespace: string;
   keySince?: number | undefined;
-  /** Whether to record the targets, and begin the snapshots that they need. Otherwise, nothing is changed. */
+  /** Whether to save the targets and start any required snapshots. If false, nothing is modified. */
   claims: boolean;
   permit: Permit;
   /** The `RUNNING_DATABASE_ID` of the source database. */
   database: string;
 }
 
-/** Opens the targets of an attached table. Rejects with a `ConfigurationError` if one of them cannot be published. */
+/** Opens an attached table's targets. Rejects with a `ConfigurationError` if any target cannot be published. */
 export async function openTargets(
   client: Database,
   opening: Opening,
@@ -92,7 +92,7 @@ export async function openTargets(
   }
 }
 
-/** Caches descriptions. A source opens its tables every few seconds, but a description only changes together with the definition of its table. */
+/** Description cache. Sources reopen their tables every few seconds, but a description only changes when the table's definition does. */
 const described = new WeakMap<Database, Map<string, { from: string; result: TableDescription }>>();
 
 async function describeTarget(
@@ -176,9 +176,9 @@ function wantedOf(given: AttachedTable, { shape, definition, permit, database }:
     aliases: kind.aliases ?? [],
     digest: hashOf(JSON.stringify([kind.name, published, where?.trim(), map?.toString()])),
     isPlain: where === undefined && !map && except.length === 0 && (!kind.verbatim || columns !== undefined),
-    // A handler that gets all columns does not run again just because the application has added one.
+    // Track columns for copies only. A handler that receives all columns should not rerun just because a column was added.
     ...(kind.verbatim && !columns && { columns: names }),
-    // Only a column that `create` adds is known to begin with nulls, and `map` could give it other values.
+    // A new column is only guaranteed to start out null if `create` adds it and there is no `map` to fill it in.
     ...(kind.copying?.create &&
       !columns &&
       !map && {
@@ -196,7 +196,7 @@ const waitingOf = ({ kind }: AttachedTable, { clearances }: Permit): string[] =>
 
 const namesOf = (columns: readonly Column[]): string[] => columns.map(({ plainName }) => plainName);
 
-/** The columns in the data of a target's messages. Throws a `TableProblem` if the config does not fit the table. */
+/** Returns the columns in a target's message payload. Throws a `TableProblem` if the config does not match the table. */
 function columnsOf(given: AttachedTable, shape: TableShape, permit: Permit): Column[] {
   const { kind, columns: wanted, except = [], pattern } = given;
   const { name, columns, key } = shape;
@@ -234,8 +234,8 @@ function columnsOf(given: AttachedTable, shape: TableShape, permit: Permit): Col
 }
 
 /**
- * SQL for the value as handlers expect it. JavaScript would round large and decimal numbers, so these become strings, unless the schema needs a
- * number. `parseBody` turns the remaining numbers into strings only if it would round them.
+ * SQL that formats a value for handlers. Large integers and decimals become strings so that JavaScript does not round them, unless the
+ * schema requires a number. `parseBody` later converts any remaining number to a string only if it would lose precision.
  */
 export function jsonOf({ name, plainName, type, baseType = type }: Column, checker?: Checker): string {
   const isList = baseType.endsWith('[]');

@@ -16,27 +16,27 @@ import type { Logger } from '../../runtime/logger.ts';
 import type { OpenedTables, PublishedTable } from './tables.ts';
 import { concernsTable, explain, lasting, type StoppedTable } from './problems.ts';
 
-/** The two steps of publishing a table. One can fail while the other works. */
+/** The two steps of publishing a table. They can fail independently. */
 export type Step = 'changes' | 'snapshot';
 
 /** In milliseconds. */
 const TIMES = {
-  /** The minimum interval between two polls of the catalog. */
+  /** The minimum catalog polling interval. */
   poll: 200,
-  /** Tables are checked after this time even if the catalog seems to be the same, and sooner while one of them is stopped. */
+  /** How often to recheck tables even if the catalog looks unchanged. `checkStopped` applies while any table is stopped. */
   check: 5_000,
   checkStopped: 1_000,
   /** A table that has been locked for this long is reported as stopped. */
   longLock: 5_000,
-  /** How long to wait before retrying a table whose step has failed. */
+  /** The retry delay after a step fails. */
   retry: 3_000,
-  /** The maximum pause that `REST_FACTOR` can cause. */
+  /** Upper bound on the delay computed from `REST_FACTOR`. */
   longestRest: 15_000,
 };
-/** Watching pauses for this multiple of its duration, so that it stays cheap with many tables or a slow server. */
+/** Throttles checks: wait this many times as long as the last check took, to keep overhead low with many tables or a slow server. */
 const REST_FACTOR = 10;
 
-/** When to repeat work that began at `began` and has just ended. */
+/** Returns the next run time for work that started at `began` and has just finished. */
 function restedAt(began: number, shortestRest: number): number {
   const now = performance.now();
   return now + Math.min(TIMES.longestRest, Math.max(shortestRest, (now - began) * REST_FACTOR));
@@ -44,12 +44,12 @@ function restedAt(began: number, shortestRest: number): number {
 
 interface Options {
   pool: Pool;
-  /** Opens the tables. It need not open the `unchanged` ones again. */
+  /** Opens the tables. Tables in `unchanged` can be reused without reopening. */
   open: (unchanged: readonly PublishedTable[]) => Promise<OpenedTables>;
   logger: Logger;
 }
 
-/** The tables as they were last opened, with the fingerprints that were read just before. */
+/** The last `open` result, plus the fingerprints read just before that call. */
 interface Known {
   opened: OpenedTables;
   stamp: string | undefined;
@@ -59,24 +59,24 @@ interface Known {
 }
 
 /**
- * Knows which tables of a running source can be published, and logs when one stops or resumes. If a migration has changed values without
- * firing triggers, it requests a snapshot.
+ * Tracks which of a running source's tables can be published, and logs when a table stops or resumes. Requests a snapshot if a migration
+ * has changed values without firing triggers.
  */
 export function watchTables(options: Options) {
   const { pool, logger } = options;
   const compare = createComparison(options);
   let known: Known | undefined;
-  /** `made` counts the requests for a check. `met` is its value when the last finished check began. */
+  /** `made` counts check requests. `met` is the value of `made` when the last completed check started. */
   const requests = { made: 0, met: 0 };
   let polling: Promise<OpenedTables> | undefined;
-  /** Opening many tables takes a while, so routine checks run in the background. Never rejects. */
+  /** The routine check in progress. Runs in the background, because opening many tables is slow. Never rejects. */
   let checking: Promise<unknown> | undefined;
   let lockedSince = new Map<string, number>();
-  /** Failures of publishing that opening the table does not explain. */
+  /** Publishing failures on tables that still open without errors. */
   const failures = new Map<string, { stopped: StoppedTable; step: Step; retryAt: number }>();
   let logged = new Map<string, string>();
 
-  /** Compares the open tables with the catalog. If that fails, opening all of them shows why. */
+  /** Compares the open tables with the catalog. On error, treats every table as changed, so that reopening reveals the cause. */
   async function findUnchanged() {
     const stamp = await readCatalogStamp(pool);
     try {
@@ -107,10 +107,10 @@ export function watchTables(options: Options) {
     }
     const isSame = checking !== undefined || (await readCatalogStamp(pool)) === before.stamp;
     before.pollAt = restedAt(began, TIMES.poll);
-    // Publishing can go on meanwhile, because each page checks that its table is still as it was opened.
+    // Publishing can continue in the meantime, because each page read verifies that the table has not changed since it was opened.
     if (!isSame || began >= before.checkAt)
       checking ??= reopen()
-        // This forces another check, so that the next caller gets the error if it persists.
+        // Force another check, so that the next caller sees the error if it persists.
         .catch(() => (requests.made += 1))
         .finally(() => (checking = undefined));
     return before.opened;
@@ -160,7 +160,7 @@ export function watchTables(options: Options) {
   async function open(): Promise<OpenedTables> {
     const { made } = requests;
     let latest = known && performance.now() < known.pollAt ? known.opened : undefined;
-    // A poll that is in progress may have begun before the request, so we may need another one.
+    // An in-flight poll may predate the request, in which case we poll again.
     while (!latest || requests.met < made) latest = await (polling ??= poll().finally(() => (polling = undefined)));
     const opened = withFailures(latest);
     log(opened);
@@ -169,21 +169,21 @@ export function watchTables(options: Options) {
 
   return {
     open,
-    /** Makes the next call of `open` see everything that has been changed or fixed until now. */
+    /** Invalidates the cache, so that the next `open` call sees all changes and fixes made so far. */
     refresh(): void {
       requests.made += 1;
       for (const failure of failures.values()) failure.retryAt = 0;
     },
-    /** Stops a table because of an error for which `concernsTable` is true. `used` is the table as it was being read, unless it is the outbox. */
+    /** Stops a table after a table-specific error (see `concernsTable`). `used` is the table that was being read, or undefined for the outbox. */
     async failed(table: string, step: Step, error: unknown, used?: PublishedTable): Promise<void> {
-      // A poll that is in progress may have seen the table before it changed.
+      // Wait for any in-flight poll, which may have a stale view of the table.
       await polling;
       await checking;
       known?.conditions.delete(table);
       requests.made += 1;
       const { tables, isOutboxOpen } = await open();
       const now = tables.find(({ shape }) => shape.name === table);
-      // If the table is stopped now, or has changed, that explains the error. So does a lock that has ended.
+      // Do not record a failure if the error is already explained: the table has since stopped or changed, or was only briefly locked.
       const isSame = used
         ? isDeepStrictEqual([now?.definition, now?.terms?.permit], [used.definition, used.terms?.permit])
         : isOutboxOpen;
@@ -199,8 +199,8 @@ export function watchTables(options: Options) {
 export type TableWatch = ReturnType<typeof watchTables>;
 
 /**
- * Returns a function that compares tables with their previous definitions, and requests the snapshots that are needed. The definitions are stored in
- * the database, so that changes during a downtime are noticed, too. If the database lacks that column, they are kept in memory.
+ * Returns a function that compares tables with their previous definitions and requests snapshots as needed. Definitions are persisted, so
+ * that changes made during downtime are also detected. Falls back to memory if the database has no `definition` column.
  */
 function createComparison({ pool, logger }: Options) {
   const remembered = new Map<string, Definition>();

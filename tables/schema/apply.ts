@@ -10,16 +10,16 @@ import { readExisting } from './catalog.ts';
 import { type History, type Plan, planTable, scriptOf } from './plan.ts';
 import { literal } from './sql.ts';
 
-/** `busy` means that another transaction uses the table. `refused` needs an operator, and its reason says what to do. */
+/** `busy`: another transaction is using the table. `refused`: an operator must act, and `reason` explains how. */
 export type Applied = { state: 'applied'; statements: string[] } | { state: 'busy' | 'refused'; reason: string };
 
 /**
- * The lock timeout is short, because readers queue behind our lock request. It exceeds the second after which PostgreSQL cancels a blocking
- * autovacuum.
+ * Keep the lock timeout short, because readers queue behind our lock request. It must still exceed one second, which is when PostgreSQL
+ * cancels a blocking autovacuum.
  */
 const SETTINGS = setLocally({ ...TEXT_SETTINGS, lock_timeout: '1500ms', statement_timeout: '0', row_security: 'off' });
 
-/** Milliseconds that rewriting a table may take. */
+/** Timeout for a table rewrite, in milliseconds. */
 const LONGEST_REWRITE = 24 * 3_600_000;
 
 const busy = (table: string): Applied => ({
@@ -45,8 +45,8 @@ export const withAlterLock = (
   });
 
 /**
- * Creates, widens or rebuilds a destination table to fit a description. `table` is a schema-qualified SQL name. Call it inside `withAlterLock`. If
- * `migrates` is false, it changes nothing and refuses a table that does not fit. It only rejects with temporary errors.
+ * Creates, widens or rebuilds a destination table to match a description. Call inside `withAlterLock`. `table` is a schema-qualified SQL
+ * name. If `migrates` is false, changes nothing and reports any mismatch as `refused`. Only rejects on transient errors.
  */
 export async function applyDescription(
   client: pg.ClientBase,
@@ -58,7 +58,7 @@ export async function applyDescription(
   const done: string[] = [];
   let left: Plan | undefined;
   try {
-    // Each step plans again under its lock, because another process may have been faster.
+    // Each step replans under its lock, in case another process got there first.
     for (let next = await plan(); ; next = await plan()) {
       if ('refusal' in next) return { state: 'refused', reason: next.refusal };
       const step = next.create.length > 0 ? 'create' : 'alter';
@@ -68,7 +68,7 @@ export async function applyDescription(
         return { state: 'refused', reason };
       }
       await transactionOn(client, async () => {
-        // Tables share types, so creating takes a global lock. Altering does not, because a long rewrite must not hold up other tables.
+        // Tables share types, so the create step takes a global lock. The alter step does not, because a long rewrite must not block other tables.
         if (step === 'create')
           await client.query(`select pg_advisory_xact_lock(hashtextextended('ingestion: create copies', 0))`);
         await client.query(`select ${SETTINGS}`);

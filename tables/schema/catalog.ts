@@ -5,35 +5,35 @@ import { hasRow, rowsOf } from '../../db/pool.ts';
 import { nameSql } from './sql.ts';
 import { namesNeededBy, partsOf, withSuffix } from './types.ts';
 
-/** The state of the destination objects that a description needs. */
+/** The current state of the destination objects that a description refers to. */
 export interface Existing {
   /** The name of the table, whether it exists or not. */
   table: Named;
   /** Undefined if the table does not exist. */
   columns: readonly DescribedColumn[] | undefined;
-  /** The unique indexes of the table, beginning with the primary key. */
+  /** The table's unique indexes, primary key first. */
   keys: readonly { name: string; columns: readonly string[]; isPrimary: boolean; isConstraint: boolean }[];
-  /** Whether it was created for a copy. */
+  /** Whether we created the table for a copy. */
   isCreated: boolean;
-  /** True if the table has no row-level security yet, and should get it when its source does. */
+  /** True if row-level security is off but should be enabled once the source table enables it. */
   awaitsRowSecurity: boolean;
-  /** Whether its rows with earlier keys have been moved to another table. */
+  /** Whether the rows with the previous key have already been moved to a backup table. */
   isRebuilt: boolean;
-  /** The objects that have the name of the table or of one of its types. */
+  /** Existing objects with the same name as the table or one of its types. */
   occupants: readonly (Named & { id: string; is: 'table' | 'index' | 'sequence' | 'type'; isCreated: boolean })[];
   schemas: readonly string[];
-  /** The extensions that the server offers. The schema is null unless the database has the extension. */
+  /** Extensions available on the server. `schema` is null if the extension is not installed. */
   extensions: readonly { name: string; schema: string | null }[];
-  /** The types that have the same names as those of the description. */
+  /** Existing types whose names match types in the description. */
   types: readonly (Named & { type: DataType })[];
   collations: readonly Named[];
 }
 
-/** The table that keeps the rows of a copy from before its key was replaced. */
+/** The name of the backup table that holds a copy's old rows after a key replacement. */
 export const keptSql = ({ schema, name }: Named, { keySince = 0 }: Description): string =>
   nameSql({ schema, name: withSuffix(name, `_old_${keySince}`) });
 
-/** SQL for whether `$1` names something that has rows. Indexes and composite types are relations, too. */
+/** SQL that checks whether `$1` is a table-like relation, as opposed to an index, sequence or composite type. */
 export const IS_TABLE = `exists (select from pg_class where oid = to_regclass($1) and relkind not in ('c', 'i', 'I', 'S'))`;
 
 const OVERVIEW = `

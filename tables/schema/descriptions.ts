@@ -1,4 +1,4 @@
-// The descriptions of copied tables that the destination keeps. They also tell every process which tables the patterns have matched.
+// Stores the descriptions of copied tables in the destination. Every process also uses them to learn which tables the patterns have matched.
 import type { Description } from '../../messages/description.ts';
 import { appearsLater, hasTable, type Kinds, namesOf, type TableKind } from '../../messages/message-kind.ts';
 import type { AttachedTable } from '../../messages/source-table.ts';
@@ -15,11 +15,11 @@ import { tableOf } from '../../db/destination/sinks/table.ts';
 import type { SentDescription, TableDescription } from '../../rabbitmq/descriptions.ts';
 
 export interface KeptDescription extends Omit<TableDescription, 'description'> {
-  /** The destination table to which the description was applied. */
+  /** The destination table that the description was applied to. */
   appliedTo: string | null;
   /** Whether this is the latest description that the source has sent for the table and kind. */
   isNewest: boolean;
-  /** The version at which the table's key was last replaced, or 0 for its first key. */
+  /** The version when the table's key was last replaced, or 0 if it never was. */
   keySince: number;
 }
 
@@ -31,7 +31,7 @@ const ALL = `
          row_number() over (partition by source, table_name, kind order by sent_at desc, first_received_at desc) = 1 as "isNewest"
     from ingestion.descriptions`;
 
-/** Lists all descriptions in the order of their arrival, without their columns. */
+/** Lists all descriptions in arrival order, without the column details. */
 export const listDescriptions = (client: Database): Promise<KeptDescription[]> =>
   rowsOf(
     client,
@@ -43,8 +43,8 @@ export const readDescriptions = (client: Database): Promise<WholeDescription[]> 
   rowsOf(client, `select * from (${ALL}) d where "isNewest" order by first_received_at`);
 
 /**
- * Stores a description. Its time is capped at the present, so that a source with a fast clock cannot outrank later descriptions. If an old
- * description returns because a migration was rolled back, it is marked to be applied again.
+ * Stores a description. The timestamp is clamped to now, so that a source with a fast clock cannot outrank later descriptions. If an old
+ * description is resent because a migration was rolled back, it is marked to be reapplied.
  */
 export async function keepDescription(pool: Pool, sent: SentDescription): Promise<void> {
   await pool.query(
@@ -58,7 +58,7 @@ export async function keepDescription(pool: Pool, sent: SentDescription): Promis
   );
 }
 
-/** Adds the kinds of all tables that patterns have matched to `kinds`, and resolves with their targets. */
+/** Adds the kinds for all pattern-matched tables to `kinds`, and resolves with the corresponding targets. */
 export async function learnTables(client: Database, kinds: Kinds): Promise<(AttachedTable & { source: string })[]> {
   if (![...kinds.values()].some(({ standsFor }) => standsFor)) return [];
   return learnFrom(await listDescriptions(client), kinds);
@@ -74,7 +74,7 @@ export const learnFrom = (kept: readonly KeptDescription[], kinds: Kinds): (Atta
 export const followsSources = (kinds: Kinds): boolean =>
   [...kinds.values()].some((kind) => kind.standsFor !== undefined || appearsLater(kind));
 
-/** The copy with `create` whose table has to fit a description. */
+/** Returns the kind that a description applies to, if that kind is a copy with `create`. */
 export function creatorOf({ source, table, kind: name }: KeptDescription, kinds: Kinds): TableKind | undefined {
   const kind = kinds.get(name);
   const isOwn = !kind?.matched || (kind.matched.source === source && kind.matched.table === table);
@@ -84,13 +84,13 @@ export function creatorOf({ source, table, kind: name }: KeptDescription, kinds:
 const isMissing = (client: Database, table: string): Promise<boolean> =>
   hasRow(client, `select where not ${IS_TABLE}`, [table]);
 
-/** The version at which the latest key among these descriptions of a kind began. */
+/** Returns the highest `keySince` among this kind's descriptions. */
 export const keySinceOf = (kept: readonly KeptDescription[], kind: TableKind): number =>
   kept.reduce((latest, one) => (one.keySince > latest && namesOf(kind).includes(one.kind) ? one.keySince : latest), 0);
 
 const REFILL = 'run order-ingestion migrate to create it and order-ingestion verify --repair to fill it';
 
-/** Reads which descriptions were applied to a kind's table earlier. Unless `recreates` is true, it refuses a table that has disappeared. */
+/** Reads the descriptions previously applied to a kind's table. Returns a refusal if the table has disappeared, unless `recreates` is true. */
 export async function readHistory(
   client: Database,
   { source, table: name, keySince }: KeptDescription,
@@ -128,8 +128,8 @@ export async function readHistory(
 }
 
 /**
- * Makes the table of a kind fit a description. Unless `recreates` is true, it does not recreate a missing table, because an empty table would look
- * like a complete copy. Rejects only if the destination is unavailable.
+ * Migrates a kind's table to match a description. A dropped table is only recreated if `recreates` is true, because an empty table would
+ * look like a complete copy. Rejects only if the destination is unavailable.
  */
 export async function applyKept(
   pool: Pool,
@@ -145,15 +145,15 @@ export async function applyKept(
     if (!found) return { state: 'busy', reason: `the description of ${table} has been deleted` };
     const history = await readHistory(client, found, kind, recreates);
     if ('refusal' in history) return { state: 'refused', reason: history.refusal };
-    // Rows with a new key wait until the last statement, so all steps can be repeated after a crash.
+    // Rows with the new key are held back until the final statement, so every step is safe to retry after a crash.
     const replacement = { ...found, kinds: namesOf(kind), version: found.keySince };
     if (history.startsOver && !isDryRun) await fenceOutdated(client, replacement);
     const applied = await applyDescription(client, table, found.description, { migrates, history });
     if (applied.state !== 'applied' || isDryRun) return applied;
     if (history.startsOver) await retireOutdated(client, replacement);
     const followsChange = history.earlier.length > 0 && found.appliedTo !== table;
-    // Marks this description as applied, and resets two sorts of others: the newest one, whose changes an older one may just have undone (such as a
-    // renamed key), and descriptions of earlier keys.
+    // Mark this description as applied. Mark the newest description as unapplied, because an older one may just have undone its changes
+    // (such as a key rename). Do the same for descriptions of earlier keys.
     await client.query(
       `update ingestion.descriptions
           set applied_to = case when id = $1 then $2 end, applied_at = case when id = $1 and $6 then now() else applied_at end
@@ -165,8 +165,8 @@ export async function applyKept(
 }
 
 /**
- * Makes the tables of all copies with `create` fit their descriptions, and resolves with the names of these steps. If tables cannot be
- * changed, it finishes the others and then rejects with a `CodedError`.
+ * Migrates every copy with `create` to match its descriptions, and resolves with the step names. If some tables fail, migrates the rest and
+ * then rejects with a `CodedError`.
  */
 export async function migrateCopies(
   pool: Pool,
@@ -190,7 +190,7 @@ export async function migrateCopies(
     const applied = await applyKept(pool, one, kind, { migrates: true, recreates: true });
     if (applied.state !== 'applied' && one.isNewest) faults.push(`${name} failed: ${applied.reason}`);
   }
-  // The loop above has checked only the copies with `create` whose descriptions have arrived.
+  // Check every copy for self-copying. The loop above only covered copies with `create` whose descriptions have arrived.
   for (const kind of faults.length > 0 ? [] : kinds.values()) {
     const refusal = kind.copying && hasTable(kind) ? await refusalOfOwnSource(pool, kind) : undefined;
     if (refusal !== undefined) faults.push(refusal);

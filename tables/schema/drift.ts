@@ -1,4 +1,4 @@
-// Finds where the tables of copies lag behind the descriptions of their sources. It only reads the destination.
+// Detects schema drift between copied tables and their source descriptions. Only reads from the destination.
 import type pg from 'pg';
 import type { DescribedColumn, Description } from '../../messages/description.ts';
 import { hasTable, type Kinds, type TableKind } from '../../messages/message-kind.ts';
@@ -14,14 +14,14 @@ export interface Drift {
   source: string;
   /** The name of the table in the source. */
   table: string;
-  /** Whether the drift keeps the copy from accepting rows. */
+  /** Whether the drift prevents the copy from accepting rows. */
   isStopped: boolean;
-  /** Describes the difference and its remedy. */
+  /** Describes the difference and how to fix it. */
   reason: string;
 }
 type Found = Pick<Drift, 'isStopped' | 'reason'>;
 
-/** Consumers keep copies with `create` up to date, so their tables are only compared if `withCreated` is true. */
+/** Copies with `create` are migrated by the consumers, so those tables are only compared if `withCreated` is true. */
 export async function readDrift(client: pg.ClientBase, kinds: Kinds, { withCreated = false } = {}): Promise<Drift[]> {
   if (![...kinds.values()].some(({ copying, standsFor }) => copying ?? standsFor)) return [];
   const kept = await readDescriptions(client);
@@ -32,14 +32,14 @@ export async function readDrift(client: pg.ClientBase, kinds: Kinds, { withCreat
     const kind = kinds.get(name);
     if (kind?.name !== name || !kind.copying || !hasTable(kind)) continue;
     const compare = kind.copying.create ? (withCreated ? compareCreated : undefined) : compareTable;
-    // Probing the table reports a missing permission.
+    // Ignore errors such as missing permissions, which the table probe already reports.
     const ofTable = await compare?.(client, kind, one).catch(ignoreTableError);
     for (const found of [ofTable, compareList(kind, description)]) if (found) drift.push({ source, table, ...found });
   }
   return drift;
 }
 
-/** Reports source columns that are in neither `columns` nor `except`. We filter them again, because the description may be older than the config. */
+/** Reports source columns that are in neither `columns` nor `except`. Refilters `unlisted`, because the description may predate the config. */
 function compareList({ columns, copying }: TableKind, { unlisted = [] }: Description): Found | undefined {
   const names = unlisted.filter((name) => !columns.includes(name) && !copying?.except?.includes(name));
   if (copying?.hasAllColumns || names.length === 0) return undefined;

@@ -1,5 +1,5 @@
-// Detects a table that would be copied onto itself. A consumer does not know the source's URL. But a source records the ID of its database in
-// `attached_tables`, which a consumer finds if that database is also its destination.
+// Detects a table that would be copied onto itself. Consumers do not know the source's URL, but each source records its database ID in
+// `attached_tables`. If the destination is the same database, the consumer finds the ID there.
 import { namesOf, type TableKind } from '../../messages/message-kind.ts';
 import { OWN_TRIGGERS } from '../capture/table.ts';
 import { ignoreTableError } from '../../db/errors.ts';
@@ -10,8 +10,8 @@ import { tableOf } from '../../db/destination/sinks/table.ts';
 const IS_ATTACHED = `select from ${OWN_TRIGGERS} where tgrelid = to_regclass($1)`;
 
 /**
- * Another project may publish the table under the same kind, so the descriptions have to be of this very table. The result is recorded, because a
- * restart of the server changes the ID that the source has noted while rows may still wait.
+ * Another project may publish the table under the same kind, so also require the descriptions to refer to this exact table. The result is
+ * persisted, because a server restart invalidates the ID recorded by the source, and rows may still be queued at that point.
  */
 const IS_OWN_SOURCE = `
   with noted as (
@@ -31,8 +31,8 @@ const IS_OWN_SOURCE = `
    union all select from noted where not exists (table described)`;
 
 /**
- * Resolves with a reason if the rows of a copy come from the table to which they would be written. A delayed row would overwrite the application's
- * newer changes.
+ * Resolves with an error message if a copy's source and destination are the same table. In that setup, a delayed row would overwrite the
+ * application's newer changes.
  */
 export async function refusalOfOwnSource(pool: Pool, kind: TableKind): Promise<string | undefined> {
   const table = tableOf(kind);

@@ -1,4 +1,4 @@
-// Decides which statements make a table of the destination fit the description of its source. None of them loses a value.
+// Plans the DDL that makes a destination table match its source's description. The DDL never loses data.
 import type { Collation, DataType, DescribedColumn, Description, Named } from '../../messages/description.ts';
 import { TEXT } from '../capture/describe.ts';
 import { type Existing, keptSql } from './catalog.ts';
@@ -6,23 +6,22 @@ import { additionSql, createCollationSql, createTypeSql, literal, nameSql, quote
 import { additions, areUnrelated, freeName, isString, namesNeededBy, widen, withSuffix } from './types.ts';
 
 export interface Plan {
-  /** These statements create the table, and create or extend what other tables may use, too. */
+  /** DDL that creates the table, and creates or extends shared objects such as types. */
   create: string[];
-  /** These statements change the columns of an existing table, and may have to rewrite it. */
+  /** DDL that alters an existing table's columns. May rewrite the table. */
   alter: string[];
 }
 
-/** The history of a destination table. */
 export interface History {
   /** The descriptions that were applied to the table. */
   earlier: readonly Description[];
-  /** Whether it may be rebuilt, because the source has started over with a new key since. */
+  /** True if the source has since started over with a new key, which allows the table to be rebuilt. */
   hasNewKey?: boolean;
-  /** Advice on how to get a table with another key, if renaming this one is not enough. */
+  /** Instructions for switching to a different key, for cases where renaming the table is not enough. */
   remedy?: string;
 }
 
-/** Returns the statements, or the reason why an operator has to act. */
+/** Returns the DDL to run, or a refusal if operator action is required. */
 export function planTable(
   description: Description,
   existing: Existing,
@@ -82,8 +81,8 @@ function planChange(
 }
 
 /**
- * Moves the rows to another table, and gives the empty one its new key. Renaming the table would be quicker, but its grants, policies, indexes and
- * views would stay with the old rows. The other table gets row-level security, so that default grants do not expose the old rows.
+ * Moves the rows to a backup table and applies the new key to the emptied original. A rename would be faster, but grants, policies, indexes
+ * and views would stay with the old rows. The backup gets row-level security, so that default grants do not expose it.
  */
 function planRebuild(description: Description, existing: Existing, earlier: readonly Description[]): Creating {
   const { keys } = existing;
@@ -112,7 +111,7 @@ function planRebuild(description: Description, existing: Existing, earlier: read
   return { ...plan, alter };
 }
 
-/** Plans the renames of primary key columns. Other renamed columns are simply added next to the old ones, but every row has to fill the key. */
+/** Plans primary key column renames. Other renamed columns are just added alongside the old ones, but an old key column cannot be left null. */
 function renamesOf(
   { key, keyId, columns: wanted }: Description,
   { keys, columns = [] }: Existing,
@@ -136,13 +135,13 @@ function renamesOf(
 const haveSameNames = (a: readonly string[], b: readonly string[]): boolean =>
   a.length === b.length && a.every((name) => b.includes(name));
 
-/** The statements of a plan as an operator runs them. The conversion of times depends on the time zone. */
+/** Renders a plan as a script for an operator. Sets the time zone if needed, because timestamp conversions depend on it. */
 export function scriptOf({ create, alter }: Plan): string {
   const zone = alter.some((one) => one.includes(' type timestamp')) ? [`set timezone to 'UTC'`] : [];
   return [...zone, ...create, ...alter].join('; ');
 }
 
-/** Like `planTable`, but it accepts an existing table with any key. With `isEmpty`, the new types need not hold old values. */
+/** Like `planTable`, but does not validate the existing table's key. If `isEmpty` is set, the new types do not need to fit the old values. */
 export function planColumns({ key, columns }: Description, existing: Existing, isEmpty = false): Creating {
   const table = nameSql(existing.table);
   const needs = createNeeds(existing);
@@ -167,7 +166,7 @@ export function planColumns({ key, columns }: Description, existing: Existing, i
       (typeSql(old.type) !== typeSql(column.type) || old.collation?.name !== column.collation?.name);
     if (isEmpty && (wide !== old.type || isOtherKey))
       return `alter column ${quote(column.name)} type ${typeSql(needs.type(column.type))}${needs.collate(column.collation)} using null`;
-    // The destination must not take two keys as equal that the source tells apart.
+    // Keys that are distinct in the source must not compare equal in the destination.
     const losesKeys = key.includes(column.name) && isLenient(old) && !isLenient(column);
     if (wide === old.type) needs.extend(old.type, column.type);
     if (wide === old.type && !losesKeys) return [];
@@ -186,7 +185,7 @@ const listOf = (names: readonly string[]): string => names.map(quote).join(', ')
 
 const isLenient = ({ collation }: DescribedColumn): boolean => collation?.definition?.isDeterministic === false;
 
-/** Returns a refusal if the table's key does not match the source's, because rows with different sorts of keys must not share a table. */
+/** Returns a refusal if the destination and source keys differ, because rows with incompatible keys must not share a table. */
 function faultOfKey(
   { key, columns }: Description,
   { table, keys, occupants, columns: own = [] }: Existing,
@@ -220,7 +219,7 @@ function faultOfKey(
 
 const isNamed = (wanted: Named) => (one: Named) => one.schema === wanted.schema && one.name === wanted.name;
 
-/** Collects the statements that create what the columns need, each after those on which it depends. */
+/** Collects the DDL for the columns' schemas, types and collations, in dependency order. */
 function createNeeds(existing: Existing) {
   const statements = new Set<string>();
   const created: Named[] = [];
@@ -243,7 +242,7 @@ function createNeeds(existing: Existing) {
       extend(found, wanted);
       return found;
     }
-    // Something else has this name.
+    // If the name is taken, fall back to the domain's base type or to `text`.
     if (namesNeededBy(wanted).some((name) => [existing.table, ...existing.occupants].some(isNamed(name))))
       return wanted.is === 'domain' ? type(wanted.of) : TEXT;
     schema(wanted.schema);
@@ -268,7 +267,7 @@ function createNeeds(existing: Existing) {
     return wanted;
   }
 
-  /** Returns the COLLATE clause. If the destination lacks a built-in collation of the source, we omit it, because it only affects sorting. */
+  /** Returns the COLLATE clause. A built-in collation that is missing in the destination is omitted, since it only affects sorting. */
   function collate(collation: Collation | undefined): string {
     if (!collation) return '';
     if (!existing.collations.some(isNamed(collation))) {

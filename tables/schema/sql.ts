@@ -1,4 +1,4 @@
-// Writes the parts of a description as SQL. Operators read these statements, so built-in types have their usual names.
+// Renders parts of a description as SQL. Built-in types use their familiar names, because operators read these statements.
 import pg from 'pg';
 import type { Collation, DataType, Named } from '../../messages/description.ts';
 import { type Addition, builtInName, isString, isTime, withoutDomains } from './types.ts';
@@ -23,7 +23,7 @@ export function typeSql(type: DataType): string {
   return type.modifiers.length > 0 ? `${name}(${type.modifiers.join(', ')})` : name;
 }
 
-/** Domains get no constraints, because the source checks them, and may relax them later. */
+/** Domains are created without constraints, because the source already enforces them and may relax them later. */
 export function createTypeSql(type: Exclude<DataType, { is: 'base' | 'array' }>): string {
   const name = nameSql(type);
   if (type.is === 'enum') return `create type ${name} as enum (${type.labels.map(literal).join(', ')})`;
@@ -47,9 +47,8 @@ export function additionSql(addition: Addition): string {
 }
 
 /**
- * The clause of `alter table` that changes the type of a column. A value has to end up as if it had arrived with its old text, because the
- * source's row may still have that text, and then counts as unchanged. A direct cast often avoids rewriting the table, so it is used where it
- * has that effect.
+ * Builds the `alter table` clause for a column type change. The result must equal parsing the old text as the new type, because a source
+ * row that still has that text counts as unchanged. Uses a direct cast where that is equivalent, since it often avoids a table rewrite.
  */
 export function retypeSql(column: string, from: DataType, to: DataType, collate = ''): string {
   const name = quote(column);

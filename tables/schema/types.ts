@@ -1,4 +1,4 @@
-// Compares the type that a column has in the destination with the one that it has in the source.
+// Compares destination and source column types.
 import type { DataType, Named } from '../../messages/description.ts';
 import { TEXT } from '../capture/describe.ts';
 
@@ -30,10 +30,10 @@ const isJson = (type: DataType): boolean => ['json', 'jsonb'].includes(builtInNa
 type Digits = readonly [before: number, after: number];
 
 const INTEGERS: Readonly<Record<string, number>> = { int2: 5, int4: 10, int8: 19 };
-/** The decimal digits that a floating-point number keeps. */
+/** Decimal digits of precision for each floating-point type. */
 const FLOATS: Readonly<Record<string, number>> = { float4: 6, float8: 15 };
 
-/** The digits that the values of a type can have. Undefined if they are not numbers. */
+/** A numeric type's maximum digits. Undefined for non-numeric types. */
 function digitsOf(type: Base): Digits | undefined {
   const name = builtInName(type);
   const integer = INTEGERS[name];
@@ -52,7 +52,7 @@ function holdsNumber(wide: Base, narrow: Base, [before, after]: Digits): boolean
   return (FLOATS[name] ?? 0) >= before + after;
 }
 
-/** The number of fractional digits of the seconds. */
+/** The fractional seconds precision. */
 const precisionOf = (type: Base): number => (type.name === 'date' ? 0 : limitOf(type, 6));
 
 function holdsBase(wide: Base, narrow: Base): boolean {
@@ -74,7 +74,7 @@ function longestTextOf(type: DataType): number {
   return builtInName(type) === 'uuid' ? 36 : Infinity;
 }
 
-/** Whether one type can represent all values of another, once it has the `additions` that it lacks. */
+/** Whether `wideType` can represent every `narrowType` value, once any `additions` are applied. */
 export function holds(wideType: DataType, narrowType: DataType): boolean {
   const [wide, narrow] = [withoutDomains(wideType), withoutDomains(narrowType)];
   if (wide.is === 'base' && isString(wide) && wide.name !== 'bpchar') return limitOf(wide) >= longestTextOf(narrow);
@@ -86,7 +86,7 @@ export function holds(wideType: DataType, narrowType: DataType): boolean {
   return wide.fields.every(({ type }, n) => others[n] !== undefined && holds(type, others[n].type));
 }
 
-/** The type that a column needs for its old values and for those of the source. Returns `have` itself if nothing has to change. */
+/** Returns a type wide enough for both the existing values and the source's values. Returns `have` itself if no change is needed. */
 export function widen(have: DataType, want: DataType): DataType {
   const [old, now] = [withoutDomains(have), withoutDomains(want)];
   if (old.is === 'array' && now.is === 'array') {
@@ -96,7 +96,7 @@ export function widen(have: DataType, want: DataType): DataType {
   if (old.is !== 'base' || now.is !== 'base') return holds(have, want) ? have : holds(want, have) ? want : TEXT;
   if (isJson(old) && isJson(now)) return old.name === now.name ? have : want;
   if (isTime(old) && isTime(now) && old.name !== 'date') {
-    // PostgreSQL would read a time without a zone in the zone of the consumer, so the column has one only if the source has.
+    // Only use `timestamptz` if the source does. Otherwise PostgreSQL would interpret zoneless values in the consumer's time zone.
     const name = now.name === 'date' ? 'timestamp' : now.name;
     if (precisionOf(now) > precisionOf(old)) return want;
     return name === old.name ? have : { ...old, name };
@@ -110,34 +110,34 @@ export function widen(have: DataType, want: DataType): DataType {
   return precision <= 1000 ? builtIn('numeric', precision, scale) : builtIn('numeric');
 }
 
-/** Whether no key of one type can be a key of the other, as with numbers and UUIDs. */
+/** True if the two key types have no values in common, e.g. numbers and UUIDs. */
 export const areUnrelated = (a: DataType, b: DataType): boolean => widen(a, b) === TEXT && !isString(a) && !isString(b);
 
-/** Appends a suffix to a name, and shortens the name to stay within PostgreSQL's 63 bytes. */
+/** Appends a suffix, truncating the name to fit PostgreSQL's 63-byte identifier limit. */
 export function withSuffix(name: string, suffix: string): string {
   const { read } = new TextEncoder().encodeInto(name, new Uint8Array(63 - suffix.length));
   return name.slice(0, read) + suffix;
 }
 
-/** Returns `name`, with a number if it is among the `taken` ones. */
+/** Returns `name`, adding a numeric suffix if it is already taken. */
 export function freeName(name: string, taken: readonly string[]): string {
   let free = name;
   for (let n = 2; taken.includes(free); n++) free = withSuffix(name, `_${n}`);
   return free;
 }
 
-/** The names that PostgreSQL needs for a new type. A range comes with a multirange. */
+/** The names that a new type will occupy. Creating a range type also creates a multirange type. */
 export function namesNeededBy({ is, schema, name }: Exclude<DataType, { is: 'array' }>): Named[] {
   const multirange = name.includes('range') ? name.replace('range', 'multirange') : withSuffix(name, '_multirange');
   return (is === 'range' ? [name, multirange] : [name]).map((one) => ({ schema, name: one }));
 }
 
-/** A label or a field that a type of the destination lacks. */
+/** An enum label or composite field that is missing from a destination type. */
 export type Addition = { type: Named } & (
   { label: string; place?: { side: 'before' | 'after'; label: string } } | { field: string; of: DataType }
 );
 
-/** Lists what `have` and the types in it lack, provided that it `holds` the other type. */
+/** Recursively lists the labels and fields missing from `haveType`. Assumes `holds(haveType, wantType)`. */
 export function additions(haveType: DataType, wantType: DataType): Addition[] {
   const [have, want] = [withoutDomains(haveType), withoutDomains(wantType)];
   if ('of' in have && 'of' in want) return additions(have.of, want.of);
@@ -145,7 +145,7 @@ export function additions(haveType: DataType, wantType: DataType): Addition[] {
     return want.fields.flatMap(({ name, type }, n) => {
       const field = have.fields[n];
       if (field) return additions(field.type, type);
-      // A field that the source has renamed still has its old name here.
+      // The name may be taken, because fields renamed in the source keep their old names in the destination.
       const taken = have.fields.map((one) => one.name);
       return { type: have, field: freeName(name, taken), of: type };
     });
@@ -159,7 +159,7 @@ export function additions(haveType: DataType, wantType: DataType): Addition[] {
   });
 }
 
-/** A type and all the types that it is made of. */
+/** Returns a type and all of its nested types. */
 export const partsOf = (type: DataType): DataType[] => [
   type,
   ...('of' in type ? partsOf(type.of) : []),

@@ -8,26 +8,25 @@ export interface BarrierOptions {
   pool: Pool;
   /** Rejects with the broker's error. */
   readQueue: (queue: OwnName) => Promise<{ ready: number; consumers: number }>;
-  /** Milliseconds without progress after which waiting ends. */
+  /** Give up after this many milliseconds without progress. */
   timeout: number;
   stop: AbortSignal;
 }
 
-/** The polling interval, and the initial timeout of a checkpoint, in milliseconds. Consumers poll for checkpoints once a second. */
+/** `INTERVAL` is our polling interval and `FIRST_WAIT` the initial checkpoint timeout, in ms. Consumers poll for checkpoints once a second. */
 const INTERVAL = 100;
 const FIRST_WAIT = 2_500;
 
 /**
- * Waits until the destination has seen every message that was published to a lane before the call. That is so once its queue has been empty,
- * and then each of its consumers has settled the deliveries that it held. The lane can stay busy in the meantime. Resolves with the reason if it
- * has to give up.
+ * Waits until the destination has seen every message published to a lane before this call: first for the queue to drain, then for each
+ * consumer to settle its in-flight deliveries. The lane does not have to be idle. If the wait is abandoned, resolves with the reason.
  */
 export async function awaitLane(lane: string, options: BarrierOptions): Promise<string | undefined> {
   const { timeout, stop } = options;
   let giveUpAt = Date.now() + timeout;
   let shortest = Infinity;
   let wait = FIRST_WAIT;
-  // A second pass covers deliveries that were on their way to a consumer, or that a stopping consumer has returned.
+  // A second pass catches deliveries that were in transit to a consumer or were requeued by a consumer shutting down.
   for (let passes = 0; passes < 2;) {
     const { ready, consumers } = await stateOf(laneQueue(lane), options);
     if (ready > 0 && consumers === 0) return `no consumer reads lane ${lane}`;
@@ -44,7 +43,7 @@ export async function awaitLane(lane: string, options: BarrierOptions): Promise<
   return undefined;
 }
 
-/** A queue that does not exist has no messages in flight. */
+/** Treats a missing queue as empty. */
 const stateOf = (queue: OwnName, { readQueue }: BarrierOptions) =>
   readQueue(queue).catch((error: unknown) => {
     if (replyCodeOf(error) !== 404) throw error;

@@ -20,27 +20,27 @@ import type { SourceSide, SourceTable } from './protocol.ts';
 /** @internal */
 declare module '../../messages/plugin.ts' {
   interface PluginSource {
-    /** Loads the description of the source's messages that `verify` needs. */
+    /** Loads the source's message format for `verify`. */
     format: () => Promise<OwnFormat>;
   }
 }
 
-/** Describes the messages of a plugin's source, which do not name their row in the usual way. */
+/** The message format of a plugin source, whose messages do not identify their rows in the standard way. */
 export interface OwnFormat {
-  /** Whether the handler stores the columns of the source row as they are, under the message ID. */
+  /** Whether the handler stores the source row's columns unchanged, keyed by message ID. */
   storesColumns: (kind: AnyKind) => boolean;
-  /** Returns the object in an unchecked body that has the columns of the key. */
+  /** Extracts the object containing the key columns from an unvalidated body. */
   rowIn: (body: unknown) => unknown;
-  /** Resolves with the keys that stored messages have at their source, by message ID. */
+  /** Maps stored messages' IDs to their source keys. */
   readKeys: (pool: Pool, kind: TableKind, messageIds: readonly string[]) => Promise<Map<string, Key>>;
 }
 
-/** A table of a source, and its counterpart in the destination. */
+/** A source table paired with its counterpart in the destination. */
 export interface Comparison {
   system: string;
   source: SourceSide;
   table: SourceTable;
-  /** The fields that all requests about this table have in common. */
+  /** Fields common to all requests for this table. */
   about: { table: string; kind: string; forms: Form[] };
   pool: Pool;
   kind: AnyKind;
@@ -49,14 +49,14 @@ export interface Comparison {
   evidence: Evidence;
   /** The rows in the destination. Undefined if only versions are compared. */
   stored: Compared | undefined;
-  /** Whether both databases can hash their rows, and sort their keys in the same order, so that a range has the same rows in both. */
+  /** True if both databases can hash the rows and both sort keys identically, so that a key range covers the same rows on each side. */
   hashesRanges: boolean;
 }
 
-/** A table of a source, with one of its kinds. */
+/** A source table paired with one of its kinds. */
 export type Target = Pick<Comparison, 'system' | 'source' | 'table'>;
 
-/** Rejects with a `CodedError` that says why the table cannot be compared. */
+/** If the table cannot be compared, rejects with a `CodedError` that explains why. */
 export async function openComparison(given: Target & Pick<Comparison, 'pool'>, kinds: Kinds): Promise<Comparison> {
   const { table, pool } = given;
   if (table.problem !== null) throw new CodedError('VERIFY_FAILED', table.problem);

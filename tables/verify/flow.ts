@@ -1,4 +1,4 @@
-// Follows the rows of a table on their way from the source to the destination, and says why they do not arrive.
+// Tracks a table's rows from source to destination and diagnoses stalls.
 import { creatorOf, listDescriptions } from '../schema/descriptions.ts';
 import { readLanes } from '../../db/destination/lanes.ts';
 import { tableOf } from '../../db/destination/sinks/table.ts';
@@ -15,20 +15,20 @@ export interface FlowOptions extends BarrierOptions {
   kinds: Kinds;
 }
 
-/** The minimum interval between two progress checks, in milliseconds. */
+/** The minimum interval between progress checks, in milliseconds. */
 const INTERVAL = 250;
-/** Milliseconds without progress after which changes no longer count as moving. */
+/** Changes count as stalled after this many milliseconds without progress. */
 const STALL = 5_000;
-/** The factor by which the timeout is extended while we wait for retries. */
+/** Timeout multiplier used while waiting for retries. */
 const RETRIES = 3;
 
-/** Most of the returned functions resolve with the reason why rows do not arrive, or with undefined if they do. */
+/** Most of the returned functions resolve with the reason rows are stuck, or with undefined if rows are flowing. */
 export function createFlow(options: FlowOptions) {
   const { pool, kinds, stop, timeout } = options;
   const lanes = lanesOf(kinds);
   const laneOf = ({ table }: Target): string => lanes.of(table.kind);
 
-  /** Messages can also have an earlier name of the kind. */
+  /** Includes aliases, because messages may still use a kind's old name. */
   const kindsOf = ({ table }: Target): readonly string[] => {
     const kind = kinds.get(table.kind);
     return kind ? namesOf(kind) : [table.kind];
@@ -37,7 +37,7 @@ export function createFlow(options: FlowOptions) {
   const serviceOf = async (target: Target) =>
     (await readLanes(pool)).find(({ name }) => name === laneOf(target))?.service;
 
-  /** Waits until `count` resolves with 0. Resolves with false if it has not fallen for `limit` milliseconds. */
+  /** Polls until `count` reaches 0. Resolves with false if the count does not decrease for `limit` milliseconds. */
   async function countDown(count: () => Promise<number>, limit: number): Promise<boolean> {
     let [lowest, giveUpAt] = [Infinity, Infinity];
     for (;;) {
@@ -46,7 +46,7 @@ export function createFlow(options: FlowOptions) {
       if (left === 0) return true;
       if (left < lowest) [lowest, giveUpAt] = [left, Date.now() + limit];
       else if (Date.now() > giveUpAt) return false;
-      // Counting a long list is expensive, so we pause longer to let the database work through it.
+      // Counting a long change list is expensive, so back off to give the database time to drain the list.
       await pause(Math.max(INTERVAL, 3 * (performance.now() - began)), stop);
       stop.throwIfAborted();
     }
@@ -54,14 +54,14 @@ export function createFlow(options: FlowOptions) {
 
   const notPublishing = ({ system }: Target): string => `source ${system} is not publishing`;
 
-  /** Waits until the source has published the changes that it has now. */
+  /** Waits until the source has published its currently pending changes. */
   async function awaitChanges(target: Target, limit: number): Promise<string | undefined> {
     const readBacklog = await followBacklog(target);
     const isDone = await countDown(async () => (await readBacklog()).entries, limit);
     return isDone ? undefined : notPublishing(target);
   }
 
-  /** Messages can wait because their lane waits for a service, or for a table in the destination. */
+  /** Detects messages that are stuck because their lane is waiting for a service or a destination table. */
   async function findHold(target: Target): Promise<string | undefined> {
     const service = await serviceOf(target);
     if (!service || (await countDown(() => waitingOf(target), STALL))) return undefined;
@@ -80,7 +80,7 @@ export function createFlow(options: FlowOptions) {
       return isDone ? undefined : `no consumer has finished their messages in lane ${laneOf(target)}`;
     },
 
-    /** A table can be blocked before any message waits for it, for example because it cannot follow a migration. */
+    /** Detects a blocked table even if no message is waiting yet, e.g. when a migration cannot be applied. */
     async findBlock(target: Target): Promise<string | undefined> {
       const kind = kinds.get(target.table.kind);
       if (!kind || !hasTable(kind)) return undefined;
@@ -101,8 +101,8 @@ export function createFlow(options: FlowOptions) {
     },
 
     /**
-     * Waits until the source has published the changes that the table has now, and its snapshot. Other tables may come first, so it only gives
-     * up if the source publishes nothing at all.
+     * Waits until the source has published the table's pending changes and snapshot. Other tables may be ahead in line, so this only times
+     * out if the source stops publishing altogether.
      */
     async awaitPublished(
       target: Target,
@@ -112,22 +112,19 @@ export function createFlow(options: FlowOptions) {
       const count = async () => {
         const backlog = await readBacklog();
         onProgress(backlog);
-        // The source's version rises whenever it publishes any table, so its negative falls as long as there is progress.
+        // The version increases whenever the source publishes any table. Negate it so that `countDown` sees that as progress.
         return backlog.entries === 0 && backlog.snapshot === null ? 0 : -1 - backlog.version;
       };
       return (await countDown(count, timeout)) ? undefined : notPublishing(target);
     },
 
-    /**
-     * Waits until the changes that these tables have now are stored, or have become dead letters. Resolves with the reason for each table that did
-     * not finish.
-     */
+    /** Waits until these tables' pending changes are stored or dead-lettered. Resolves with a reason for each table that did not finish. */
     awaitProcessed: async (targets: readonly Target[]): Promise<Map<Target, string | undefined>> => {
       const reasons = new Map<Target, string | undefined>();
       const awaitEach = async (wait: (target: Target) => Promise<string | undefined>) => {
         for (const one of targets) reasons.set(one, reasons.get(one) ?? (await wait(one).catch(reasonOf)));
       };
-      // Once one table has timed out, the others have had that time too, so they get a short timeout.
+      // After one table times out, use a short timeout for the remaining tables, which have already had just as long.
       const unlessLate = (limit: number) => ([...reasons.values()].some(Boolean) ? Math.min(limit, STALL) : limit);
       const awaitOnce = rememberingAll((lane: string) => awaitLane(lane, options));
       const awaitRetries = async (target: Target) =>
@@ -143,7 +140,7 @@ export function createFlow(options: FlowOptions) {
   };
 }
 
-/** Resolves with a function that reads how much is left of the backlog that a table has now. */
+/** Marks the current end of a table's backlog, and resolves with a function that reads how much remains up to that point. */
 async function followBacklog({ source, table: { table } }: Target) {
   const { last } = await source.backlog({ table });
   return () => source.backlog({ table, last });

@@ -12,7 +12,7 @@ export type Evidence = 'copy' | 'shared copy' | 'message' | 'version';
 
 export interface Fault {
   type: 'missing' | 'different' | 'surplus';
-  /** The columns that differ. It is empty if they are not known. */
+  /** The columns that differ, or empty if unknown. */
   columns: string[];
   /** The current version is a dead letter, so the balance already accounts for it. */
   isDead: boolean;
@@ -20,10 +20,10 @@ export interface Fault {
   isCertain: boolean;
 }
 
-/** `kept`: the row was deleted in the source, but deletions are not followed. `overruled`: an operator has edited or discarded its message. */
+/** `kept`: the source row was deleted, but deletes are not propagated. `overruled`: an operator edited or discarded the row's message. */
 type Verdict = Fault | 'equal' | 'in_flight' | 'kept' | 'overruled';
 
-/** Compares a row of a source with what the destination has of it. `source` is null if the source cannot read a row with this key. */
+/** Compares a source row with its state in the destination. `source` is null if the source cannot read a row with this key. */
 export function judgeRow(
   source: SourceRow | null,
   destination: DestinationRow,

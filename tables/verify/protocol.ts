@@ -3,16 +3,16 @@ import Type, { type Static } from 'typebox';
 import { FORMS } from '../capture/compare.ts';
 import { nullable } from '../../runtime/nullable.ts';
 
-/** The largest number of keys in a question, and of rows in an answer. */
+/** The maximum number of keys per request and rows per response. */
 export const KEYS_AT_ONCE = 500;
-/** The largest number of rows that one statement hashes. */
+/** The maximum number of rows hashed per statement. */
 export const LARGEST_RANGE = 20_000;
 
 const Key = Type.Array(Type.String(), { description: 'The values of the primary key, as text.' });
 const Keys = Type.Array(Key, { maxItems: KEYS_AT_ONCE });
 const Column = Type.Object({ name: Type.String(), declared: Type.String(), type: Type.String(), order: Type.String() });
 
-/** A table that feeds several kinds is listed once for each. */
+/** A table with several kinds is listed once per kind. */
 const SourceTable = Type.Object({
   table: Type.String(),
   kind: Type.String({ description: 'The kind of its messages. It may be empty if there is a `problem`.' }),
@@ -137,7 +137,7 @@ const bound = (which: string) =>
     }),
   );
 
-/** Only sources of attached tables have this route. */
+/** This route only exists on sources with attached tables. */
 export const REPUBLISH = {
   path: '/v0/rows/republish',
   question: Type.Object(

@@ -19,7 +19,7 @@ export const Difference = Type.Object({
 });
 export type Difference = Static<typeof Difference>;
 
-/** The result of comparing a table. The destination keeps the latest one. */
+/** The result of a table comparison. The latest result is stored in the destination. */
 export const TableResult = Type.Object({
   compared: Type.Enum(['values', 'versions'], {
     description: 'For a handler, only the versions that it has processed are compared.',
@@ -84,6 +84,6 @@ export function summaryOf(result: TableResult): string {
   return `${found || (isWhole ? fine : 'no difference found')} (${notes.join('; ')})`;
 }
 
-/** Names a table, and also its kind if `all` has the table with other kinds. */
+/** Returns the table name, plus the kind if the table appears in `all` more than once. */
 export const labelOf = ({ table, kind }: { table: string; kind: string }, all: readonly { table: string }[]): string =>
   kind !== '' && all.filter((other) => other.table === table).length > 1 ? `${table} (${kind})` : table;

@@ -1,4 +1,4 @@
-// The cheap half of a comparison: it finds the keys of rows that may differ, while both databases keep changing.
+// The cheap first phase of a comparison: finds the keys of rows that may differ, while both databases keep changing.
 import { type Compared, findDigests, hashRange, type Key, type KeyRange, listRange } from '../capture/compare.ts';
 import { type CountedMessage, listCountedMessages } from './verifications.ts';
 import { fieldsOf, parsedOf } from '../../messages/body.ts';
@@ -7,20 +7,20 @@ import { inParts } from '../../runtime/parts.ts';
 import type { Comparison } from './comparison.ts';
 import { KEYS_AT_ONCE, LARGEST_RANGE } from './protocol.ts';
 
-/** One step of the search: the keys that it has found, and how many more rows of the source it has scanned. */
+/** The result of one search step: the suspect `keys`, and the number of source rows scanned (`passed`). */
 export interface Suspects {
   keys: Key[];
   passed: number;
 }
 
 const EVERYTHING: KeyRange = { after: null, upTo: null };
-/** A range with more rows is split into `PARTS` if its hashes differ. The rows of a smaller one are compared one by one. */
+/** On a hash mismatch, ranges with more rows than this are split into `PARTS`. Smaller ranges are compared row by row. */
 const SMALLEST_RANGE = 3 * KEYS_AT_ONCE;
 const PARTS = 16;
-/** Milliseconds that hashing a range should take. Wide rows make ranges smaller. */
+/** Target time for hashing one range, in milliseconds. Wider rows result in smaller ranges. */
 const RANGE_TIME = 200;
 
-/** Yields each row of the source that may differ, and each row that only the destination may have. */
+/** Yields the keys of source rows that may differ, and of rows that may exist only in the destination. */
 export async function* findSuspects(comparison: Comparison): AsyncGenerator<Suspects> {
   const { stored, evidence, hashesRanges } = comparison;
   if (stored && hashesRanges) yield* byHashes(comparison, stored, EVERYTHING);
@@ -32,7 +32,7 @@ export async function* findSuspects(comparison: Comparison): AsyncGenerator<Susp
   }
 }
 
-/** Compares the hashes of ranges with `size` rows of the source. Without a size, it adapts them to how long hashing takes. */
+/** Compares hashes over ranges of `size` source rows. If `size` is omitted, the range size adapts to the hashing time. */
 async function* byHashes(
   comparison: Comparison,
   stored: Compared,
@@ -50,7 +50,7 @@ async function* byHashes(
   let ours = await hashNext(after);
   for (;;) {
     const range = { after, upTo: ours.last ?? upTo };
-    // The destination hashes one extra row, which reveals if it has too many. Meanwhile, the source hashes the next range.
+    // Hash one more row in the destination to detect extra rows. In parallel, the source hashes the next range.
     const [theirs, next] = await Promise.all([
       hashRange(stored, range, ours.rows + 1),
       ours.last && hashNext(ours.last),
@@ -63,7 +63,7 @@ async function* byHashes(
   }
 }
 
-/** Looks up the rows of each side in the other one, so it does not depend on their order. */
+/** Compares by key lookup in both directions, so the two sides do not need the same sort order. */
 async function* byRows(comparison: Comparison, stored: Compared, range: KeyRange): AsyncGenerator<Suspects> {
   for await (const rows of sourceRows(comparison, range)) {
     const keys = rows.map(({ key }) => key);
@@ -95,7 +95,7 @@ async function* pagesOf<Row extends { key: Key }>(
   }
 }
 
-/** Yields the keys of messages that the balance counts although the source has no such row. */
+/** Yields the keys of orphaned messages, which the balance still counts even though the source row is gone. */
 export async function* findOrphans(comparison: Comparison): AsyncGenerator<Suspects> {
   const { pool, system, kind, format, source, about } = comparison;
   let after: string | undefined;
@@ -106,7 +106,7 @@ export async function* findOrphans(comparison: Comparison): AsyncGenerator<Suspe
       const { digests } = await source.find({ ...about, keys: messages.map(({ key }) => key) });
       const absent = messages.filter((_, n) => digests[n] === null);
       if (absent.length === 0) continue;
-      // Several tables can have the same kind, and other programs can publish it. Only the ID tells where a message comes from.
+      // Other tables and programs can publish the same kind, so only the message ID proves that a message came from this table.
       const { rows } = await source.inspect({ ...about, keys: absent.map(({ key }) => key) });
       keys.push(...absent.filter(({ messageId }, n) => rows[n]?.message_id === messageId).map(({ key }) => key));
     }
@@ -115,7 +115,7 @@ export async function* findOrphans(comparison: Comparison): AsyncGenerator<Suspe
   } while (after !== undefined);
 }
 
-/** Leaves out messages that do not name a row of the table. */
+/** Pairs each message with its row key, skipping messages that do not identify a row in this table. */
 async function withKeys({ pool, kind, format, table }: Comparison, messages: readonly CountedMessage[]) {
   const messageIds = messages.map(({ messageId }) => messageId);
   const stored = hasTable(kind) ? await format?.readKeys(pool, kind, messageIds) : undefined;

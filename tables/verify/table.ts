@@ -1,4 +1,4 @@
-// The exact half of a comparison: it decides which of the suspect rows really differ.
+// The exact second phase of a comparison: confirms which suspect rows really differ.
 import { isDeepStrictEqual } from 'node:util';
 import { findKeys, type Key } from '../capture/compare.ts';
 import { readDestinationRows } from './verifications.ts';
@@ -16,33 +16,33 @@ export interface FaultyRow {
   /** Undefined if the source cannot read the row. */
   messageId: string | undefined;
   fault: Fault;
-  /** The row's stamp and the source's latest version, both as of the first check. */
+  /** `stamp` is the row's stamp and `version` is the source's latest version, both as of the first check. */
   stamp: string | null;
   version: number;
-  /** The row's share of the duration of the first check, in milliseconds. */
+  /** The average time per row in the first check, in milliseconds. */
   took: number;
 }
 
 export interface Examination {
-  /** Receives the counts. */
+  /** Updated in place with the counts. */
   result: TableResult;
-  /** Waits until the destination has seen everything that has been published. Resolves with the reason if that takes too long. */
+  /** Waits until the destination has seen everything published so far. On timeout, resolves with the reason. */
   awaitLane: () => Promise<string | undefined>;
   /** Awaited after each step. */
   onStep: () => Promise<void> | void;
   stop: AbortSignal;
 }
 
-/** The number of faulty rows that are kept in memory and share one wait for the lane. */
+/** Batch size for confirming faulty rows. Each batch is held in memory and waits for the lane only once. */
 const CONFIRMED_AT_ONCE = 20_000;
-/** Milliseconds within which most changes arrive. */
+/** Most changes arrive within this many milliseconds. */
 const USUAL_LAG = 300;
 /** The target duration of one request, in milliseconds. It limits how many large rows are checked together. */
 const QUESTION_TIME = 3_000;
 
 /**
- * Yields the rows that really differ. Such a row has the same fault at a second check, although the source has not written it in between, and the
- * destination has seen all that the source had published before.
+ * Yields confirmed differences. A difference is confirmed if a second check finds the same fault, the source row was not written in
+ * between, and the destination has seen everything published earlier.
  */
 export async function* confirmSuspects(
   comparison: Comparison,
@@ -76,7 +76,7 @@ export async function* confirmSuspects(
         if (verdict === 'equal' || !before) continue;
         const first = { stamp: row?.stamp ?? null, version, took, ...before };
         const isRewritten = first.stamp !== (row?.stamp ?? null);
-        // A row that was missing at both checks may have existed in between, which a newer message version reveals.
+        // A row missing at both checks may have existed in between. Detect this by looking for a newer message version.
         const hasNewerVersion = (theirs.message?.version ?? 0) > first.version;
         if (typeof verdict === 'string') result[verdict] += 1;
         else if (isRewritten || (hasNewerVersion && !verdict.isCertain)) result.in_flight += 1;
@@ -111,7 +111,7 @@ export async function* confirmSuspects(
   yield await confirm(found);
 }
 
-/** Finds the keys that match a row of the copy only because the source now spells them differently. Such a row is not an extra row. */
+/** Finds old keys that resolve to the same destination row as their new spelling. Those rows must not be reported as extra. */
 async function findRespelled({ stored }: Comparison, rows: readonly (SourceRow | null)[]): Promise<Set<unknown>> {
   const respelled = rows.flatMap((row) => (row?.successor ? row : []));
   const keys = respelled.flatMap(({ key, successor = [] }) => [key, successor]);

@@ -1,11 +1,11 @@
-// The destination's side of `verify`: what it knows of source rows, and the results of comparisons.
+// Destination-side queries for `verify`: source row state and stored comparison results.
 import { IS_EDITED } from '../../db/destination/dead-letters/dead-letters.ts';
 import type { MessageState } from '../../messages/message.ts';
 import { type Compared, digestsOf, forKeys, type Key, lookupOf } from '../capture/compare.ts';
 import { type Pool, rowsOf } from '../../db/pool.ts';
 import { TOTALS_NOW } from '../../db/destination/totals.ts';
 
-/** The message of a source row. Releases before 1.2.0 stored no version. */
+/** The message for a source row. `version` is null if the message was stored before release 1.2.0. */
 export interface RowMessage {
   state: MessageState;
   version: number | null;
@@ -15,7 +15,7 @@ export interface RowMessage {
   isEdited: boolean;
 }
 
-/** The destination's state of a source row. `digest` is null if its table has no such row. */
+/** A source row's state in the destination. `digest` is null if the destination table has no such row. */
 export interface DestinationRow {
   message: RowMessage | null;
   digest: string | null;
@@ -44,7 +44,7 @@ export async function readDestinationRows(
       side,
       some.map(({ key }) => key),
     );
-    // A single statement reads the message and its row, so that they are consistent.
+    // Read the message and its row in one statement to get a consistent view.
     const text = `
       select (${MESSAGE} where m.message_id = i.id) as message, d.digest, d.columns
         from ${given} join unnest($${values.length + 1}::uuid[]) with ordinality as i (id, n) using (n), ${digestsOf(side, isSame, true)}
@@ -52,25 +52,25 @@ export async function readDestinationRows(
     return side.transact((client) => rowsOf<DestinationRow>(client, text, [...values, ids]));
   };
   const found = await forKeys(wanted, read(stored));
-  // The table cannot have a row whose key does not fit its types, but the row's message may be a dead letter.
+  // A key that is invalid for the table's types cannot have a row, but may still have a dead letter, so look up just the message.
   const unfit = wanted.filter((_, n) => found[n] === null);
   const messages = unfit.length > 0 ? await read(undefined)(unfit) : [];
   return found.map((row) => row ?? messages.shift() ?? { message: null, digest: null, columns: null });
 }
 
-/** A message that the balance counts as a row of its source. Messages in a plugin's format have no `rowKey`. */
+/** A message that the balance counts as a source row. Plugin-format messages have no `rowKey`. */
 export interface CountedMessage {
   messageId: string;
   rowKey: string | null;
   body: string | null;
 }
 
-/** How many messages one statement scans, including those of other kinds. */
+/** Messages scanned per statement, before filtering by kind. */
 const SCAN_SIZE = 5_000;
 
 /**
- * Resolves with the counted messages of some kinds among those after `after`. `last` is undefined at the end. With `withBodies`, messages that
- * have no `rowKey` and are not stored come with their body.
+ * Reads a page of counted messages for these kinds. `last` is the cursor to pass as `after`, or undefined on the final page. With
+ * `withBodies`, includes the body of each message that has no `rowKey` and is not in the `stored` state.
  */
 export async function listCountedMessages(
   pool: Pool,
@@ -94,10 +94,7 @@ export async function listCountedMessages(
   return { messages: page?.messages ?? [], last: page?.last ?? undefined };
 }
 
-/**
- * Counts the waiting messages of some kinds, except scheduled ones. With `dueFor`, it only counts messages that are overdue by that many
- * milliseconds.
- */
+/** Counts waiting messages for these kinds, excluding scheduled messages. If `dueFor` is set, only counts messages overdue by more than that many milliseconds. */
 export async function countWaiting(
   pool: Pool,
   source: string,
@@ -121,7 +118,7 @@ export async function countDead(pool: Pool, source: string, kinds: readonly stri
   return (await rowsOf<{ n: number }>(pool, text, [source, kinds]))[0]?.n ?? 0;
 }
 
-/** The latest comparison of a table with one of its kinds. `age` is in milliseconds, by the clock of the database. */
+/** The latest comparison for a (table, kind) pair. `age` is in milliseconds, measured by the database clock. */
 export interface Verification<Result> {
   source: string;
   table: string;
@@ -141,7 +138,7 @@ export const readVerifications = <Result>(pool: Pool): Promise<Verification<Resu
        from ingestion.verifications order by source, table_name, kind`,
   );
 
-/** Has no effect if a comparison that began later has already ended. */
+/** No-op if a comparison that started later has already saved its result. */
 export async function saveVerification(
   pool: Pool,
   { source, table, kind, seconds, result }: Omit<Verification<object>, 'endedAt' | 'age'>,

@@ -16,10 +16,10 @@ interface VerifierOptions extends FlowOptions {
   onStep: (target: Target, result: TableResult) => Promise<void> | void;
 }
 
-/** The number of differences that a result names. */
+/** The maximum number of example differences in a result. */
 const EXAMPLES = 10;
 
-/** Compares tables, records the results in the destination, and repairs what differs. */
+/** Compares tables, records the results in the destination, and repairs differences. */
 export function createVerifier(options: VerifierOptions) {
   const { pool, kinds, stop } = options;
   const flow = createFlow(options);
@@ -34,7 +34,7 @@ export function createVerifier(options: VerifierOptions) {
     stop,
   });
 
-  /** Makes the source publish rows again, and makes sure that the consumers do not take them for duplicates. */
+  /** Asks the source to republish these rows, and ensures that consumers do not skip them as duplicates. */
   async function requestRepair(target: Target, rows: readonly FaultyRow[]): Promise<void> {
     const readable = rows.filter(({ messageId }) => messageId !== undefined);
     for (const some of inParts(readable, KEYS_AT_ONCE)) {
@@ -44,7 +44,7 @@ export function createVerifier(options: VerifierOptions) {
     }
   }
 
-  /** Repairs the counts after inserts or deletes that bypassed the triggers. These make the source's count wrong, or leave messages without a row. */
+  /** Repairs the balance after inserts or deletes that bypassed the triggers. Such writes skew the source's row count or orphan messages. */
   async function repairBalance(target: Target, comparison: Comparison): Promise<void> {
     await target.source.recount({ table: target.table.table });
     if (comparison.evidence !== 'copy') return;
@@ -52,11 +52,11 @@ export function createVerifier(options: VerifierOptions) {
       await requestRepair(target, rows);
   }
 
-  /** A row whose key has changed its spelling can have two messages, even if the tables are equal. */
+  /** A row whose key text has changed can have two messages, even if the tables match. */
   const hasMoreMessages = async ({ table }: Target, { rows }: TableResult): Promise<boolean> =>
     ((await countSettled(pool)).get(table.kind)?.stored ?? 0) > rows;
 
-  /** Saves a result. An inconclusive comparison does not erase the differences that an earlier one has found. */
+  /** Saves a result. An inconclusive comparison does not overwrite previously found differences. */
   async function record(
     { system, table: { table, kind } }: Target,
     result: TableResult,
@@ -75,19 +75,19 @@ export function createVerifier(options: VerifierOptions) {
     await saveVerification(pool, { source: system, table, kind, seconds, result: kept });
   }
 
-  /** Rows that are in flight only become equal if they keep moving. Notes in the result why they do not. */
+  /** In-flight rows only converge if they keep moving. If they are stuck, records the reason in `result`. */
   async function checkFlow(target: Target, { format }: Comparison, result: TableResult): Promise<void> {
     result.problem = (await flow.findHold(target)) ?? null;
     if (target.table.is_walking) result.waited_for ??= 'the source is publishing all rows';
-    // A plugin's source may publish only on request.
+    // Skip plugin sources, which might only publish on request.
     if (!format) result.waited_for ??= (await flow.findStalledSource(target)) ?? null;
     if (isConclusive(result)) result.waited_for = (await flow.findStalledLane(target)) ?? null;
   }
 
   return {
     /**
-     * Compares a table, and passes each difference to `onDifference`. With `repairs`, the rows are published again, which `awaitProcessed` waits
-     * for. The result names the problem if the comparison fails. Rejects if it is stopped, or if the result cannot be recorded.
+     * Compares a table and calls `onDifference` for each difference. With `repairs`, differing rows are republished (use `awaitProcessed`
+     * to wait for them). A failed comparison is reported in the result's `problem`. Rejects if aborted or if the result cannot be saved.
      */
     async verify(
       target: Target,

@@ -1,4 +1,4 @@
-// A classic script: it runs before the first paint, and also when a module fails to load.
+// This is a classic script, so it runs before the first paint, even if a module fails to load.
 
 // Applies the saved theme before the first paint. The switch is in view/theme.js.
 try {

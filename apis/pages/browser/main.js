@@ -16,7 +16,7 @@ import { startDrawing, withSession } from './view/session.js';
 
 /** @import { LivePage } from './live/state.js' */
 
-/** Milliseconds between drawing one part of the page and the next. */
+/** The delay between redrawing successive parts of the page, in milliseconds. */
 const PACE = 30;
 
 /** Parts that still have to be redrawn. @type {Set<() => void>} */

@@ -7,7 +7,7 @@ import type { SourceServices } from '../source.ts';
 import { Addition, TableState } from '../../../tables/read/table-state.ts';
 import { PROBLEMS } from '../../../tables/read/problems.ts';
 
-/** Releases before 1.2.0 held rows back until all older transactions had ended. Their clients read this field. */
+/** Kept for clients written against releases before 1.2.0, which held rows back until all older transactions had ended. */
 const HeldBack = Type.Object(
   { rows: Type.Integer(), by: Type.Array(Type.Object({})) },
   { description: 'Always empty.' },
@@ -21,7 +21,7 @@ const Stopped = Type.Object({
 
 const Empty = Type.Array(Type.Object({}), { description: 'Always empty.' });
 
-/** A plugin's source may fill in the fields that are empty here. Released clients expect them from every source. */
+/** Some fields are only filled in by plugin sources, but existing clients expect them from every source. */
 const STATE = {
   system: Type.String(),
   state: Type.Enum(['idle', 'running'], { description: 'Whether this process is publishing now.' }),
@@ -60,7 +60,7 @@ const STATE = {
   finished_imports: Empty,
 };
 
-/** `/v0/process`: publish the rows, watch the progress, and release a run that is stuck. */
+/** `/v0/process`: routes to publish rows, monitor progress and release a stuck run. */
 export function registerProcess(
   app: HttpServer,
   { system, database, inlet, lease, api, publishing, prefix, lags }: SourceServices,

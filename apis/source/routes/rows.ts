@@ -27,7 +27,7 @@ const RowPage = Type.Object({
   next: Type.Union([Type.String(), Type.Null()], { description: 'Pass it as `after` to get the next page.' }),
 });
 
-/** `/v0/rows`: list the rows of attached tables, name their IDs, and publish them again. */
+/** `/v0/rows`: routes to list the rows of attached tables, look up their message IDs and republish them. */
 export function registerRows(app: HttpServer, { pool, database, openTables }: SourceServices): void {
   const listSchema = {
     tags: ['process'],
@@ -115,7 +115,7 @@ export function registerRows(app: HttpServer, { pool, database, openTables }: So
     const table = (await openTables()).tables.find(({ shape }) => shape.name === name);
     if (!table) throw invalidRequest(`This source does not publish a table ${name}, or the table is stopped.`);
     const keys = rows.flatMap(({ key, message_id: messageId }) => {
-      // A column may have been renamed since.
+      // Fall back to the column's position, in case it has been renamed.
       const values = table.shape.key.map(({ plainName }, n) => key[plainName] ?? Object.values(key)[n] ?? '');
       return table.targets.some((target) => messageIdOf(target, values) === messageId) ? [values] : [];
     });
@@ -144,7 +144,7 @@ const messageIdOf = (target: Target, key: readonly string[]): string =>
 const keyOf = ({ shape }: PublishedTable, key: readonly string[]): Static<typeof Key> =>
   Object.fromEntries(shape.key.map(({ plainName }, n) => [plainName, key[n] ?? '']));
 
-/** Parses a page cursor into the table, the key after which the page begins, and the optional kind. */
+/** Parses a page cursor into a table, an exclusive start key and an optional kind. */
 function placeOf(after: string): [table: string, key: string[], kind: string | undefined] {
   try {
     const [name, key, kind] = JSON.parse(after) as unknown[];

@@ -14,7 +14,7 @@ const INCLUDED: Record<Role, readonly Role[]> = {
   operator: ROLES,
 };
 
-/** Whether the actor has this role, or one that includes it. */
+/** Whether the actor has this role, either directly or through a higher role. */
 export const hasRole = (actor: Actor | undefined, role: Role): boolean =>
   actor !== undefined && INCLUDED[actor.role].includes(role);
 
@@ -26,10 +26,10 @@ export type Actor = { name: string; role: Role; expiresAt?: Date } & (
   { via: Via } | { via?: undefined; session: SessionOfUser }
 );
 
-/** Recognizes who has sent a request. Returns undefined if the request has no credentials for it, and throws `BadCredentials` if they are invalid. */
+/** Identifies the caller. Returns undefined if the request has no credentials of this type. Throws `BadCredentials` if they are invalid. */
 export type Authenticator = (request: FastifyRequest) => Actor | undefined | Promise<Actor | undefined>;
 
-/** The guard answers with status 401 and records the refusal. `who` has to be a known name, never input from the request. */
+/** The guard turns this error into a 401 and an audit entry. `who` must be a known name, never raw request input. */
 export class BadCredentials extends CodedError {
   override readonly name = 'BadCredentials';
   readonly who: string | undefined;
@@ -41,7 +41,7 @@ export class BadCredentials extends CodedError {
 
 const PRINTABLE_NAME = /^[^\p{C}\p{Zl}\p{Zp}]{1,256}$/u;
 
-/** The name gets a prefix, as in `token:ci`. Names of local users cannot contain a colon, so nobody can pose as one of them. */
+/** Prefixes the name, as in `token:ci`. Local usernames cannot contain a colon, so external actors cannot impersonate local users. */
 export function actorVia(via: Via, name: string, role: Role): Actor {
   if (!PRINTABLE_NAME.test(name))
     throw new BadCredentials('NAME_INVALID', 'The name of the user must have 1 to 256 printable characters.');
@@ -52,8 +52,8 @@ export function actorVia(via: Via, name: string, role: Role): Actor {
 const TOKEN_HEADER = 'x-desk-token';
 
 /**
- * The session token or API token of a request. Browsers cannot set the headers of a WebSocket, so they offer the token as a subprotocol.
- * Cookies are ignored: browsers also send them to other ports, and for other websites.
+ * Extracts the session or API token from a request. Browsers cannot set WebSocket headers, so they pass the token as a subprotocol. Cookies
+ * are ignored, because browsers also send them to other ports and with cross-site requests.
  */
 export function tokenIn({ headers }: FastifyRequest): string | undefined {
   const [, offered] = /(?:^|,)\s*bearer\.([^\s,]+)/.exec(headers['sec-websocket-protocol'] ?? '') ?? [];

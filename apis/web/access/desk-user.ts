@@ -28,10 +28,7 @@ const USAGE = `order-ingestion desk-user COMMAND
 With --password-stdin, add and password read the password from standard input. Otherwise they generate and print one.
 `;
 
-/**
- * Runs one command of `USAGE` in the database at DESTINATION_DATABASE_URL, and prints its result. Resolves with the exit code,
- * and rejects with a database error.
- */
+/** Runs a `desk-user` subcommand against DESTINATION_DATABASE_URL and prints the result. Resolves with the exit code. Rejects on database errors. */
 export async function runDeskUser(env: NodeJS.ProcessEnv, args: string[]): Promise<number> {
   try {
     process.stdout.write(await resultOf(env, args));
@@ -55,7 +52,7 @@ async function resultOf(env: NodeJS.ProcessEnv, args: string[]): Promise<string>
     const known = request.command === 'add' ? undefined : await findUser(pool, request.name);
     const name = known?.name ?? request.name;
     const done = await change(pool, { ...request, name }, password);
-    // The file contains the old password.
+    // Delete the generated password file, which is now stale.
     if (request.command === 'password' && name === configuration.operator.name)
       await forgetOperatorPassword(configuration.secretsFolder);
     return done;
@@ -94,7 +91,7 @@ function lineOf({ name, role, createdAt, disabledAt }: User): string {
   return `${name.padEnd(24)} ${role.padEnd(8)} ${state}\n`;
 }
 
-/** Changes a user and ends the user's sessions. Resolves with the text to print. If it rejects, nothing has changed. */
+/** Atomically updates a user and ends their sessions. Resolves with the text to print. */
 async function change(pool: Pool, request: UserRequest, given: string | undefined): Promise<string> {
   const { command, name } = request;
   requireValidName(name);

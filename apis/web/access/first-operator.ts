@@ -22,9 +22,8 @@ import { withTokens } from './token-command.ts';
 import { createToken, generateToken, hashOfToken, revokeToken } from './tokens.ts';
 
 /**
- * Ensures that there is a user who can log in. If there is none, creates the first operator with the given password, or with
- * a generated one that is stored in a file in `folder`. A given password also replaces the user's current one and ends the
- * user's sessions. Safe to call from several processes at once. If it rejects, the database is unchanged.
+ * Creates the first operator if no user exists. Uses the configured password, or generates one and saves it in `folder`. A configured password also overrides
+ * that user's current password and ends their sessions. Safe to call concurrently from several processes. On failure, the database is unchanged.
  */
 export async function ensureFirstOperator(
   services: Pick<LoginServices, 'pool' | 'passwords' | 'logger'>,
@@ -42,7 +41,7 @@ export async function ensureFirstOperator(
 
   // Write the file first: if only the hash were stored, the password would be lost.
   const password = given ?? (await readOrMakeSecret(folder, SECRET_FILES.operatorPassword, generatePassword));
-  // On a busy machine, hashing takes longer than a transaction may be idle.
+  // Hash outside the transaction. On a busy machine, hashing can exceed the idle-in-transaction timeout.
   const passwordHash = await passwords.hash(password);
   if (given !== undefined) await forgetOperatorPassword(folder);
   const done = await inTransaction(pool, async (client) => {
@@ -69,16 +68,16 @@ export async function ensureFirstOperator(
     return;
   }
 
-  // Another process was faster. Unless it shares the folder, the password that was generated here is not valid.
+  // Another process won the race. The password generated here is invalid unless both processes share the folder.
   if (given !== undefined) return ensureFirstOperator(services, { name, password: given }, folder);
   const created = await read(pool);
   if (created && !(await passwords.matches(password, created.passwordHash))) await forgetOperatorPassword(folder);
 }
 
 /**
- * Prints the login of the first operator as one line of JSON, to keep the password out of the log. The first time, the line
- * contains `password`, later `file`, where the password is stored. `isSet` means that it comes from the settings. If none of
- * these is present, the password has been changed. With `token`, the line also has an operator's API token, or `tokenFault`.
+ * Prints the first operator's credentials as a JSON line, which keeps the password out of the log. The first call includes `password`, and
+ * later calls include its `file` instead. `isSet` means the password comes from the settings. If all three are absent, the password has
+ * been changed. With `token`, also includes an operator API token or `tokenFault`.
  */
 export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } = {}): Promise<void> {
   const { secretsFolder, operator } = readWebConfiguration(env);
@@ -92,10 +91,10 @@ export async function printFirstLogin(env: NodeJS.ProcessEnv, { token = false } 
   process.stdout.write(`${JSON.stringify({ user: operator.name, ...login, ...forCommands })}\n`);
 }
 
-/** In milliseconds. A system may run for months, so `start` replaces a token that has less than `minRemaining` left. */
+/** A system may run for months, so `start` rotates any token with less than `minRemaining` left. Both values are in milliseconds. */
 const START_TOKEN = { lifetime: ms('2y'), minRemaining: ms('1y') };
 
-/** The token with which the commands on this machine reach the system. It is reused, and replaced if it was revoked or is old. */
+/** Returns the API token for local CLI commands. Reuses the saved token unless it has been revoked or is due for rotation. */
 function tokenOfStart(env: NodeJS.ProcessEnv, folder: string): Promise<string> {
   return withTokens(env, async (pool, actor) => {
     const held = await readSecret(folder, SECRET_FILES.startToken);
@@ -105,9 +104,9 @@ function tokenOfStart(env: NodeJS.ProcessEnv, folder: string): Promise<string> {
       await revokeToken(pool, known.name, actor);
     }
     await rm(join(folder, SECRET_FILES.startToken), { force: true });
-    // The file comes first, so that a folder that cannot be written leaves no token behind.
+    // Write the file first, so that an unwritable folder does not leave an orphaned token in the database.
     const token = await readOrMakeSecret(folder, SECRET_FILES.startToken, generateToken);
-    // Several machines may use one destination.
+    // Use a random suffix, because several machines may share one destination.
     const name = `start-${randomBytes(3).toString('hex')}`;
     const expiresAt = new Date(Date.now() + START_TOKEN.lifetime);
     return createToken(pool, { name, role: 'operator', expiresAt }, actor, token);
@@ -126,7 +125,7 @@ export const SECRET_FILES = {
   signingSecret: 'signing-secret',
   /** The generated password of the first operator. Deleted when the password changes. */
   operatorPassword: 'operator-password',
-  /** Exists once that password has been shown. */
+  /** A marker file, created once the generated password has been shown. */
   shown: 'operator-password.shown',
   /** The API token that `start` passes to the other commands. */
   startToken: 'start-token',
@@ -135,7 +134,7 @@ export const SECRET_FILES = {
 /** The minimum length of the signing secret, in characters. HS256 needs 256 bits. */
 export const SHORTEST_SECRET = 32;
 
-/** Reads the secret that signs tokens, or creates it. All processes that share the folder share the secret. */
+/** Reads the token signing secret, creating it if needed. Processes that share the folder share the secret. */
 export async function readSigningSecret(folder: string): Promise<string> {
   const make = () => randomBytes(48).toString('base64url');
   const secret = await readOrMakeSecret(folder, SECRET_FILES.signingSecret, make);
@@ -146,13 +145,13 @@ export async function readSigningSecret(folder: string): Promise<string> {
   );
 }
 
-/** Reads a secret from its file. If there is none, stores the result of `make`. Concurrent processes get the same secret. */
+/** Reads a secret file, creating it with `make` if it is missing. Concurrent processes get the same secret. */
 export async function readOrMakeSecret(folder: string, name: string, make: () => string): Promise<string> {
   const held = await readSecret(folder, name);
   if (held !== undefined) return held;
-  // The mode of an existing folder does not change.
+  // If the folder already exists, its permissions are left unchanged.
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  // Write under another name first: other processes read the file as soon as it exists. `link` fails if the name is taken.
+  // Write to a temp file first, so that other processes never read a partial secret. `link` fails if the target exists.
   const draft = join(folder, `.${name}.${randomUUID()}`);
   try {
     await writeNew(draft, `${make()}\n`);
@@ -165,7 +164,7 @@ export async function readOrMakeSecret(folder: string, name: string, make: () =>
   return made;
 }
 
-/** Reads a secret from its file; undefined if there is none. Makes the file unreadable for other users, if we own it. */
+/** Reads a secret file, or resolves with undefined if it is missing. Restricts the file to its owner where possible. */
 export async function readSecret(folder: string, name: string): Promise<string | undefined> {
   const path = join(folder, name);
   const text = await readFile(path, 'utf8').catch(passOver('ENOENT'));
@@ -183,7 +182,7 @@ export async function forgetOperatorPassword(folder: string): Promise<void> {
 const writeNew = (path: string, text: string): Promise<void> =>
   writeFile(path, text, { flag: 'wx', mode: 0o600, flush: true });
 
-/** For `catch`: ignores errors with these codes. */
+/** Returns a `catch` handler that ignores the given error codes. */
 export const passOver =
   (...codes: string[]) =>
   (error: unknown): undefined => {

@@ -10,13 +10,13 @@ export interface LoginOptions {
   sessionTtl: number;
   reading: 'anyone' | 'login' | 'private';
   loginsPerMinute: number;
-  /** Recognizes users who have logged in elsewhere: at a proxy, or in the host application. */
+  /** Authenticates users who logged in through a proxy or the host application. */
   outside?: Authenticator | undefined;
 }
 
 /**
- * Protects routes before their body is parsed. The first of `authenticators` that recognizes a request says who has sent it. While the database
- * is unavailable, requests with a token are refused (503).
+ * Authorizes requests before the body is parsed. `authenticators` are tried in order, and the first match wins. If the database is
+ * unavailable, requests with a token get a 503.
  */
 export function createGuard(
   authenticators: readonly (Authenticator | undefined)[],
@@ -40,7 +40,7 @@ export function createGuard(
     return answer;
   };
 
-  /** Resolves with undefined for an anonymous request. Invalid credentials are refused (401). */
+  /** Resolves with undefined for an anonymous request. Rejects with a 401 if the credentials are invalid. */
   const identify = async (request: FastifyRequest, reply: FastifyReply): Promise<Actor | undefined> => {
     try {
       const actor = await askOnce(request);
@@ -70,15 +70,15 @@ export function createGuard(
     hasRole(await askOnce(request).catch(() => undefined), 'viewer');
 
   return {
-    /** Refuses requests without a login (401) or without the role (403), and records that in the log and the audit table. A role always gets the same hook. */
+    /** Returns a hook that rejects anonymous (401) and unauthorized (403) requests, logging and auditing each rejection. Memoized per role. */
     requireRole,
-    /** For routes that only read: no restriction with `DESK_READING=anyone`, else `requireRole('viewer')`. */
+    /** The hook for read-only routes. A no-op if `DESK_READING=anyone`, and `requireRole('viewer')` otherwise. */
     reading: reading === 'anyone' ? () => Promise.resolve() : requireRole('viewer'),
-    /** Whether `reading` would let a request pass. It refuses nothing, so a route can respond with less. */
+    /** Whether the request would pass `reading`. Does not reject it, so the route can send a reduced response instead. */
     mayRead: async (request: FastifyRequest) => reading === 'anyone' || isViewer(request),
-    /** Whether a viewer or an operator has sent the request, whatever `DESK_READING` says. Never rejects. */
+    /** Whether the caller is a viewer or operator, regardless of `DESK_READING`. Never rejects. */
     isViewer,
-    /** Checks the credentials of a request again, for a connection that stays open. Rejects if they cannot be checked right now. */
+    /** Revalidates the credentials of a long-lived connection. Rejects if they cannot be checked right now. */
     async isStillViewer(request: FastifyRequest): Promise<boolean> {
       try {
         return hasRole(await askAuthenticators(request), 'viewer');
@@ -87,7 +87,7 @@ export function createGuard(
         throw error;
       }
     },
-    /** Who has sent a request that passed `requireRole`. Throws if the route does not use it. */
+    /** Returns the authenticated caller. Throws if the route does not use `requireRole`. */
     actorOf(request: FastifyRequest): Actor {
       const actor = actors.get(request);
       if (actor === undefined) throw new Error(`${request.routeOptions.url ?? 'a route'} does not require a role`);

@@ -7,14 +7,14 @@ import { ApiError } from '../../http/errors.ts';
 const COST = { ln: 15, r: 8, p: 3 };
 const SALT_BYTES = 16;
 const HASH_BYTES = 32;
-/** Concurrent hashes. Node's thread pool has four threads, which files and DNS lookups need too. */
+/** The maximum number of concurrent hashes. Node's four pool threads are also needed for file I/O and DNS lookups. */
 const AT_ONCE = 2;
 /** Maximum number of queued logins. Any more would wait too long. */
 const WAITING = 20;
 
 export const SHORTEST_PASSWORD = 12;
 
-/** Generates a random password of 128 bits, without characters that look alike. */
+/** Generates a random 128-bit password with no ambiguous characters. */
 export function generatePassword(): string {
   const letters = 'abcdefghjkmnpqrstuvwxyz23456789';
   return Array.from({ length: 26 }, () => letters.charAt(randomInt(letters.length))).join('');
@@ -27,7 +27,7 @@ export function createPasswords(cost = COST) {
     if (limit.pendingCount < WAITING) return limit(() => hashOf(password, salted));
     throw new ApiError(503, 'LOGIN_BUSY', 'Too many users are logging in. Try again in a few seconds.');
   };
-  // A login with an unknown name is checked against this hash, so that it takes as long as one with a wrong password.
+  // Unknown usernames are checked against this dummy hash, so that they take as long to reject as a wrong password.
   const nobody = { ...cost, salt: randomBytes(SALT_BYTES), hash: randomBytes(HASH_BYTES) };
 
   return {
@@ -37,7 +37,7 @@ export function createPasswords(cost = COST) {
       const hash = await derive(password, { ...cost, salt });
       return `$scrypt$ln=${ln},r=${r},p=${p}$${salt.toString('base64url')}$${hash.toString('base64url')}`;
     },
-    /** Whether the password matches the hash; false without a hash. */
+    /** Whether the password matches the stored hash. Always false if `stored` is undefined. */
     matches: async (password: string, stored: string | undefined): Promise<boolean> => {
       const known = stored === undefined ? nobody : readHash(stored);
       return timingSafeEqual(await derive(password, known), known.hash);
@@ -63,7 +63,7 @@ function readHash(text: string): Salted & { hash: Buffer } {
 
 const scryptOf = promisify<string, Buffer, number, ScryptOptions, Buffer>(scrypt);
 
-/** Normalizes to NFKC, because keyboards enter the same text with different code points. */
+/** Normalizes to NFKC, because different keyboards can produce different code points for the same text. */
 function hashOf(password: string, { ln, r, p, salt }: Salted): Promise<Buffer> {
   const N = 2 ** ln;
   return scryptOf(password.normalize('NFKC'), salt, HASH_BYTES, { N, r, p, maxmem: 256 * N * r });

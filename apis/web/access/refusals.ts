@@ -6,19 +6,19 @@ import type { Logger } from '../../../runtime/logger.ts';
 import { createTasks } from '../../../runtime/tasks.ts';
 import type { ApiError } from '../../http/errors.ts';
 
-/** Similar refusals within this many milliseconds are combined, for at most this many kinds. */
+/** Identical refusals are aggregated over `WINDOW` milliseconds. Each window tracks at most `KINDS` distinct refusals. */
 const WINDOW = 60_000;
 const KINDS = 20;
-/** Refusals are deleted after 30 days, in batches of this size. */
+/** Refusals are deleted after 30 days, in batches of `FORGET_AT_ONCE`. */
 const KEPT = 30 * 24 * 3_600_000;
 const FORGET_AT_ONCE = 10_000;
-/** Milliseconds to write the remaining entries at shutdown. */
+/** The timeout for flushing entries at shutdown, in milliseconds. */
 const CLOSE_TIMEOUT = 1_000;
 type RefusedAction = 'refused' | 'login_refused';
 
 /**
- * Limits how fast anonymous requests can fill the audit table: a process writes at most 41 entries a minute, one for each of 20
- * kinds, one with the count of each, and one with the count of all others.
+ * Throttles audit writes, so that anonymous requests cannot flood the table. Each process writes at most 41 entries per minute: 20 distinct
+ * refusals, 20 repeat counts and one overflow count.
  */
 export function createRefusals({ pool, logger }: { pool: Pool; logger: Logger }) {
   type Counted = { entry: AuditEntry; again: number };
@@ -54,12 +54,12 @@ export function createRefusals({ pool, logger }: { pool: Pool; logger: Logger })
   tasks.start({ name: 'refusals', interval: WINDOW, waitsFirst: true, runOnce: endWindow });
 
   return {
-    /** Records the error and returns it. `who` has to be an existing user: any other name may be a mistyped password. */
+    /** Records the error and returns it. `who` must be an existing user, since an unknown name could be a password typed in the wrong field. */
     refuse(request: FastifyRequest, refusal: ApiError, who = '', action: RefusedAction = 'refused'): ApiError {
       const detail = {
         why: refusal.code,
         method: request.method,
-        // The route's pattern, because a URL may contain anything.
+        // Record the route pattern, because the raw URL could contain anything.
         route: request.routeOptions.url ?? '',
         address: request.ip,
       };
@@ -69,7 +69,7 @@ export function createRefusals({ pool, logger }: { pool: Pool; logger: Logger })
       );
       return refusal;
     },
-    /** Writes the remaining counts, but does not wait long for the database. */
+    /** Flushes the remaining counts, with a short timeout. */
     async close(): Promise<void> {
       await tasks.stop();
       endWindow();

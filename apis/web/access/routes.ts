@@ -31,7 +31,7 @@ import { createTokenAuthenticator } from './tokens.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** The route does not need a viewer, even with `DESK_READING=private`. */
+    /** Exempts the route from requiring the viewer role, even with `DESK_READING=private`. */
     isOpen?: true;
   }
 }
@@ -39,7 +39,7 @@ declare module 'fastify' {
 export type LoginServices = Pick<Services, 'pool' | 'logger'> & { passwords: Passwords; login: LoginOptions };
 type RouteServices = LoginServices & { refusals: Refusals; guard: Guard; sessions: Sessions };
 
-/** Creates an account without access to the desk, and logs it in. It counts as a login attempt. Rejects with an `ApiError` (409, 429). */
+/** Creates and logs in an account with no desk access. Counts toward the login rate limit. May reject with a 409 or 429 `ApiError`. */
 export type SignUp = (
   request: FastifyRequest,
   reply: FastifyReply,
@@ -47,8 +47,8 @@ export type SignUp = (
 ) => Promise<Static<typeof Session>>;
 
 /**
- * Registers the login routes. Resolves with the guard for all other routes. With `DESK_READING=private`, those that are registered later
- * need a viewer, unless they require a role themselves or are marked as open or public.
+ * Registers the login routes and resolves with the guard. With `DESK_READING=private`, routes registered afterward require the viewer role,
+ * unless they specify their own role or are marked open or public.
  */
 export async function registerLogin(
   app: HttpServer,
@@ -58,7 +58,7 @@ export async function registerLogin(
   app.addHook('onClose', () => refusals.close());
   const { pool, login } = services;
   const sessions = await createSessions(app, pool, login.signingSecret);
-  // Sessions come last: a proxy may forward its own bearer token, which they would refuse.
+  // Try sessions last, because the session authenticator would reject a bearer token forwarded by a proxy.
   const authenticators = [createTokenAuthenticator(pool), login.outside, sessions.authenticator];
   const guard = createGuard(authenticators, refusals, login.reading);
   if (login.reading === 'private')
@@ -68,7 +68,7 @@ export async function registerLogin(
       const isGuarded = ROLES.some((role) => hooks.includes(guard.requireRole(role)));
       if (!isGuarded && !route.config?.isOpen && !route.config?.isPublic) route.onRequest = [guard.reading, ...hooks];
     });
-  // The host application's authenticator rejects unknown users. This hook applies it to static files and metrics, too.
+  // Run the host application's authenticator on static files and metrics too, so that it can reject unknown users.
   if (services.isMounted)
     app.addHook('onRequest', async (request, reply) => {
       if (!request.routeOptions.config.isPublic) await guard.userOf(request, reply);
@@ -99,11 +99,11 @@ const shownSession = ({ name, role, via, expiresAt }: Pick<Actor, 'name' | 'role
   name,
   role,
   ...(via && { via }),
-  // Tokens expire at a whole second.
+  // Round down, because token expiry has one-second precision.
   ...(expiresAt && { expires_at: new Date(Math.floor(expiresAt.getTime() / 1000) * 1000).toISOString() }),
 });
 
-/** How long a session can be renewed after the login, and how long it is kept after its last token expires, in milliseconds. */
+/** A session can be renewed for `RENEWABLE_FOR` ms after login, and is deleted `SESSION_RETENTION` ms after its last token expires. */
 const RENEWABLE_FOR = 12 * 3_600_000;
 const SESSION_RETENTION = 24 * 3_600_000;
 const FORGET_AT_ONCE = 100;
@@ -114,14 +114,13 @@ const endOfToken = ({ sessionTtl }: LoginOptions, renewableUntil: Date): Date =>
 export const TOO_MANY = {
   429: 'Too many attempts from this address or with this name. Try again after `Retry-After` seconds.',
 };
-/** Number of addresses and names whose attempts are counted. Beyond that, the oldest is dropped. */
+/** How many addresses and usernames the rate limiter tracks before it evicts the oldest. */
 const RATE_LIMIT_CACHE = 20_000;
 
-/** `POST /v0/login` exchanges a name and a password for a token. */
 async function registerLoginRoute(app: HttpServer, services: RouteServices): Promise<SignUp> {
   const { pool, passwords, login, refusals, sessions } = services;
 
-  // Limits the attempts per minute and process, for each address and for each name.
+  // Rate-limit login attempts by address and by username. The limits apply per process.
   await app.register(rateLimit, { global: false, cache: RATE_LIMIT_CACHE });
   const window = { max: login.loginsPerMinute, timeWindow: '1 minute' };
   const nameOf = ({ body }: FastifyRequest) => (Value.Check(Credentials, body) ? body.name.toLowerCase() : '');
@@ -138,14 +137,14 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
     }
   };
 
-  /** Opens a session. Undefined if the password was changed or the user disabled in the meantime. */
+  /** Opens a session. Resolves with undefined if the password has since changed or the user has been disabled. */
   const open = async ({ name, role, passwordHash }: Pick<User, 'name' | 'role' | 'passwordHash'>, address: string) => {
     const issuedAt = new Date();
     const renewableUntil = new Date(issuedAt.getTime() + RENEWABLE_FOR);
     const session = { id: randomUUID(), name, role, expiresAt: endOfToken(login, renewableUntil), renewableUntil };
     const isOpen = await inTransaction(pool, async (client) => {
       if (!(await openSession(client, { ...session, issuedAt, passwordHash }))) return false;
-      // Customers are not in the audit table, which belongs to the desk.
+      // The audit table only covers the desk, so skip customer logins.
       if (role !== 'customer') await writeAudit(client, { actor: name, action: 'login', detail: { role, address } });
       await forgetSessions(client, new Date(Date.now() - SESSION_RETENTION), FORGET_AT_ONCE);
       return true;
@@ -165,7 +164,7 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
     await checkLimits(request, reply);
     const { name, password } = request.body;
     const user = new RegExp(USER_NAME).test(name) ? await onDestination(() => findUser(pool, name)) : undefined;
-    // Takes the same time for an unknown name.
+    // Check the password even for an unknown user, so that timing does not reveal which names exist.
     const isRight = await passwords.matches(password, user?.passwordHash);
     const session = user && isRight ? await onDestination(() => open(user, request.ip)) : undefined;
     if (session === undefined) {
@@ -186,7 +185,6 @@ async function registerLoginRoute(app: HttpServer, services: RouteServices): Pro
   };
 }
 
-/** `GET /v0/session`, `POST /v0/session/renew` and `POST /v0/logout` read, extend and end a session. */
 function registerSessionRoutes(app: HttpServer, { pool, login, refusals, guard, sessions }: RouteServices): void {
   const onRequest = guard.requireRole('customer');
   const sessionOf = (request: FastifyRequest): SessionOfUser => {

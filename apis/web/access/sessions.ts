@@ -5,20 +5,17 @@ import type { HttpServer } from '../../http/http-server.ts';
 import { isMessageId, onDestination } from '../requests.ts';
 import { BadCredentials, type Authenticator, tokenIn } from './actor.ts';
 
-/** These claims keep out the tokens of another system that has the same secret. */
+/** Checking issuer and audience rejects tokens from other systems that share the secret. */
 const ISSUER = 'order-ingestion';
 const AUDIENCE = 'order-ingestion/desk';
 
-/** `sub` is the user name, and `jti` the session ID. The role is read from the database for each request, so that a change takes effect at once. */
+/** `sub` is the username and `jti` is the session ID. The role is looked up on every request, so role changes apply immediately. */
 interface Claims {
   sub: string;
   jti: string;
 }
 
-/**
- * Recognizes users who have logged in with a password. Each request looks up its session in the database, so a logout takes effect at
- * once and in every process.
- */
+/** Authenticates password logins. The session is looked up in the database on every request, so a logout takes effect immediately in all processes. */
 export async function createSessions(app: HttpServer, pool: Pool, signingSecret: string) {
   await app.register(jwt, {
     secret: signingSecret,

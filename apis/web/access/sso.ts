@@ -1,4 +1,4 @@
-// Single sign-on: a proxy logs the user in, and names the user and the groups in headers.
+// Single sign-on: a proxy authenticates the user and passes the username and groups in headers.
 import { BlockList, isIPv6 } from 'node:net';
 import type { FastifyRequest } from 'fastify';
 import { actorVia, BadCredentials, type Authenticator } from './actor.ts';
@@ -8,12 +8,12 @@ type SsoSettings = Record<
   string
 >;
 
-/** Stands for every user that the proxy has logged in. */
+/** A wildcard that matches every user authenticated by the proxy. */
 const EVERYONE = '*';
 
 const listOf = (text: string): string[] => text.split(',').flatMap((entry) => entry.trim() || []);
 
-/** Returns what is wrong with the combination of these settings, or undefined. */
+/** Returns an error message if the SSO settings are inconsistent. */
 export function faultOfSso(settings: SsoSettings): string | undefined {
   const ofGroups = (['SSO_OPERATOR_GROUPS', 'SSO_VIEWER_GROUPS'] as const).filter((name) => listOf(settings[name])[0]);
   if (settings.SSO_USER_HEADER === '') {
@@ -32,7 +32,7 @@ export function faultOfSso(settings: SsoSettings): string | undefined {
     : undefined;
 }
 
-/** Recognizes the users of a trusted proxy. Undefined if single sign-on is off. A user without a listed group has no access to the desk. */
+/** Authenticates users through a trusted proxy. Returns undefined if SSO is off. Users outside the configured groups get no desk access. */
 export function createSsoAuthenticator(settings: SsoSettings): Authenticator | undefined {
   if (settings.SSO_USER_HEADER === '') return undefined;
   const proxies = new BlockList();
@@ -43,7 +43,7 @@ export function createSsoAuthenticator(settings: SsoSettings): Authenticator | u
   const viewers = listOf(settings.SSO_VIEWER_GROUPS);
 
   return (request) => {
-    // `request.ip` would come from X-Forwarded-For, which names the client instead of the proxy.
+    // Use the socket address. `request.ip` comes from X-Forwarded-For, so it identifies the client rather than the proxy.
     const peer = request.socket.remoteAddress;
     if (peer === undefined || !proxies.check(peer, familyOf(peer))) return undefined;
     const name = onlyHeader(request, settings.SSO_USER_HEADER);
@@ -56,7 +56,7 @@ export function createSsoAuthenticator(settings: SsoSettings): Authenticator | u
 
 const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
 
-/** Reads a header as UTF-8; empty if it is missing. A repeated header is rejected, because the proxy may have added its value to that of the client. */
+/** Reads a header as UTF-8, or returns '' if missing. Rejects duplicates, because the proxy may have passed along a client-supplied value. */
 function onlyHeader({ raw: { rawHeaders } }: FastifyRequest, name: string): string {
   const values = rawHeaders.filter((_, at) => at % 2 === 1 && rawHeaders[at - 1]?.toLowerCase() === name.toLowerCase());
   if (values.length > 1)

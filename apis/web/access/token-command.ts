@@ -1,4 +1,4 @@
-// The command `token`. Like `desk-user`, it works through the database, so the first token needs no login.
+// The `token` command. Like `desk-user`, it accesses the database directly, so creating the first token requires no login.
 import { userInfo } from 'node:os';
 import { type ApiToken, listTokens } from '../../../db/destination/access/api-tokens.ts';
 import { USER_NAME } from '../../../db/destination/access/users.ts';
@@ -9,7 +9,7 @@ import { CodedError, createLogger, inColumns } from '../../../runtime/logger.ts'
 import { destinationSettings } from '../../../runtime/settings.ts';
 import { createToken, revokeToken } from './tokens.ts';
 
-/** Runs `work` in the destination database. `actor` names the command and the user of this machine, for the audit log. */
+/** Runs `work` against the destination database. `actor` identifies the local OS user for the audit log. */
 export async function withTokens<T>(
   env: NodeJS.ProcessEnv,
   work: (pool: Pool, actor: string) => Promise<T>,
@@ -28,7 +28,7 @@ export async function withTokens<T>(
   }
 }
 
-/** A container may run under a user ID that has no name. */
+/** Falls back to the UID, because a container's user may have no name. */
 export function userOfMachine(): string {
   try {
     return userInfo().username;
@@ -37,7 +37,7 @@ export function userOfMachine(): string {
   }
 }
 
-/** Checks the name of a user or a token. Throws a `ConfigurationError`. */
+/** Throws a `ConfigurationError` if a username or token name is invalid. */
 export function requireValidName(name: string): void {
   if (!new RegExp(USER_NAME).test(name))
     throw new ConfigurationError(

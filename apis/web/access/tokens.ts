@@ -1,4 +1,4 @@
-// API tokens, with which programs send messages and use the desk.
+// API tokens, which let programs send messages and use the desk API.
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -17,7 +17,7 @@ import { actorVia, BadCredentials, type Authenticator, tokenIn } from './actor.t
 /** Lets people and secret scanners recognize a token. */
 const PREFIX = 'oit_';
 
-/** How long a process reuses the lookup of a valid token, in milliseconds. */
+/** How long each process caches a valid token, in milliseconds. */
 const REUSED_FOR = 1_000;
 
 export const generateToken = (): string => PREFIX + randomBytes(32).toString('hex');
@@ -25,7 +25,7 @@ export const generateToken = (): string => PREFIX + randomBytes(32).toString('he
 /** A token has 256 random bits, so it needs neither a salt nor a slow hash. */
 export const hashOfToken = (token: string): Buffer => createHash('sha256').update(token).digest();
 
-/** Recognizes API tokens. However many requests use a token, a process looks it up once a second. */
+/** Authenticates API tokens. Each process looks up a valid token at most once per second. */
 export function createTokenAuthenticator(pool: Pool): Authenticator {
   const lookups = new Map<string, { startedAt: number; found: Promise<ApiToken | undefined> }>();
 
@@ -35,7 +35,7 @@ export function createTokenAuthenticator(pool: Pool): Authenticator {
     if (recent && startedAt - recent.startedAt < REUSED_FOR) return recent.found;
     const found = onDestination(() => useToken(pool, hashOfToken(token)));
     lookups.set(token, { startedAt, found });
-    // Only valid tokens stay, so that guessed ones cannot fill the memory.
+    // Cache only valid tokens, so that guessing cannot exhaust memory.
     const forget = () => lookups.delete(token);
     found.then((known) => known?.state === 'valid' || forget(), forget);
     return found;
@@ -59,7 +59,7 @@ export function createTokenAuthenticator(pool: Pool): Authenticator {
   };
 }
 
-/** Resolves with the new token, which cannot be read again. Rejects with a `CodedError` if the name is taken. `actor` is for the audit log. */
+/** Resolves with the new token, which cannot be retrieved later. Rejects with a `CodedError` if the name is taken. `actor` is for the audit log. */
 export async function createToken(
   pool: Pool,
   wanted: NewToken,
@@ -75,7 +75,7 @@ export async function createToken(
   return token;
 }
 
-/** Resolves when no process accepts the token anymore. Rejects with a `CodedError` if there is no such token. */
+/** Revokes a token and waits for it to expire from every process's cache. Rejects with a `CodedError` if there is no such token. */
 export async function revokeToken(pool: Pool, given: string, actor: string): Promise<void> {
   await inTransaction(pool, async (client) => {
     const name = await markRevoked(client, given);

@@ -21,7 +21,7 @@ import { Balance } from './schema.ts';
 import { readSources, sentBy, type SourceAnswer, type StoppedTable } from './source-apis.ts';
 import { judgeBalance, judgeSource } from './verdict.ts';
 
-/** How long requests share the same balance, in milliseconds, because reading it takes a query to every server. */
+/** How long the balance is cached, in milliseconds. Computing it queries every server. */
 const SHARED_FOR = 500;
 
 export type BalanceServices = Pick<
@@ -29,7 +29,7 @@ export type BalanceServices = Pick<
   'pool' | 'kinds' | 'queues' | 'readSchedulerCounts' | 'sourceApis' | 'metrics' | 'env' | 'logger'
 >;
 
-/** The balance does not use the cached counts of the overview, because the order of its reads matters. See `BalanceReads`. */
+/** Bypasses the overview's cached counts, because the balance depends on read order. See `BalanceReads`. */
 export function createBalanceReader(
   services: BalanceServices,
   receiving: readonly ReceivingSource[],
@@ -37,7 +37,7 @@ export function createBalanceReader(
 ): () => Promise<Balance> {
   const { pool, kinds, queues, readSchedulerCounts, sourceApis, metrics, logger } = services;
   const readReceived = createReceivedReader(services, receiving);
-  // Without receiving sources in the config, there can only be imported queues, whose numbers may lag by one scrape.
+  // If no receiving sources are configured, only imported queues can exist, and their metrics are allowed to lag by one scrape.
   exportReceived(metrics, readReceived, receiving.length > 0 ? undefined : 0);
   const hasSettled = createStillness();
   async function read() {
@@ -55,7 +55,7 @@ export function createBalanceReader(
     const sources = new Map<string, SourceState | undefined>();
     for (const [source, answer] of await readSources(sourceApis, logger))
       sources.set(source, answer && (await readSourceState(answer, pool)));
-    // Messages received over HTTP exist only in the destination, so these are all their rows.
+    // HTTP messages have no source table, so the destination's count serves as the row count.
     const own = totals.filter(({ source }) => source === HTTP_SOURCE);
     const rows = sumOf(own, 'messages');
     if (rows > 0) sources.set(HTTP_SOURCE, { rows, unpublished: 0, running: false });
@@ -65,7 +65,6 @@ export function createBalanceReader(
   return shareReading(read, (took) => SHARED_FOR - took);
 }
 
-/** `GET /v0/balance`. */
 export function registerBalance(app: HttpServer, { guard }: Services, read: () => Promise<Balance>): void {
   const schema = {
     tags: ['balance'],
@@ -90,13 +89,13 @@ interface SourceState {
   unpublished: number;
   running: boolean;
   changed?: number;
-  /** The latest run, while rows are changed. Updates leave all counts the same, so only new runs show that the source keeps up. */
+  /** The latest run, set while changes are pending. Updates do not affect the counts, so new runs are the only sign of progress. */
   run?: unknown;
   sent?: number;
-  /** Progress in publishing all rows of a table for the first time, or again. */
+  /** The progress of the current snapshot. */
   walk?: NonNullable<Balance['sources'][number]['walk']> | null;
   stopped?: StoppedTable[];
-  /** The source's tables, once for each of their kinds. */
+  /** One entry per table and kind. */
   tables?: { table: string; kind: string }[];
 }
 
@@ -122,7 +121,7 @@ async function readSourceState(answer: SourceAnswer, pool: Pool): Promise<Source
   };
 }
 
-/** The copies of dropped tables stay as they are. Their source can no longer count the rows, so the destination's numbers apply. */
+/** Counts the rows kept in copies of dropped tables. The source can no longer count them, so the destination's numbers are used. */
 async function countKept(pool: Pool, kinds: readonly string[]): Promise<number> {
   if (kinds.length === 0) return 0;
   const settled = await countSettled(pool);
@@ -136,12 +135,12 @@ function stateOfReceived({ received, queues }: ReceivedSource): SourceState | un
   return { rows: received + backlog, unpublished: backlog, running: false };
 }
 
-/** The data for the balance. The totals are read first; otherwise, rows settled in between would make `in_flight` negative. */
+/** The inputs to the balance. Totals must be read first, or rows settled between reads would make `in_flight` negative. */
 export interface BalanceReads {
   totals: readonly Total[];
-  /** The counts of webhooks and queues. They replace the totals of these sources, which were read at a different moment. */
+  /** Counts for webhook and queue sources. These override the matching `totals`, which were read at a different time. */
   received?: readonly ReceivedSource[];
-  /** Dead letters of rows that the source no longer has, by source. */
+  /** Maps each source to the number of dead letters for its deleted rows. */
   failedDeletions?: ReadonlyMap<string, number>;
   lanes?: readonly Pick<LaneState, 'name' | 'service'>[];
   drift?: readonly Drift[];
@@ -154,8 +153,8 @@ export interface BalanceReads {
 }
 
 /**
- * Computes the balance of each source. `hasSettled` returns whether its argument has been the same for long enough. It only matters if rows
- * are missing while nothing seems to be in flight.
+ * Computes each source's balance. `hasSettled` reports whether its argument has been stable for long enough. That only matters when rows
+ * are missing but nothing appears to be in flight.
  */
 export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boolean, now: Date): Balance {
   const { queues } = reads;
@@ -200,7 +199,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
       ...(filtered > 0 && { filtered }),
       ...(scheduled > 0 && { scheduled }),
       ...(blocked > 0 && { blocked }),
-      // The rows of a stopped table may be missing from the count.
+      // Unknown if a table is stopped, because its rows may be missing from the count.
       in_flight: state === undefined || state.stopped ? null : state.rows - state.unpublished - accounted,
     };
   });
@@ -217,7 +216,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
     sources.every(({ running }) => running !== true) &&
     received.every((one) => one.waiting === 0 && one.queues.every(({ backlog }) => !backlog)) &&
     waiting === 0 &&
-    // A message whose first attempt was postponed, because its table takes no rows, looks like a scheduled one.
+    // If a lane is held, messages that look scheduled may actually have been postponed because their table is not accepting rows.
     (held.length === 0 || resting.every(({ scheduled }) => scheduled === 0)) &&
     queues.ready === 0 &&
     (addsUp || (queues.inHand === 0 && isStill));
@@ -245,7 +244,7 @@ export function balanceOf(reads: BalanceReads, hasSettled: (what: string) => boo
   return { ...balance, verdict: judgeBalance(balance) };
 }
 
-/** Leaves out tables that a source no longer has. `tables` is undefined if it does not respond. */
+/** Returns the latest verification for each current table. `tables` is undefined if the source is unreachable. */
 function verifiedOf(source: string, tables: SourceState['tables'], all: BalanceReads['verifications'] = []) {
   const own = all.filter((one) => one.source === source);
   return (tables ?? own).map(({ table, kind }) => {
@@ -254,7 +253,7 @@ function verifiedOf(source: string, tables: SourceState['tables'], all: BalanceR
   });
 }
 
-/** How long the counts must stay the same before rows count as missing, in milliseconds. The broker reports unacknowledged messages with a delay of up to 10 s. */
+/** How long counts must be stable before rows are reported missing, in ms. The broker's unacknowledged count can lag by up to 10 s. */
 const STILL = 12_000;
 
 export function createStillness(clock: () => number = Date.now) {

@@ -29,17 +29,17 @@ import type { SourceApi } from '../configuration.ts';
 import { webPartsOf } from '../plugin.ts';
 import { ask, readSource, type SourceAnswer } from './source-apis.ts';
 
-/** In milliseconds. */
+/** All values are in milliseconds. */
 const TIMES = {
-  /** The pause between two rounds. Within these limits, it is `REST` times as long as the source has taken to answer. */
+  /** Bounds on the delay between rounds, which is `REST` times the source's response time. */
   round: { shortest: 1_000, longest: 15_000 },
-  /** The pause before a table that is not clean yet is checked again. */
+  /** The backoff for rechecking a table that is not clean yet. */
   again: { shortest: 1_000, longest: 10 * 60_000 },
-  /** The pause between two pages of messages. */
+  /** The delay between pages of messages. */
   page: 50,
-  /** How long a source or a lane may make no progress before the cleanup goes on without it. */
+  /** How long the cleanup waits for a stalled source or lane before moving on. */
   timeout: 20_000,
-  /** The pause between two searches for rows that were too large for an earlier release, and can be published now. */
+  /** How often to look for rows that an earlier release rejected as too large but that can now be published. */
   healing: 5 * 60_000,
 };
 const REST = 50;
@@ -53,7 +53,7 @@ interface ExtraRowsOptions extends Omit<FlowOptions, 'timeout'> {
 
 type Named = Pick<Target['table'], 'table' | 'kind'>;
 
-/** The cleanup of a table and kind after the snapshot that began at `version`. `dueAt` is Infinity once it is done. */
+/** Cleanup state for one table and kind, following the snapshot that began at `version`. `dueAt` is Infinity when cleanup is done. */
 interface Cleanup extends Named {
   version: number;
   passes: number;
@@ -61,9 +61,8 @@ interface Cleanup extends Named {
 }
 
 /**
- * Finds rows that the destination has although their source has lost them, for example with a dropped partition. After a snapshot of a table, their
- * messages have lower versions than all others. Their source then publishes them again as they are, or deletes them. So it does no harm to ask for a
- * row that exists.
+ * Finds destination rows that have vanished from the source, for example because a partition was dropped. After a snapshot, these rows still have a
+ * pre-snapshot version. The source is asked to publish each row's current state or its deletion, so false positives are harmless.
  */
 export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
   const options = { ...given, timeout: TIMES.timeout };
@@ -72,7 +71,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
   const [lanes, flow] = [lanesOf(kinds), createFlow(options)];
   const verifier = createVerifier({ ...options, onStep: () => pause(TIMES.page, stop) });
   const cleanups = new Map<string, Cleanup>();
-  /** The pass that is in progress in each lane. A lane with a backlog must not hold up the others. */
+  /** The active pass for each lane. Lanes run independently, so that a backlog in one cannot delay the rest. */
   const passes = new Map<string, Promise<unknown>>();
   let healAt = 0;
 
@@ -86,7 +85,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     return rows.filter(({ kind }) => names.includes(kind));
   }
 
-  /** Resolves with the number of rows that belong to the table and will be published, or with undefined if the request fails. */
+  /** Asks the source to republish rows. Resolves with the number accepted for this table, or undefined if the request fails. */
   async function request({ table }: Named, stale: readonly StaleRow[]): Promise<number | undefined> {
     const all = stale.map(({ message_id, key }) => ({ message_id, key }));
     const parts = inPartsByWeight(all, MAX_BODY_BYTES / 2, (row) => Buffer.byteLength(JSON.stringify(row)));
@@ -103,10 +102,10 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     }
   }
 
-  /** Reads all messages once, and requests those that are older than the snapshots. */
+  /** Scans all messages once and asks the source to republish any that predate their table's snapshot. */
   async function requestOlder(due: readonly Cleanup[]) {
     const results = due.map((cleanup) => ({ cleanup, older: 0, requested: 0, hasFailed: false }));
-    // Tables can share a kind, which then gets their highest version.
+    // If several tables share a kind, use the highest snapshot version for that kind.
     const ascending = due.toSorted((a, b) => a.version - b.version);
     const versions = new Map(ascending.flatMap((one) => kindsOf(one).map((kind) => [kind, one.version] as const)));
     for await (const page of findOlder(pool, source, versions)) {
@@ -123,7 +122,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     return results;
   }
 
-  /** A table is clean once a pass finds nothing to request, although all that was published before it has arrived. */
+  /** A table is clean once all previously published messages have arrived and a pass finds no rows to republish. */
   async function runPass(lane: string, due: readonly Cleanup[], targets: readonly Target[]): Promise<void> {
     const targetOf = (cleanup: Cleanup) => targets.find(({ table }) => nameOf(table) === nameOf(cleanup));
     for (const target of due.flatMap((one) => (one.passes > 0 ? (targetOf(one) ?? []) : [])))
@@ -136,7 +135,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
       if (requested > 0)
         logger.info({ source, table, kind, rows: requested }, 'asked a source for rows that it may have lost');
       const isDone = hasArrived && requested === 0 && !hasFailed;
-      // `status` reports extra rows from the last comparison, so run one if rows may remain, and another once they are gone.
+      // `status` reports extra rows from the last verification, so verify if extra rows may remain, and again once they are gone.
       const mayStay = hasArrived && older > 0 && (isDone ? kinds.get(kind)?.copying !== undefined : cleanup.passes > 0);
       const isReported = verified.some(
         (one) => one.source === source && nameOf(one) === nameOf(cleanup) && one.result.surplus > 0,
@@ -157,10 +156,10 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
       return cleanup.dueAt <= Date.now() && !passes.has(lanes.of(kind)) ? cleanup : [];
     });
     if (due.length === 0) return;
-    // This also learns the kinds of tables that a pattern matches, and so their lanes.
+    // This also registers the kinds for pattern-matched tables, which determine their lanes.
     const targets = await listTargets(source, remoteSource(api, stop), kinds);
     for (const lane of new Set(due.map(({ kind }) => lanes.of(kind)))) {
-      // Without a consumer, every row of a snapshot would seem to be lost.
+      // Skip lanes that have no consumer. Otherwise every row in the snapshot would appear to be lost.
       if (passes.has(lane) || (await options.readQueue(laneQueue(lane)).catch(logFailure))?.consumers === 0) continue;
       const own = due.filter(({ kind }) => lanes.of(kind) === lane);
       const pass = runPass(lane, own, targets).catch(logFailure);
@@ -171,7 +170,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     }
   }
 
-  /** Reprocesses rows whose keys have changed their spelling. A late attempt for the old spelling may have overwritten them. */
+  /** Reprocesses rows whose key spelling changed, because a late attempt under the old spelling may have overwritten them. */
   async function repeatSuccessors(tables: readonly Named[]): Promise<void> {
     const rows = await findSuccessors(pool, source, tables.flatMap(kindsOf));
     if (rows.length === 0) return;
@@ -193,12 +192,12 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
     healAt = Date.now() + TIMES.healing;
   }
 
-  /** Resolves with the milliseconds until the next round. */
+  /** Resolves with the delay until the next round, in milliseconds. */
   async function runRound(): Promise<number> {
     const began = performance.now();
     const { tables = [], stopped = [], rabbitmq_prefix: theirs = '' } = await readSource(api);
     const rest = REST * (performance.now() - began);
-    // A source has no connection to the destination, so it cannot notice this itself.
+    // A source has no connection to the destination, so it cannot detect a prefix mismatch itself.
     if (theirs !== prefix) {
       logger.error(
         { source },
@@ -207,7 +206,7 @@ export function extraRowsTask(api: SourceApi, given: ExtraRowsOptions): Task {
       );
       return TIMES.round.longest;
     }
-    // The sources of plugins have no route that publishes single rows.
+    // Skip plugin sources, which have no route for republishing individual rows.
     const ofPlugins = (await webPartsOf(kinds)).flatMap(({ sourceListing }) => sourceListing?.kind ?? []);
     if (tables.length > 0 && tables.every(({ kind }) => ofPlugins.includes(kind))) return TIMES.round.longest;
     const working = tables.filter(

@@ -1,5 +1,5 @@
-// The balance of webhooks and of the queues of other programs. The destination counts what it receives in the transaction that stores it, so
-// these counts are exact at any time, even while messages flow.
+// The balance for webhooks and external queues. Each message is counted in the same transaction that stores it, so these counts are always
+// exact, even under load.
 import Type, { type Static } from 'typebox';
 import { readReceivedBalance, type ReceivedBook } from '../../../db/destination/totals.ts';
 import { MAX_IGNORED_TYPES } from '../../../messages/ignored.ts';
@@ -49,12 +49,12 @@ export const receivedBalanceOf = (source: ReceivedSource): ReceivedBalance => {
   return { messages: received, waiting, unaccounted, duplicates, ignored, ignored_types, queues };
 };
 
-/** Milliseconds to wait for the broker of a queue, including a new connection. */
+/** Timeout for querying a queue's broker, including connection time, in milliseconds. */
 const BROKER_TIMEOUT = 5_000;
 
 /**
- * Returns a function that reads the balance of the sources in the config, and of all others that have received messages, such as imported
- * queues. It rejects with the error of the destination database.
+ * Creates a balance reader for the configured sources and any other source that has received messages, such as an imported queue. The
+ * reader rejects if the destination query fails.
  */
 export function createReceivedReader(
   { pool, env, logger }: Pick<Services, 'pool' | 'env' | 'logger'>,
@@ -65,7 +65,7 @@ export function createReceivedReader(
   );
   const names = configured.map(({ source }) => source);
   return async () => {
-    // The queues come first. Otherwise, a message that leaves its queue in between would be counted nowhere.
+    // Read the queues first. Otherwise a message consumed between the two reads would be missing from both counts.
     const states = await Promise.all(readers.map(({ read }) => read()));
     return (await readReceivedBalance(pool, names)).map((counts) => ({
       ...counts,
@@ -76,7 +76,7 @@ export function createReceivedReader(
 
 function queueReader(queue: NonNullable<ReceivingSource['queue']>, env: NodeJS.ProcessEnv, logger: Logger) {
   const { name } = queue;
-  // Sharing keeps connections from piling up while a broker hangs.
+  // Concurrent calls share one request, so that connections do not pile up if the broker hangs.
   const read = shareReading(
     () =>
       queue.readBacklog(env).catch((err: unknown) => {
@@ -93,7 +93,7 @@ function queueReader(queue: NonNullable<ReceivingSource['queue']>, env: NodeJS.P
   };
 }
 
-/** Reads the counts for each scrape. See `onScrape` for `timeout`. */
+/** Refreshes the gauges on every scrape. See `onScrape` for `timeout`. */
 export function exportReceived(metrics: WebMetrics, read: () => Promise<ReceivedSource[]>, timeout?: number): void {
   const { received, unaccounted, queueBacklog, queueReadable } = metrics;
   const gauges = [received, unaccounted, queueBacklog, queueReadable];

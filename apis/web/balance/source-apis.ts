@@ -32,18 +32,18 @@ const SourceAnswer = Type.Object({
 });
 export type SourceAnswer = Static<typeof SourceAnswer>;
 
-/** Counts the published messages of `ingestion.send`, which a source includes in its rows although they belong to no table. */
+/** Counts published `ingestion.send` messages, which are included in the source's row total but belong to no table. */
 export const sentBy = ({ rows, unpublished, tables }: SourceAnswer): number =>
   tables?.reduce((left, table) => left - (table.rows - table.unpublished), rows - unpublished) ?? 0;
 
-/** Reads the state of a source. Rejects like `ask`, or if another source has this URL. */
+/** Fetches a source's state. Rejects if `ask` fails or the URL belongs to a different source. */
 export async function readSource(api: SourceApi): Promise<SourceAnswer> {
   const answer = await ask(api, '/v0/process', SourceAnswer);
   if (answer.system !== api.system) throw new Error(`${api.url} is the API of ${answer.system}`);
   return answer;
 }
 
-/** Asks all sources at once. The answer of one that does not respond is undefined. */
+/** Queries all sources in parallel. Unreachable sources map to undefined. */
 export async function readSources(
   apis: readonly SourceApi[],
   logger: Logger,

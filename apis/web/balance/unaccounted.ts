@@ -29,7 +29,6 @@ export const UnaccountedPage = named('UnaccountedPage', {
 const NOTE_ON_SENT =
   'Messages of ingestion.send cannot be listed, because the outbox keeps no copy. docs/operations.md#backup says how to find lost ones and send them again.';
 
-/** `GET /v0/balance/{source}/unaccounted`: the rows that are missing in the balance. */
 export function registerUnaccounted(
   app: HttpServer,
   { pool, kinds, sourceApis, guard }: Services,
@@ -58,7 +57,7 @@ export function registerUnaccounted(
         );
       const answer = await readSource(api);
       const { tables } = answer;
-      // Sources of releases before 1.2.0 do not name their tables, and could not attach any.
+      // Sources older than 1.2.0 report no tables. They could not attach any, so assume a plugin source.
       const read = listings.find((one) => tables?.some(({ kind }) => kind === one.kind) ?? true)?.read ?? readRows;
       const found: SourcePage['rows'] = [];
       let after = query.after ?? null;
@@ -70,7 +69,7 @@ export function registerUnaccounted(
         const unknown = await onDestination(() => readUnknownMessages(pool, published));
         const missing = rows.filter((row) => unknown.has(row.message_id)).slice(0, query.limit - found.length);
         found.push(...missing);
-        // If the page is full, the next one continues after its last row.
+        // If the page is full, the cursor must point at the last row returned.
         const last = found.length === query.limit ? missing.at(-1) : undefined;
         const end = last ? rows.indexOf(last) + 1 : rows.length;
         lookedAt += end;
@@ -85,7 +84,7 @@ export function registerUnaccounted(
   );
 }
 
-/** Maximum number of rows in one request to a source, and in all requests for one page. */
+/** Fetch `ASKED_AT_ONCE` rows per source request, and scan at most `MAX_LOOKED_AT` rows per result page. */
 const ASKED_AT_ONCE = 1_000;
 const MAX_LOOKED_AT = 10_000;
 
@@ -102,20 +101,20 @@ const SourceRows = Type.Object({
 });
 
 interface SourcePage {
-  /** `position` is the value of `after` that continues after this row. */
+  /** `position` is the row's cursor. Pass it as `after` to fetch the following rows. */
   rows: (Static<typeof UnaccountedRow> & { published: boolean; position: string })[];
   next: string | null;
-  /** True if no rows can follow, whatever `next` says. */
+  /** True if there are no more rows, even if `next` is set. */
   isEnd?: boolean;
 }
 
-/** How to list the rows of a source that publishes this kind of message from its own table. */
+/** A custom row listing for a plugin source that publishes `kind` from its own table. */
 export interface SourceListing {
   kind: string;
   read: (api: SourceApi, query: URLSearchParams) => Promise<SourcePage>;
 }
 
-/** Reads a page of the rows of attached tables. It may be empty and still have a `next`, because a table may be empty. */
+/** Fetches a page of rows from the attached tables. An empty table yields an empty page that may still have a `next` cursor. */
 async function readRows(api: SourceApi, query: URLSearchParams): Promise<SourcePage> {
   const { rows, next } = await ask(api, `/v0/rows?${query.toString()}`, SourceRows);
   return {

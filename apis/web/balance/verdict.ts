@@ -1,4 +1,4 @@
-// Interprets the numbers of the balance, for the desk, the terminal and the problem `unbalanced`.
+// Turns balance counts into verdicts for the desk, the CLI and the `unbalanced` problem.
 import { labelOf, unaccountedIn } from '../../../tables/verify/result.ts';
 import type { Balance } from './schema.ts';
 
@@ -80,9 +80,12 @@ export function judgeBalance({ balanced, quiet, sources, queues }: Balance): Non
   return { state: 'in_progress', text: `Unknown until the system is quiet: ${why}. Try again later.` };
 }
 
-/** Says why the counts of a source do not add up, and what to do. Returns undefined if no difference is known. */
+/** Explains why a source's counts do not add up and how to fix them. Returns undefined if there is no known difference. */
 export function explainDifference({ source, difference, changed, sent, verified: tables, received }: Source) {
-  const [unaccounted, manual] = [received?.unaccounted ?? 0, 'docs/monitoring.md#balance says how to correct the balance.'];
+  const [unaccounted, manual] = [
+    received?.unaccounted ?? 0,
+    'docs/monitoring.md#balance says how to correct the balance.',
+  ];
   if (unaccounted > 0)
     return `${unaccounted} received messages are unaccounted for. Their rows were deleted from ingestion.messages. ${manual}`;
   if (unaccounted < 0)

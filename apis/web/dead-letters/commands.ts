@@ -129,7 +129,7 @@ const rebuildSchema = {
 /** In bytes. Leaves room for a thousand IDs, or for a body with escaped characters. */
 const bodyLimit = 2 * MAX_BODY_BYTES;
 
-/** `POST /v0/dead-letters/redrive`, `discard`, `restore`, `rebuild` and `{message_id}/edit` start operations. */
+/** Registers the routes that start operations: `POST /v0/dead-letters/redrive`, `discard`, `restore`, `rebuild` and `{message_id}/edit`. */
 export function registerCommands(
   app: HttpServer,
   { kinds, deskPool: pool, guard, env }: Pick<Services, 'kinds' | 'deskPool' | 'guard' | 'env'>,
@@ -199,7 +199,7 @@ export function registerCommands(
   });
 }
 
-/** Parses the selection of a command. Throws an `ApiError` (400) for an invalid filter, or for one that can never match. */
+/** Parses a command's selection. Throws a 400 `ApiError` if the filter is invalid or can never match. */
 function selectionOf(asked: Static<typeof selection>, kinds: Kinds): Selection {
   if ('message_ids' in asked) return { messageIds: [...new Set(asked.message_ids.map((id) => id.toLowerCase()))] };
   // The command determines the state.
@@ -261,7 +261,7 @@ function refusalOf(messageId: string, cycle: number, refusal: EditRefusal): ApiE
   }
 }
 
-/** Checks an edited body, and returns it with the data to detect duplicates. Throws an `ApiError` if the edit is not allowed. */
+/** Validates an edited body and returns it with the fields needed for duplicate detection. Throws an `ApiError` if the edit is not allowed. */
 export function editOf(
   letter: Pick<KeptMessage, 'messageId' | 'kind' | 'body' | 'progress'>,
   edited: object,
@@ -315,8 +315,8 @@ function withHiddenValues(hide: Hide, edited: object, original: unknown): object
 }
 
 /**
- * An edit replaces only the data of a received message. It keeps the source, in whose balance it counts, and the metadata. The original bytes no longer
- * describe it, and remain in its history.
+ * Editing a received message replaces only its data. The metadata and source are kept, so it counts toward the same balance. The original
+ * bytes are now stale, so they are kept only in the history.
  */
 function receivedBodyOf(
   kind: AnyKind,
@@ -326,7 +326,7 @@ function receivedBodyOf(
 ): Buffer {
   if (envelope.data === undefined) throw refuse('data is missing');
   const received = { ...original, bytes: undefined, error: undefined };
-  // The operator cannot change the metadata, so its size and its characters must not make the edit invalid.
+  // Exempt the metadata from size and character checks, since the operator cannot edit it.
   const reader = {
     read: (parsed: unknown) => kind.read({ ...fieldsOf(parsed), received }),
     check: (message: unknown) => kind.check?.(message),

@@ -91,7 +91,7 @@ const lettersSchema = {
 
 type DeadLetterServices = LetterServices & { queues: Pick<Services['queues'], 'readyIn'> };
 
-/** `GET /v0/dead-letters`, `/summary`, `/groups` and `/{message_id}`: lists, counts, groups, shows and downloads dead letters. */
+/** Registers the read-only `/v0/dead-letters` routes, which list, count, group, show and download dead letters. */
 export function registerDeadLetters(app: HttpServer, services: DeadLetterServices): void {
   const { kinds, pool, queues, guard } = services;
   const onRequest = guard.reading;

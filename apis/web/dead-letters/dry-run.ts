@@ -1,4 +1,4 @@
-// Says what an operation would do, without changing anything.
+// Previews an operation without changing anything.
 import Type, { type Static } from 'typebox';
 import {
   type Command,
@@ -58,7 +58,7 @@ interface Context {
   logger: Pick<Logger, 'warn'>;
 }
 
-/** A dry run stops checking individual dead letters after this many per kind, or after this many milliseconds. */
+/** A dry run checks at most `MAX_CHECKED` dead letters per kind, and stops checking after `CHECK_TIMEOUT` milliseconds. */
 const MAX_CHECKED = 50_000;
 const CHECK_TIMEOUT = 5_000;
 const PAGE_SIZE = 100;

@@ -10,7 +10,7 @@ import { After, named, Next, nullable, shown, strict, Uuid } from '../schemas.ts
 import { filterFields, readLetterFilter } from './filter.ts';
 import { Letter, type LetterServices } from './letter.ts';
 
-/** A page ends after this many dead letters, or once their bodies have this many bytes. */
+/** Page limits: the maximum number of dead letters and their maximum total body size. */
 const PAGE = { letters: 1_000, bytes: 4 * 1024 * 1024 };
 
 const ExportedLetter = named('ExportedLetter', {
@@ -38,7 +38,7 @@ const schema = {
   response: { 200: ExportPage },
 };
 
-/** `GET /v0/dead-letters/export`. It always requires a login, like the bodies that came from other programs. */
+/** `GET /v0/dead-letters/export`. Always requires a login, because the export may include payloads from other programs. */
 export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterServices): void {
   app.get('/v0/dead-letters/export', { onRequest: guard.requireRole('viewer'), schema }, async ({ query }) => {
     const { message_id: id, after, ...asked } = query;
@@ -58,7 +58,7 @@ export function registerExport(app: HttpServer, { kinds, pool, guard }: LetterSe
       const content = body && encoded(withoutHidden(kinds, letter, body));
       return [{ ...shown({ ...letter, ...stored }), ...titled(letter.title), body: content }];
     });
-    // The list may be shorter than the limit because of dead letters that were redriven while it was read, so only an empty page is the last.
+    // Concurrent redrives can shorten a page, so only an empty page marks the end.
     const last = id === undefined ? found[bodies.length - 1] : undefined;
     return { dead_letters: letters, next: last ? writeCursor(last.died, last.messageId) : null };
   });

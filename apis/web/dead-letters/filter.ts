@@ -1,4 +1,4 @@
-// The filter with which lists and operations select dead letters.
+// The dead-letter filter shared by list routes and operations.
 import Type, { type Static } from 'typebox';
 import type { DeadLetterFilter } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { isPlain } from '../../../messages/failure.ts';
@@ -38,7 +38,7 @@ export type LetterFilter = Static<typeof LetterFilter>;
 
 const ISO_8601 = /^\d{4}-\d{2}-\d{2}(T\d{2}:\d{2}(:\d{2}(\.\d{1,9})?)?(Z|[+-]\d{2}:?\d{2}))?$/i;
 
-/** Normalizes a filter; undefined if it can never match. Throws an `ApiError` (400) for an invalid time. */
+/** Normalizes a filter. Returns undefined if it can never match. Throws a 400 `ApiError` for an invalid time. */
 export function readLetterFilter({ title, kind, ...asked }: LetterFilter, kinds: Kinds): DeadLetterFilter | undefined {
   if (title !== undefined && title !== (asked.product ?? title))
     throw invalidRequest('"product" is a deprecated name of "title". Send only "title".');

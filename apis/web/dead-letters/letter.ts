@@ -147,7 +147,7 @@ export function registerLetter(app: HttpServer, services: LetterServices): void 
         'DEAD_LETTER_UNKNOWN',
         `There is no dead letter ${messageId}. Check the ID.${retentionHint(kinds)}`,
       );
-    // Payloads of other programs may contain personal data, and their headers credentials, so they always require a login. Follow-ups may repeat them.
+    // Always require a login for external messages. Their payloads may hold personal data and their headers may hold credentials. Follow-ups may copy either.
     const bodies = [letter.body(), ...letter.events.map(({ bodyBefore }) => bodyBefore)];
     if (
       [HTTP_SOURCE, FOLLOW_UP_SOURCE].includes(letter.source) ||
@@ -225,7 +225,7 @@ function shownDetails(
   const { messageId, state, settledAt, events, traceparent, error } = letter;
   const isDead = state === 'dead' || state === 'discarded';
   const diedAt = isDead ? settledAt : events.at(-1)?.diedAt;
-  // The bodies of an edit are returned as text, with invalid UTF-8 replaced.
+  // The before and after bodies are returned as strings, with invalid UTF-8 replaced.
   const textOf = (body: Buffer | null) =>
     body && splitBody(messageId, withoutHidden(kinds, letter, body)).rest.toString();
   return {

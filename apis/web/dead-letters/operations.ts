@@ -194,7 +194,7 @@ const unknown = (id: string, kinds: Kinds) =>
     `There is no operation ${id}. GET /v0/operations lists all of them.${retentionHint(kinds)}`,
   );
 
-/** `worstError` is the most frequent error of the messages that failed again. */
+/** `worstError` is the most common error among the messages that failed again. */
 export function shownOperation(operation: KnownOperation, kinds: Kinds, worstError?: string): Static<typeof Operation> {
   const { state, filter, total, taken, deadAgain, canaryTaken, canaryDead, maxDeadShare } = operation;
   const waiting = state === 'done' ? 0 : Math.max(0, total - taken);

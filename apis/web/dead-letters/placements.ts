@@ -1,4 +1,4 @@
-// Finds the lane and the group in which a dead letter continues. Its body or the config may have changed since it was accepted.
+// Recomputes a dead letter's lane and group for a redrive, because its body or the config may have changed since it was accepted.
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
 import { contentOf } from '../../../messages/content.ts';
 import type { Kinds } from '../../../messages/message-kind.ts';
@@ -6,7 +6,7 @@ import { groupOfContent, NO_GROUP, usesScheduler } from '../../../messages/place
 import type { KeptMessage, Placement } from '../../../messages/message.ts';
 import type { Services } from '../services.ts';
 
-/** Returns the group of a dead letter with this body. */
+/** Returns the group the dead letter would belong to if it had this `body`. */
 export function groupOfLetter(letter: KeptMessage, body: Buffer | undefined, kinds: Kinds): string {
   if (!kinds.get(letter.kind)?.group) return NO_GROUP;
   const content = contentOf(
@@ -17,8 +17,8 @@ export function groupOfLetter(letter: KeptMessage, body: Buffer | undefined, kin
 }
 
 /**
- * Resolves with the placements that change, by message ID. `body` is the result of an edit, and `ownIds` has the dead letters that continue under
- * another ID.
+ * Maps message IDs to new placements, omitting unchanged ones. `body` is the edited body, if any. `ownIds` maps old to new IDs for dead
+ * letters whose ID changes.
  */
 export async function placementsOf(
   letters: readonly KeptMessage[],

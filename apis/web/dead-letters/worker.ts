@@ -36,15 +36,15 @@ import { createTasks, type Task } from '../../../runtime/tasks.ts';
 import type { Services } from '../services.ts';
 import { placementsOf } from './placements.ts';
 
-/** How many operations this process works on at a time, and how many running ones it loads. */
+/** Each process loads up to `MAX_RUNNING` running operations, and works on `AT_ONCE` of them concurrently. */
 const AT_ONCE = 6;
 const MAX_RUNNING = 500;
-/** Milliseconds after which an operation gives way to others. */
+/** An operation yields to other operations after this many milliseconds. */
 const TIME_SLICE = 1_000;
-/** Maximum number of dead letters in one transaction, and of bytes in their bodies. */
+/** Each transaction handles at most `STEP` dead letters and `STEP_BYTES` of bodies. */
 const STEP = 1_000;
 const STEP_BYTES = 8 * 1024 * 1024;
-/** An operation with a rate sends this many batches per second. */
+/** A rate-limited operation sends this many batches per second. */
 const BATCHES_PER_SECOND = 10;
 
 interface WorkerContext extends Pick<
@@ -57,7 +57,7 @@ interface WorkerContext extends Pick<
   cutOff: AbortSignal;
 }
 
-/** Executes running operations. Any number of processes may do this: a session lock on the writing connection gives each operation to one of them. */
+/** Executes running operations. Safe to run in multiple processes, because each operation is guarded by a session lock on the connection that writes it. */
 function operationsTask(context: WorkerContext): Task {
   const { pool, metrics, logger, stop } = context;
   const working = new Map<string, Promise<unknown>>();
@@ -88,7 +88,7 @@ function operationsTask(context: WorkerContext): Task {
   };
 }
 
-/** Works on an operation for one turn. If the process crashes, the sweeper publishes the missing tickets. */
+/** Runs an operation for one time slice. If the process crashes, the sweeper publishes the missing tickets. */
 async function workAt(client: PoolClient, id: string, context: WorkerContext): Promise<void> {
   const { broker, lanes, metrics, stop, cutOff } = context;
   const begunAt = performance.now();
@@ -137,8 +137,8 @@ async function workAt(client: PoolClient, id: string, context: WorkerContext): P
 }
 
 /**
- * Publishes what the broker has to confirm before the dead letters change. For a redrive, these are the records of the last attempts, unless they would
- * already have expired.
+ * Publishes anything that must be confirmed before the dead letters are updated. For a redrive, that is each message's last attempt record,
+ * unless the record would already have expired.
  */
 async function publishBefore(
   { act }: Operation,
@@ -152,7 +152,7 @@ async function publishBefore(
     return recordLastAttempts(letters, { kinds, maxAttemptsOf: attemptsOf, record: recordInQueue(publish, ttl) }, ttl);
   }
   const published = letters.map((letter) => deadLetter(letter, expirationOf(kinds, letter.kind)));
-  // Bypass the exchange: other queues that are bound to it already received these dead letters.
+  // A rebuild bypasses the exchange, because other bound queues have already received these dead letters.
   return publish(
     act === 'rebuild' ? published.map((one) => ({ ...one, exchange: '', routingKey: DEAD_LETTER_QUEUE })) : published,
   );
@@ -163,7 +163,7 @@ export function startWorker(context: Omit<WorkerContext, 'stop' | 'cutOff'>) {
   const cutOff = new AbortController();
   tasks.start(operationsTask({ ...context, stop: tasks.signal, cutOff: cutOff.signal }));
   return {
-    /** Finishes the current steps if the broker confirms them within `timeout` milliseconds. Never rejects. */
+    /** Stops the worker, allowing `timeout` milliseconds for the broker to confirm in-flight steps. Never rejects. */
     async stop(timeout: number): Promise<void> {
       const timer = setTimeout(() => cutOff.abort(), timeout);
       await tasks.stop();
@@ -172,20 +172,19 @@ export function startWorker(context: Omit<WorkerContext, 'stop' | 'cutOff'>) {
   };
 }
 
-/** How long the broker may take to confirm, in milliseconds. */
+/** The publisher confirm timeout, in milliseconds. */
 const CONFIRM_TIMEOUT = 30_000;
 
-/** Publishes for the desk. Connects when needed and reconnects after a failure. Rejects with a `BrokerUnavailableError`. */
+/** The desk's publisher. Connects lazily and reconnects after a failure. Failed calls reject with a `BrokerUnavailableError`. */
 export function createDeskBroker(rabbitmq: BrokerSettings, lanes: Lanes, logger: Logger) {
   const topologyOf = (connection: BrokerConnection) => deskTopology(connection, [...lanes.all.keys()]);
   const sessions = reconnecting(() => openPublisher({ ...rabbitmq, name: 'web: desk', topologyOf, logger }));
   return {
-    /** Resolves when all messages are confirmed. After a rejection, publish all of them again. */
+    /** Resolves when all messages are confirmed. On failure, the caller must retry the whole batch. */
     publishAll: (publications: readonly Publication[], cutOff?: AbortSignal): Promise<void> =>
       publications.length === 0
         ? Promise.resolve()
         : sessions.use(({ publisher }) => publisher.publishAll(publications, CONFIRM_TIMEOUT, cutOff)),
-    /** Deletes the ready messages of a queue. */
     purge: (queue: Name): Promise<void> =>
       sessions.use(async ({ connection }) => {
         const channel = await connection.model.createChannel();

@@ -1,4 +1,4 @@
-// Removes the content of erased messages from the attempt log and the queues, after the destination has listed them.
+// Once an erasure is recorded in the destination, scrubs the erased content from the attempt log and the queues.
 import type { AttemptLog } from '../../../db/attempt-log/attempt-log.ts';
 import { CLAIMED_ID, ENVELOPE_BYTES } from '../../../db/destination/erasure/find.ts';
 import {
@@ -22,11 +22,11 @@ import { type Logger, reasonOf } from '../../../runtime/logger.ts';
 import { inParts } from '../../../runtime/parts.ts';
 import type { Task } from '../../../runtime/tasks.ts';
 
-/** Milliseconds until the second cleanup. A consumer that has settled an attempt just before the erasure has published it by then. */
+/** The delay before a second cleanup, in milliseconds. It catches attempts that were settled just before the erasure but published after it. */
 const SECOND_CLEANING = 60_000;
 /** The minimum delay before a failed cleanup is retried, in milliseconds. */
 const RETRY_DELAY = 10_000;
-/** A cleanup moves all of `dlq_queue`, so it is followed by a pause this many times as long, unless an operator is waiting. */
+/** Each cleanup cycles through all of `dlq_queue`, so wait this multiple of its duration before the next, unless an operator is waiting. */
 const REST_FOR_WORK = 10;
 const MESSAGES_AT_ONCE = 100_000;
 const RECORDS_AT_ONCE = 500;
@@ -39,7 +39,7 @@ interface CleanerContext {
   stop: AbortSignal;
 }
 
-/** Any number of processes may run this, because a lock gives the work to one of them. */
+/** Safe to run in multiple processes, because a lock ensures that only one does the work. */
 export function erasuresTask(context: CleanerContext): Task {
   const { pool } = context;
   let restsUntil = 0;
@@ -67,7 +67,7 @@ async function cleanDue(client: PoolClient, context: CleanerContext): Promise<vo
     work().catch((error: unknown) => void problems.push(`${store} was not cleaned: ${reasonOf(error)}`));
   const cleanQueue = (queue: Name, queueFilter: QueueFilter) =>
     clean(`queue ${realName(context.rabbitmq, queue)}`, () => filterOnce(queue, queueFilter, context));
-  // The queue comes first, because its records move on to the log.
+  // Clean the queue first, because it drains into the attempt log.
   await cleanQueue(ATTEMPT_LOG_QUEUE, ({ content }) => rewritten(content, withoutContent));
   await clean('the attempt log', async () => {
     for (const some of inParts([...erased.keys()], RECORDS_AT_ONCE))
@@ -75,7 +75,7 @@ async function cleanDue(client: PoolClient, context: CleanerContext): Promise<vo
   });
   if (died.size > 0) await cleanQueue(DEAD_LETTER_QUEUE, withoutLetters(died));
 
-  // An interrupted cleanup stays due, so another process or the next start repeats it.
+  // An interrupted cleanup stays due, so it is retried by another process or after a restart.
   if (stop.aborted) return;
   if (problems.length === 0) return noteCleaned(client, taken, SECOND_CLEANING);
   const problem = problems.join('; ');
@@ -93,7 +93,7 @@ async function filterOnce(queue: Name, queueFilter: QueueFilter, { rabbitmq, sto
   const connection = await openConnection(rabbitmq.url, { ...rabbitmq, name: 'web: erasure' });
   try {
     const { ready } = await readQueue(connection, queue).catch((error: unknown) => {
-      // No consumer has declared it yet.
+      // No consumer has declared the queue yet.
       if (replyCodeOf(error) === 404) return { ready: 0 };
       throw error;
     });
@@ -107,14 +107,14 @@ function rewritten(body: Buffer, change: (record: AttemptRecord) => AttemptRecor
   try {
     return Buffer.from(JSON.stringify(readRecords(body).map(change)));
   } catch {
-    // Keep a body that has no attempt records. A consumer will log and drop it.
+    // Leave an unparsable body as is. A consumer will log and drop it.
     return body;
   }
 }
 
 const claimedId = new RegExp(CLAIMED_ID);
 
-/** Checks both IDs, because an invalid dead letter has the hash of its bytes as its ID, but may have continued under the ID in its body. */
+/** Checks both the AMQP message ID and the ID in the body. An invalid message gets a content hash as its ID, but may have been redriven under the body's ID. */
 const withoutLetters =
   (erased: ErasedCycles): QueueFilter =>
   ({ content, properties }) => {

@@ -88,7 +88,6 @@ const progressSchema = {
 type ErasureServices = SelectionServices &
   Pick<Services, 'pool' | 'guard' | 'lanes' | 'queues' | 'logger'> & { feed: Feed };
 
-/** `POST /v0/erasures` and `GET /v0/erasures/{id}`. */
 export function registerErasures(app: HttpServer, services: ErasureServices): void {
   const { pool, deskPool, feed, guard, lanes, queues, logger } = services;
   const onRequest = guard.requireRole('operator');
@@ -98,7 +97,7 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
     const comment = plainText('reason', reason);
     if (comment === null && !isDryRun) throw invalidRequest('An erasure needs a "reason" for the audit log.');
     const by = comment === null || isDryRun ? undefined : { actor: guard.actorOf(request).name, comment };
-    // Read the outboxes, the queues and the destination in the order in which a message passes through them, so that none is missed.
+    // Read in the order that messages flow (outboxes, queues, destination), so that no message is missed.
     const outboxes = 'group' in selection ? await readOutboxes(services) : [];
     const backlogs = await readBacklogs(services);
     const backlogged = [...backlogs.keys()].flatMap((lane) => lanes.namesIn(lane));
@@ -115,7 +114,7 @@ export function registerErasures(app: HttpServer, services: ErasureServices): vo
       })),
       { reason: DOUBTFUL, message_ids: [...new Set(doubtful)].filter((id) => !found.has(id)) },
     ].filter(({ message_ids: ids }) => ids.length > 0);
-    // A group can have more messages in the broker, and a row more versions.
+    // The broker may still hold more messages for a group, or more versions of a row.
     const openKinds =
       'group' in selection ? [selection.kind] : erasure.messages.flatMap((one) => (one.isRow ? one.kind : []));
     const unsearched = new Set([...outboxes, ...openKinds.flatMap((kind) => backlogs.get(lanes.of(kind)) ?? [])]);
@@ -199,7 +198,7 @@ const OUT_OF_REACH = [
   'backups, and the files of the servers until they reuse the space: WAL, dead tuples, the logs of quorum queues',
 ];
 
-/** Names the messages in our own queues that cannot be searched right now. */
+/** Describes the messages that are still in our own queues, where they cannot be searched. */
 async function readOutOfReach(queues: Services['queues']): Promise<string[]> {
   const [inLanes, forKafka] = await Promise.all([queues.readReady(), queues.readyIn(KAFKA_QUEUE)]);
   const some = (count: number | undefined, where: string) => (count ? [`${counted(count, 'message')} ${where}`] : []);

@@ -1,4 +1,4 @@
-// Turns what an operator has asked to erase into message IDs. A key is personal data, so no error repeats it.
+// Resolves an erasure request to message IDs. Keys are personal data, so error messages never include them.
 import Type, { type Static } from 'typebox';
 import {
   findByRowKey,
@@ -49,15 +49,14 @@ type OfGroup = Extract<Selection, { group: string }>;
 export type SelectionServices = Pick<Services, 'deskPool' | 'kinds' | 'sourceApis'>;
 
 interface Selected {
-  /** The IDs that the selection names, which need not exist. */
+  /** The selected message IDs. These messages do not necessarily exist. */
   messageIds: string[];
-  /** The follow-ups of the messages of a group that retention has deleted. */
+  /** Follow-ups whose parents were in the group but have been deleted by retention. */
   orphans: string[];
   /** Messages that may belong to the selected group. */
   doubtful: string[];
 }
 
-/** Rejects with an `ApiError`. */
 export async function select(selection: Selection, services: SelectionServices): Promise<Selected> {
   const selected =
     'group' in selection
@@ -70,10 +69,10 @@ export async function select(selection: Selection, services: SelectionServices):
   return selected;
 }
 
-/** The number of bodies that are read at a time. */
+/** The batch size for reading bodies. */
 const PAGE = 200;
 
-/** A message is stored without its group if it is invalid or older than the option `group`. The group is then read from its body. */
+/** Messages that are invalid or predate the `group` option have no stored group, so their group is derived from the body. */
 function selectGroup({ kind, group }: OfGroup, { deskPool: pool, kinds }: SelectionServices): Promise<Selected> {
   plainText('kind', kind);
   plainText('group', group);
@@ -93,7 +92,7 @@ function selectGroup({ kind, group }: OfGroup, { deskPool: pool, kinds }: Select
   });
 }
 
-/** A key may be made of several fields, so its words are looked for separately. */
+/** Matches each word separately, because a key may be built from several fields. */
 function mayName(body: Buffer | undefined, key: string): boolean {
   const text = body?.toString().toLowerCase();
   const words = key.toLowerCase().split(/[^a-z0-9]+/);
@@ -116,7 +115,7 @@ async function findSelected(selection: Exclude<Selection, OfGroup>, services: Se
     const possible = values.length === 1 ? await possibleIdsOf(pool, kinds, values.join(), names) : [];
     const sent = await withInvalid(await findExisting(pool, possible), possible);
     const found = sent.length > 0 ? sent : await findByRowKey(pool, names, values);
-    // Other stores may still have a message that retention has deleted.
+    // Fall back to the candidate IDs, because other stores may still hold a message that retention has deleted.
     return found.length === 0 && hasRetention(kinds) ? possible : found;
   });
 }
@@ -129,7 +128,7 @@ function valuesOf(key: Static<typeof Key>): string[] {
 
 const RowIds = Type.Object({ rows: Type.Array(Type.Object({ table: Type.String(), message_id: Type.String() })) });
 
-/** Only its source knows the IDs of a row. Every source has to answer, or the row of another one might be erased by mistake. */
+/** Only the source can compute a row's message IDs. All sources must respond, or a row from the wrong source could be erased. */
 async function idsOfRow(
   { table, key, source }: Extract<Selection, { table: string }>,
   { sourceApis }: SelectionServices,

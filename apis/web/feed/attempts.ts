@@ -140,7 +140,7 @@ function attemptEventOf(record: AttemptRecord & Pick<AttemptEvent, 'outcome'>, k
 
 const shortTitleOf = (record: AttemptRecord) => titled(shortenedOrNull(titleOfRecord(record)));
 
-/** A transient failure is only dead-lettered when no attempt is left. Any other kind of failure is itself the reason. */
+/** Transient failures are only dead-lettered once attempts are exhausted. For any other failure, the error kind is the reason. */
 const deadLetterReason = (kind: string | undefined): string =>
   kind === undefined || kind === 'transient' ? 'attempts_exhausted' : kind;
 

@@ -19,8 +19,8 @@ type Connections = Snapshot['connections'];
 type Outcome = AttemptEvent['outcome'];
 
 /**
- * Holds the state of the feed and creates its frames. Changes are collected until `flush` combines them into one delta. A
- * snapshot is the state at the last delta, so no client misses a change or receives it twice. `now` is in milliseconds.
+ * Holds the feed's state and builds its frames. Changes are buffered until `flush` merges them into one delta. Snapshots reflect the state
+ * as of the last delta, so clients see each change exactly once. `now` is in milliseconds.
  */
 export function createFeed(options: { copyId: string; maxAttempts: number; now: number }) {
   const { copyId } = options;
@@ -39,11 +39,11 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
     history: { bucket_seconds: BUCKET_SECONDS, buckets: [] },
     queues: { primary_ready: null },
   };
-  /** The lists of the plugins by name, as of the last frame. */
+  /** Plugin lists by name, as of the last frame. */
   const lists: Record<string, FeedList> & Pick<Snapshot, 'products'> = {
     products: { keys: [], changed: [], count: 0 },
   };
-  /** Changes since the last frame. `lists` has whole lists. */
+  /** Changes since the last frame. `lists` holds complete lists, not diffs. */
   let noted: Partial<Pick<Delta, 'totals' | 'queues' | 'connections' | 'arrivals'>> & {
     lists?: Record<string, ListContent>;
   } = {};
@@ -54,7 +54,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
   let lastSnapshot: { seq: number; because: Snapshot['because']; bytes: Buffer } | undefined;
 
   function snapshot(because: Snapshot['because']): Buffer {
-    // A thousand clients that reconnect together share one buffer.
+    // Cache the serialized snapshot, so that clients reconnecting at the same time share one buffer.
     if (lastSnapshot?.seq === seq && lastSnapshot.because === because) return lastSnapshot.bytes;
     const frame: Snapshot = { type: 'snapshot', copy_id: copyId, seq, at: iso(flushedAt), because, ...state, ...lists };
     const bytes = Buffer.from(JSON.stringify(frame));
@@ -82,24 +82,24 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
     queues(queues: Snapshot['queues']): void {
       if ((noted.queues ?? state.queues).primary_ready !== queues.primary_ready) noted.queues = queues;
     },
-    /** Adds a message with several steps whose first step is finished. */
+    /** Records that a multi-step message has completed its first step. */
     arrived(arrival: NonNullable<Delta['arrivals']>[number]): void {
       attemptRates.arrived(arrival.source);
       noted.arrivals ??= [];
       if (noted.arrivals.length < DELTA_ATTEMPTS) noted.arrivals.push(arrival);
     },
-    /** `make` is called only if the attempt is chosen for display. Without it, the attempt is only counted. */
+    /** Records an attempt. `make` is called only if the attempt is sampled for display. If `make` is undefined, the attempt is only counted. */
     attempt(source: string, outcome: Outcome, make: (() => AttemptEvent) | undefined, position = FIRST): void {
       attemptRates.count(source, outcome, position);
       sample.add(outcome, make);
     },
-    /** Counts attempts that succeeded at once. `first` of them belong to new messages, and only `example` can be displayed. */
+    /** Counts a batch of first-try successes. `first` is how many were for new messages. Only `example` is available for display. */
     successes(source: string, { attempts, first }: { attempts: number; first: number }, example: AttemptEvent): void {
       attemptRates.count(source, 'succeeded', FIRST, first);
       attemptRates.count(source, 'succeeded', { cycle: 1, attempt: 1 }, attempts - first);
       sample.add('succeeded', () => example, attempts);
     },
-    /** Creates a frame from the collected changes; undefined if there are none. `passed` is a monotonic clock in milliseconds. */
+    /** Builds a frame from the buffered changes, or returns undefined if there is nothing to send. `passed` is monotonic time in milliseconds. */
     flush(now: number, passed = now): { bytes: Buffer } | undefined {
       const { lists: notedLists = {}, ...others } = noted;
       const delta: Omit<Delta, 'type' | 'copy_id' | 'seq' | 'at'> = others;
@@ -138,7 +138,7 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
       while (keptBytes > KEPT_BYTES) keptBytes -= kept.shift()?.length ?? 0;
       return { bytes };
     },
-    /** The messages whose attempts a snapshot shows. */
+    /** The message IDs in the current snapshot's attempt list. */
     messageIds: (): string[] => state.attempts.map(({ message_id }) => message_id),
     forgetAttempts(erased: ErasedCycles): void {
       if (!state.attempts.some((attempt) => isErasedIn(erased, attempt))) return;
@@ -146,9 +146,9 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
       lastSnapshot = undefined;
       forgetFrames();
     },
-    /** Clients that have missed a frame get a snapshot instead. */
+    /** Clears the replay buffer. Clients that missed a frame get a snapshot instead. */
     forgetFrames,
-    /** Returns the frames that answer a hello. Clients share these buffers, so never modify them. */
+    /** Returns the frames to send in reply to a hello. The buffers are shared between clients and must not be modified. */
     answer({ resume }: Hello): { kind: 'resumed' | Snapshot['because']; frames: Buffer[] } {
       if (resume === undefined) return { kind: 'first', frames: [snapshot('first')] };
       if (resume.copy_id !== copyId) return { kind: 'other_copy', frames: [snapshot('other_copy')] };
@@ -161,30 +161,30 @@ export function createFeed(options: { copyId: string; maxAttempts: number; now: 
 }
 export type Feed = ReturnType<typeof createFeed>;
 
-/** `attempt` counts within `step`, which is 1 for messages without steps. `isEarly` means that the message ended before its last step. */
+/** `attempt` is counted per `step`, and `step` is 1 for messages without steps. `isEarly` means the message ended before its last step. */
 type Position = Pick<AttemptEvent, 'cycle' | 'attempt'> & { step?: number; isEarly?: boolean };
 const FIRST: Position = { cycle: 0, attempt: 1 };
 
 const iso = (milliseconds: number): string => new Date(milliseconds).toISOString();
 
-/** Bytes of frames that are kept for clients that reconnect. Beyond that, a snapshot is smaller. */
+/** The size of the replay buffer for reconnecting clients. Beyond this, sending a snapshot is cheaper. */
 const KEPT_BYTES = 256 * 1024;
 
 const RATE_SECONDS = 5;
-/** Seconds for each bar of the chart, which covers five minutes. */
+/** The width of each chart bar, in seconds. The whole chart covers five minutes. */
 const BUCKET_SECONDS = 2;
 const MAX_BUCKETS = 150;
-/** Limits on the number of sources: their names come from messages, so there may be any number. */
+/** Caps on the sources reported and tracked. Source names come from messages, so their number is unbounded. */
 const MAX_SOURCES = 20;
 const MAX_SOURCES_COUNTED = 200;
-/** Seconds by which the clock may jump back before counting restarts from the new time. */
+/** If the clock jumps back by more than this many seconds, counting restarts from the new time. */
 const SET_BACK = 2;
 
 const OUTCOMES = ['succeeded', 'retrying', 'dead'] as const;
 const noOutcomes = (): OutcomeCounts => ({ succeeded: 0, retrying: 0, dead: 0 });
 const sumOf = ({ succeeded, retrying, dead }: OutcomeCounts): number => succeeded + retrying + dead;
 
-/** The counts of one source. The first attempt after a redrive is neither a first attempt nor a retry. */
+/** Per-source counts. An attempt that directly follows a redrive counts toward neither `firstAttempts` nor `fromRetry`. */
 type Counts = OutcomeCounts & { firstAttempts: number; fromRetry: number };
 const COUNTED = [...OUTCOMES, 'firstAttempts', 'fromRetry'] as const;
 const nothing = (): Counts => ({ ...noOutcomes(), firstAttempts: 0, fromRetry: 0 });
@@ -235,7 +235,7 @@ function createAttemptRates(startedAt: number) {
 
   return {
     rates,
-    /** Counts a message whose first step has finished as new from its source. */
+    /** Counts a multi-step message as a new arrival once its first step has finished. */
     arrived(source: string): void {
       countsOf(source).firstAttempts += 1;
     },
@@ -248,13 +248,13 @@ function createAttemptRates(startedAt: number) {
       if (attempt > 1) counts.fromRetry += attempts;
       else if (cycle === 0 && step === 1) counts.firstAttempts += attempts;
     },
-    /** Returns the rates and the finished bars; undefined if no second has passed since the last call. */
+    /** Returns the rates and newly completed buckets, or undefined if called again within the same second. */
     advance(now: number): { rates: Snapshot['rates']; buckets: Bucket[] } | undefined {
       const to = Math.floor(now / 1000);
       // The clock was set back. Bars that were already sent stay, and counting continues from the new time.
       if (to < second - SET_BACK) second = to - 1;
       if (to <= second) return undefined;
-      // After a long pause of the process, skip the bars that no longer fit into the chart.
+      // If the process was suspended for a long time, skip buckets that are too old for the chart.
       second = Math.max(second, to - MAX_BUCKETS * BUCKET_SECONDS);
       const buckets: Bucket[] = [];
       for (; second < to; second += 1) {
@@ -301,11 +301,11 @@ function createAttemptSample() {
 
 const graphemes = new Intl.Segmenter();
 
-/** Truncates a string to `FEED_NAME_LENGTH` UTF-16 units without splitting a visible character. */
+/** Truncates a string to `FEED_NAME_LENGTH` UTF-16 code units without splitting a grapheme. */
 export function shortened(text: string): string {
   if (text.length <= FEED_NAME_LENGTH) return text;
   const start = text.slice(0, FEED_NAME_LENGTH);
-  // Drop the last visible character if it extends beyond the limit, unless the text has only this one.
+  // Drop a grapheme that straddles the limit, unless that would leave an empty string.
   const last = graphemes.segment(text.slice(0, 2 * FEED_NAME_LENGTH)).containing(FEED_NAME_LENGTH)?.index ?? 0;
   return (last > 0 ? start.slice(0, last) : start).toWellFormed();
 }

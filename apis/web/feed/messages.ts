@@ -1,7 +1,7 @@
 import Type, { type Static } from 'typebox';
 import { AttemptEvent, named, nullable, OutcomeCounts, strict, Time, Totals } from '../schemas.ts';
 
-/** The frames of the feed at `/ws`, each a JSON text. `docs/events.md#live-feed` explains them, and a test compares it with this file. */
+/** Schemas for the JSON frames on `/ws`. They are documented in `docs/events.md#live-feed`, and a test keeps that page in sync. */
 const place = {
   copy_id: Type.String({ description: 'Identifies the process that sends the feed. Changes with every restart.' }),
   seq: Type.Integer({
@@ -21,7 +21,7 @@ const Connection = named('Connection', {
   since: Time('When it entered this state'),
 });
 
-/** Totals and lists are stale while the destination is unavailable; attempts and rates while the broker is. */
+/** Totals and lists go stale during a destination outage. Attempts and rates go stale during a broker outage. */
 const Connections = named('Connections', { endput: Connection, broker: Connection });
 
 const perSecond = { succeeded: Type.Number(), retrying: Type.Number(), dead: Type.Number() };
@@ -56,7 +56,7 @@ const Queues = named('Queues', {
   ),
 });
 
-/** A list that a plugin keeps up to date. Its name is its field in a frame. */
+/** A list maintained by a plugin. The list's name is used as its field name in frames. */
 const FeedList = named('FeedList', {
   keys: Type.Array(Type.String(), { description: 'The keys of all items, in the sequence in which they are shown.' }),
   changed: Type.Array(Type.Object({ key: Type.String() }), {
@@ -82,7 +82,7 @@ export const Snapshot = named('Snapshot', {
   max_attempts: Type.Integer({ description: 'Setting MAX_ATTEMPTS, for display as "attempt 2 of 5".' }),
   connections: Connections,
   totals: nullable(Totals, 'Null until the totals were read for the first time.'),
-  // Released clients expect this list in every project, so it is empty unless a plugin fills it.
+  // Always present, because existing clients expect it. Empty unless a plugin fills it.
   products: FeedList,
   attempts: Type.Array(AttemptEvent, {
     maxItems: SNAPSHOT_ATTEMPTS,
@@ -97,7 +97,7 @@ export const Snapshot = named('Snapshot', {
 });
 export type Snapshot = Static<typeof Snapshot>;
 
-/** The changes since the previous frame. Missing parts have not changed. */
+/** The changes since the previous frame. Omitted fields are unchanged. */
 export const Delta = named('Delta', {
   type: Type.Literal('delta'),
   ...place,
@@ -127,7 +127,7 @@ export const Delta = named('Delta', {
 });
 export type Delta = Static<typeof Delta>;
 
-/** The answer to a `hello` if the missed frames are still available. They follow this frame. */
+/** The reply to a `hello` if the missed frames are still buffered. Those frames are sent next. */
 export const Resumed = named('Resumed', {
   type: Type.Literal('resumed'),
   ...place,
@@ -135,7 +135,7 @@ export const Resumed = named('Resumed', {
 });
 export type ServerFrame = Snapshot | Delta | Static<typeof Resumed>;
 
-/** The first and only frame of a client. */
+/** The only frame that a client sends. */
 export const Hello = strict('Hello', {
   type: Type.Literal('hello'),
   resume: Type.Optional(
@@ -151,19 +151,19 @@ export const Hello = strict('Hello', {
 export type Hello = Static<typeof Hello>;
 
 export const LARGEST_CLIENT_FRAME = 1_024;
-/** Milliseconds within which a client has to say hello. */
+/** How long a client has to send its hello, in milliseconds. */
 export const HELLO_TIMEOUT = 10_000;
 /** Minimum interval between deltas in milliseconds: 20 a second. */
 export const SHORTEST_INTERVAL = 50;
-/** Maximum interval between deltas in milliseconds. An empty delta shows that the feed is alive. */
+/** Maximum interval between deltas in milliseconds. Empty deltas serve as keepalives. */
 export const LONGEST_INTERVAL = 5_000;
 /** Milliseconds between pings. A client that has not answered by the next ping is disconnected. */
 export const PING_INTERVAL = 15_000;
 
-/** Milliseconds between checks of the login of a client, with `DESK_READING=private`. */
+/** How often to revalidate a client's login with `DESK_READING=private`, in milliseconds. */
 export const LOGIN_CHECK_INTERVAL = 30_000;
 
-/** WebSocket close codes. Those from 4000 on are specific to this feed. */
+/** WebSocket close codes. Codes of 4000 and above are specific to this feed. */
 export const CLOSE_CODES = {
   /** The server is shutting down. Reconnect. */
   going_away: 1001,

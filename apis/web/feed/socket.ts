@@ -23,16 +23,16 @@ const validator = Compile(Hello);
 
 export type FeedServices = { feed: Feed; clients: FeedClients; metrics: WebMetrics; maxClients: number };
 
-/** Serves the feed at `GET /ws`, with a `guard` only to viewers. The client sends one hello and then receives frames (see `messages.ts`). */
+/** Serves the feed at `GET /ws` (see `messages.ts` for the protocol). If `guard` is given, requires the viewer role. */
 export async function registerFeedSocket(app: HttpServer, services: FeedServices, guard?: Guard): Promise<void> {
   const { clients, metrics, maxClients } = services;
   await app.register(websocket, {
     // Compressing every frame for every client costs more than it saves.
     options: { maxPayload: LARGEST_CLIENT_FRAME, perMessageDeflate: false },
-    // The default handler would log a stack trace for every protocol error of a client.
+    // The default handler would log a stack trace for every client protocol error.
     errorHandler: (_error, socket) => socket.terminate(),
   });
-  // The plugin closes a refused handshake only if its own hook has run. A socket that an earlier hook has refused would stay open forever.
+  // The plugin only closes a rejected handshake if its own hook ran. Close sockets rejected by earlier hooks here, or they would leak.
   app.addHook('onResponse', ({ ws, raw }, _reply, done) => {
     if (!ws && fieldsOf(raw).upgrade === true) raw.socket.destroySoon();
     done();
@@ -67,7 +67,7 @@ export async function registerFeedSocket(app: HttpServer, services: FeedServices
   });
 }
 
-/** Closes the socket after a logout, an expiry or a revocation. It stays open while the login cannot be checked, so that the page can report an outage. */
+/** Closes the socket on logout, expiry or revocation. If the check itself fails, the socket stays open so the page can report the outage. */
 function closeUnless(socket: WebSocket, isAllowed: () => Promise<boolean>): void {
   const check = async () => {
     if (!(await isAllowed().catch(() => true))) socket.close(CLOSE_CODES.login_ended, 'the login has ended');
@@ -116,7 +116,7 @@ function readHello(data: Buffer): Hello | undefined {
   }
 }
 
-/** Maximum number of unread bytes. A client with more is disconnected, and can reconnect for a snapshot. */
+/** The per-client send buffer limit. A client that exceeds it is disconnected, and can reconnect for a snapshot. */
 const MAX_UNREAD_BYTES = 1024 * 1024;
 
 export type ClientSocket = Pick<
@@ -124,7 +124,7 @@ export type ClientSocket = Pick<
   'send' | 'close' | 'terminate' | 'ping' | 'bufferedAmount' | 'readyState' | 'OPEN'
 >;
 
-/** Manages the connected clients. Those whose hello was answered receive every frame. */
+/** Tracks connected clients. A client receives broadcasts once its hello has been answered. */
 export function createFeedClients(options: { metrics: WebMetrics; logger: Logger; maxUnread?: number }) {
   const { metrics, logger, maxUnread = MAX_UNREAD_BYTES } = options;
   const answered = new Set<ClientSocket>();
@@ -163,7 +163,7 @@ export function createFeedClients(options: { metrics: WebMetrics; logger: Logger
       alive.add(socket);
       metrics.clients.set(connected.size);
     },
-    /** Sends the first frames and subscribes the client to all later ones. */
+    /** Sends the initial frames and subscribes the client to broadcasts. */
     answer(socket: ClientSocket, frames: readonly Buffer[]): void {
       for (const bytes of frames) send(socket, bytes);
       if (connected.has(socket)) answered.add(socket);
@@ -194,7 +194,7 @@ type FeedClients = ReturnType<typeof createFeedClients>;
 /** Errors need no handling here, because a broken socket also emits a close event. */
 const ignoreBrokenSocket = () => undefined;
 
-/** Sends the frames of the feed, less often if there are many clients, and pings the clients. */
+/** Tasks that broadcast frames and ping clients. Broadcasts are throttled when there are many clients. */
 export const feedTasks = (feed: Feed, clients: FeedClients): Task[] => [
   {
     name: 'frames',

@@ -80,7 +80,7 @@ const CHANGES = {
 };
 const params = Type.Object({ name: Type.String({ description: 'Name of the lane, such as primary.' }) });
 
-/** How long requests share the same depths, in milliseconds, because reading them takes two requests to the broker for each lane. */
+/** How long queue depths are cached, in milliseconds. Reading them takes two broker requests per lane. */
 const SHARED_FOR = 500;
 
 type LaneServices = Pick<Services, 'pool' | 'guard' | 'kinds' | 'lanes' | 'readSchedulerCounts'> & {

@@ -1,4 +1,4 @@
-// Formats the body of a message and its sender's metadata for the API.
+// Formats message bodies and sender metadata for API responses.
 import Type, { type Static } from 'typebox';
 import { MAX_SHOWN_BYTES } from '../../../db/destination/dead-letters/dead-letters.ts';
 import { withLargeBody } from '../../../db/destination/messages/messages.ts';
@@ -12,7 +12,7 @@ import { fullTypeOf, type Received, receivedOf } from '../../../messages/receive
 import { hideOf, mayHide } from '../../../messages/table-patterns.ts';
 import { named, nullable } from '../schemas.ts';
 
-/** The number of bytes of an original payload that a response contains. */
+/** Original payloads are truncated to this size in responses. */
 const MAX_ORIGINAL_BYTES = 65_536;
 
 const bytesSchema = (most: number) =>
@@ -59,16 +59,16 @@ function shownBytes(all: Buffer, most: number, size = all.length): ShownBody {
   }
 }
 
-/** Whether this is the body of a webhook or of a message from the queue of another program. Its first megabyte is enough. */
+/** Whether the body came from a webhook or an external queue. Only the first megabyte is needed to tell. */
 export const isReceived = (messageId: string, body: Buffer): boolean =>
   limitOfKept(messageId, body) > MAX_BODY_BYTES || receivedOf(parsedOf(body)) !== undefined;
 
-/** Separates the field `received` from a body. */
+/** Splits the `received` field off a body. */
 export function splitBody(messageId: string, body: Buffer): { rest: Buffer; received?: Received } {
   const parsed = parsedOfKept(messageId, body);
   const received = receivedOf(parsed);
   if (!received) return { rest: body };
-  // Cutting off the last field keeps the data as it was written, with all the digits of its numbers.
+  // Slice off the trailing field instead of reserializing, to preserve the original formatting and numeric precision.
   const end = Buffer.from(`,"received":${JSON.stringify(received)}}`);
   const rest = body.subarray(-end.length).equals(end)
     ? Buffer.concat([body.subarray(0, -end.length), Buffer.from('}')])
@@ -80,7 +80,7 @@ export function splitBody(messageId: string, body: Buffer): { rest: Buffer; rece
 export const originalOf = ({ bytes }: Received = {}): Buffer | undefined =>
   typeof bytes === 'string' ? Buffer.from(bytes, 'base64') : undefined;
 
-/** Anyone who can publish a message can write `received`, so the types of its fields are checked. */
+/** Any publisher can set `received`, so its field types must be checked. */
 function shownReceived(received: Received): ReceivedDetails {
   const { exchange, routingKey, queue, headers, properties } = received;
   const texts = Object.entries({ type: fullTypeOf(received), exchange, routing_key: routingKey, queue });
@@ -94,12 +94,12 @@ function shownReceived(received: Received): ReceivedDetails {
 }
 
 interface ShownContent {
-  /** Without the field `received`. */
+  /** Excludes the `received` field. */
   body: ShownBody | null;
   received: ReceivedDetails | null;
 }
 
-/** A message whose body may be missing or cut off. `size` is that of the complete body, and null if it was deleted. */
+/** A message whose body may be missing or truncated. `size` is the full body size, or null if the body was deleted. */
 interface Sized {
   message: KeptMessage;
   size: number | null;
@@ -115,7 +115,7 @@ export async function readWholeBody(pool: Pool, { message, size }: Sized): Promi
 
 type Named = Pick<KeptMessage, 'messageId' | 'kind'>;
 
-/** Masks the hidden fields in a body of this message. Every body that leaves the API passes through here. */
+/** Redacts hidden fields from a message body. Every body returned by the API passes through here. */
 export function withoutHidden(kinds: Kinds, { messageId, kind }: Named, body: Buffer): Buffer {
   if (!mayHide(kinds, kind)) return body;
   const parsed = parsedOfKept(messageId, body);
@@ -129,10 +129,10 @@ function contentOf(kinds: Kinds, message: Named, body: Buffer | undefined): Show
   return { body: shownBytes(rest, MAX_SHOWN_BYTES), received: received ? shownReceived(received) : null };
 }
 
-/** The number of large bodies whose content is remembered, because the desk asks again every few seconds. */
+/** How many large bodies to cache. The desk polls for the same body every few seconds. */
 const CACHE_SIZE = 8;
 
-/** Returns a function that shows the content of a message. It rejects with the error of the destination database. */
+/** Returns a function that loads and formats a message's content. Database errors propagate to the caller. */
 export function createContentReader(pool: Pool, kinds: Kinds): (sized: Sized) => Promise<ShownContent> {
   const remembered = new Map<string, ShownContent>();
   return async ({ message, size }) => {
@@ -141,7 +141,7 @@ export function createContentReader(pool: Pool, kinds: Kinds): (sized: Sized) =>
     if (size === null || start?.length === size) return contentOf(kinds, message, start);
     if (start && !isReceived(messageId, start) && !mayHide(kinds, message.kind))
       return { body: shownBytes(start, MAX_SHOWN_BYTES, size), received: null };
-    // Only an edit changes the body of a received message, and it begins a new cycle.
+    // This cache key is safe: only an edit can change a received message's body, and an edit starts a new cycle.
     const key = `${messageId} ${cycle} ${size}`;
     const content = remembered.get(key) ?? contentOf(kinds, message, await readWholeBody(pool, { message, size }));
     remembered.set(key, content);

@@ -104,20 +104,19 @@ export const detailsSchema = <Details extends TSchema>(details: Details) => ({
   },
 });
 
-/** Fields that a plugin adds to the details of a message. `read` may also replace the values of other fields. */
+/** Fields that a plugin adds to the message details. `read` may also override existing fields. */
 export interface AddedDetails {
   fields: TProperties;
   read(known: KnownMessage, pool: Services['pool']): Promise<object>;
 }
 
-/** Reads the message that a request names. Rejects with an `ApiError`, whose code is `unknownCode` if there is no such message. */
+/** Loads the requested message. If it does not exist, rejects with an `ApiError` whose code is `unknownCode`. */
 export type ReadDetails = (
   request: FastifyRequest<{ Params: { message_id: string } }>,
   reply: FastifyReply,
   unknownCode: string,
 ) => Promise<{ known: KnownMessage; details: MessageDetails }>;
 
-/** `GET /v0/messages/{message_id}`: the state of a message and its attempts. */
 export function registerMessageDetails(
   app: HttpServer,
   services: Pick<
@@ -140,7 +139,7 @@ export function registerMessageDetails(
     const known = { kinds, messageId, message, trail, records, maxAttempts, ttl, now: new Date() };
     const details = messageDetails(known);
     if (details !== undefined) {
-      // Knowing the ID of a message must not reveal those of others, which may be meant for someone else.
+      // Require read access for related messages. Knowing one ID must not reveal other IDs, which may belong to someone else.
       if (message && (await guard.mayRead(request)))
         Object.assign(details, await onDestination(() => readRelatives(pool, message)));
       Object.assign(details, await readShownQueuePosition(message, request, services));
@@ -176,7 +175,7 @@ export function registerMessageDetails(
   return read;
 }
 
-/** Reads the attempts of a message in order; undefined if the log does not respond in time. Never rejects. */
+/** Reads a message's attempts in order. Resolves with undefined if the attempt log fails or times out. Never rejects. */
 export function readHistory(
   attemptLog: Pick<AttemptLog, 'attemptsOf'>,
   messageId: string,
@@ -196,21 +195,21 @@ export interface KnownMessage {
   trail?: Trail;
   records: readonly AttemptRecord[] | undefined;
   maxAttempts: number;
-  /** Milliseconds until the log deletes a record. */
+  /** The attempt log's TTL, in milliseconds. */
   ttl: number;
   now: Date;
 }
 
-/** Combines the message's row and its log records; undefined if there is neither. Pure. */
+/** A pure function that merges a message's row with its log records. Returns undefined if neither exists. */
 export function messageDetails(known: KnownMessage): MessageDetails | undefined {
   const { messageId, message, records } = known;
-  // The attempt log may outlast a message that retention has deleted.
+  // Log records can outlive a message that retention has deleted, so old records alone do not count.
   const keptSince = known.now.getTime() - shortestRetentionOf(known.kinds);
   if (!message && !records?.some(({ processed_at: at }) => Date.parse(at) > keptSince)) return undefined;
   const timeline = timelineOf(known);
   const { body, record, title } = contentOf(known);
   const stack = stackOf(known);
-  // The body and the records of a stored message are deleted after a while, and its row only keeps a title that its kind has given it.
+  // A stored message's body and records are eventually pruned. After that, a title survives only if the kind defines one.
   const isPruned = message?.state === 'stored' && body === undefined;
   return {
     message_id: messageId,
@@ -231,18 +230,18 @@ export function messageDetails(known: KnownMessage): MessageDetails | undefined 
   };
 }
 
-/** Canceling a message replaces its error, but leaves the stack in its row. */
+/** Omits the stack for canceled messages. Canceling replaces the error but leaves the stale stack in the row. */
 const stackOf = ({ message, trail }: KnownMessage): string | undefined =>
   message?.error && message.reason !== 'canceled' ? trail?.errorStack : undefined;
 
-/** Falls back to the key as the title of a copied row that has neither a body nor a record. */
+/** Derives a fallback title from a copied row's key, for when there is no body or log record. */
 function titleOfKey({ kinds, message }: KnownMessage): string | undefined {
   const key = message?.version?.key;
   if (!message || key === undefined || kinds.get(message.kind)?.sink !== 'copy') return undefined;
   return titleOf(message.kind, { key: JSON.parse(key) as unknown }, kinds);
 }
 
-/** Returns what is left of a message's content: its parsed body, the last record of an attempt that could read it, and its title. */
+/** Returns whatever remains of a message's content: the parsed body, the last log record with readable content, and the title. */
 export function contentOf({ kinds, message, trail, records }: KnownMessage) {
   const kept = message?.body();
   const body: unknown = kept && parsedOf(kept);
@@ -251,7 +250,7 @@ export function contentOf({ kinds, message, trail, records }: KnownMessage) {
   return { body, record, title: ofBody ?? (record && titleOfRecord(record)) ?? trail?.title };
 }
 
-/** Milliseconds by which records may arrive out of order, because several recorders write them. */
+/** How far out of order records can arrive, in milliseconds, since several recorders write concurrently. */
 const MAX_RECORD_DELAY = 60_000;
 
 function timelineOf({ kinds, message, trail, records, ttl, now }: KnownMessage): TimelineAttempt[] {
@@ -303,14 +302,14 @@ function kept(failure: FailedAttempt, message: KeptMessage): TimelineAttempt {
     at: endedAt.toISOString(),
     duration_ms: durationMs,
     info: null,
-    // The history shortens long errors.
+    // Prefer the error in the message row, because the history truncates long errors.
     error: (isLast && message.error) || error,
     next_attempt_at: delay === null ? null : new Date(endedAt.getTime() + delay).toISOString(),
     ...(version !== null && { version }),
   };
 }
 
-/** Describes an attempt without a record. The outcome of the last one is known. Without steps, all earlier ones failed. */
+/** Reconstructs an unlogged attempt. The row gives the last attempt's outcome. Earlier attempts must have failed, unless the message has steps. */
 function missing(message: KeptMessage, attempt: number, record: TimelineAttempt['record'], kinds: Kinds) {
   // The row of a canceled or erased message no longer describes its last attempt.
   const isLast = attempt === message.attempt && message.reason !== 'canceled' && message.reason !== 'erased';
@@ -338,7 +337,7 @@ function historyOf(
 ): MessageDetails['history'] {
   if (records === undefined) return 'unavailable';
   if (message && recordsOnlyFailures(kinds.get(message.kind))) return 'failures_only';
-  // The row does not say how many attempts an earlier cycle had, but the oldest ones are deleted first.
+  // The attempt count of earlier cycles is unknown. Records expire oldest first, so it is enough to check each cycle's first attempt.
   const cycle = message?.cycle ?? 0;
   const earlier = new Set(timeline.flatMap((one) => (one.cycle < cycle && one.attempt === 1 ? [one.cycle] : [])));
   return earlier.size < cycle || timeline.some(({ record }) => record === 'expired') ? 'expired' : 'complete';

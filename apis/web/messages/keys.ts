@@ -1,4 +1,4 @@
-// Finds the messages that have a key, however they were sent.
+// Looks up messages by key, regardless of how they were sent.
 import Type from 'typebox';
 import { findByKey, findRows } from '../../../db/destination/messages/keys.ts';
 import { ask } from '../balance/source-apis.ts';
@@ -12,8 +12,8 @@ const RowIds = Type.Object({ rows: Type.Array(Type.Object({ message_id: Type.Str
 export const wordsOf = (text: string): string[] => text.split(/\s+/).filter((word) => word !== '');
 
 /**
- * Resolves with IDs that a message with this key has or would have. Spaces separate the values of a row's key. Rows whose keys do not begin with a
- * number are left out while their source does not respond. Rejects with an `ApiError`.
+ * Resolves with the candidate message IDs for a key. Composite row keys are space-separated. If a source is unreachable, its rows are only
+ * found if their key starts with a number. Rejects with an `ApiError` on failure.
  */
 export async function idsOfKey(services: KeyServices, key: string): Promise<string[]> {
   const { pool, kinds } = services;
@@ -21,7 +21,7 @@ export async function idsOfKey(services: KeyServices, key: string): Promise<stri
   return [...new Set(found.flat())];
 }
 
-/** Like `idsOfKey`, but only for the rows of sources. */
+/** Like `idsOfKey`, but only for source rows. */
 export async function idsOfRow({ pool, sourceApis, logger }: KeyServices, key: string): Promise<string[]> {
   const values = wordsOf(key);
   const askSource = (api: (typeof sourceApis)[number]) =>

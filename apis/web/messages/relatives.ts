@@ -1,4 +1,4 @@
-// The links between a follow-up and the message that has sent it.
+// Links between follow-ups and their parent messages.
 import Type, { type Static } from 'typebox';
 import { readFollowUps, readParent, type Relative as Found } from '../../../db/destination/messages/follow-ups.ts';
 import type { Pool } from '../../../db/pool.ts';

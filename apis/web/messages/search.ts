@@ -9,7 +9,7 @@ import { After, named, nullable, strict, Time } from '../schemas.ts';
 import type { Services } from '../services.ts';
 import { idsOfKey, idsOfRow, type KeyServices, wordsOf } from './keys.ts';
 
-/** How long one request reads the table, in milliseconds. */
+/** The time limit for each request's table scan, in milliseconds. */
 const SEARCH_TIME = 1_000;
 
 const STATES = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
@@ -66,11 +66,10 @@ const schema = {
   response: { 200: FoundPage },
 };
 
-/** `GET /v0/messages`. */
 export function registerSearch(app: HttpServer, services: KeyServices & Pick<Services, 'guard'>): void {
   const { pool, kinds, guard } = services;
 
-  /** Resolves with the IDs that can be found without reading the table. */
+  /** Resolves with the IDs that can be found without a table scan. */
   async function lookUp(text: string, rowKey: string, mayReadKeys: boolean, limit: number) {
     const [ofKey = [], ofRow = [], ofGroup = []] = await Promise.all<string[] | Promise<string[]>>([
       mayReadKeys ? idsOfKey(services, text) : [],
@@ -88,7 +87,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
       item: Number(item),
     }));
     const filter = { kinds: namesAsked(kind, kinds), state };
-    // Keys come from the data of messages. Those of copied rows are their titles, which need no login.
+    // Keys come from message data, so searching them requires a login. Copied rows are exempt, because their keys are also their titles.
     const mayReadKeys = await guard.isViewer(request);
     const words = wordsOf(text);
     const row = rowOf(words, kinds, mayReadKeys);
@@ -120,7 +119,7 @@ export function registerSearch(app: HttpServer, services: KeyServices & Pick<Ser
   });
 }
 
-/** Reads the words as the key of a source row. As in the title of a copied row, the first one may name its kind. */
+/** Parses the search words as a source row key. The first word may be a kind name, as in a copied row's title. */
 function rowOf(words: readonly string[], kinds: Kinds, mayReadKeys: boolean) {
   const [name = '', ...rest] = words;
   const named = rest.length > 0 ? kinds.get(name) : undefined;

@@ -1,9 +1,9 @@
-// Decides what a channel is notified of, by comparing the current problems with its tracked ones.
+// Decides which notifications to send, by comparing the current problems with a channel's tracked state.
 import { RELEASED_TYPES } from '../../../db/destination/notifications/outbox.ts';
 import type { Absence } from '../status/rule.ts';
 import type { StoredProblem } from './select.ts';
 
-/** Reports that problems of one type exist, or that they are over. The outbox stores this shape. */
+/** Reports that problems of one type are open or resolved. This shape is persisted in the outbox. */
 export interface Notification {
   type: StoredProblem['type'];
   status: 'open' | 'over';
@@ -11,18 +11,18 @@ export interface Notification {
   troubles: (StoredProblem & { new?: number })[];
   /** The number of problems that are not listed. */
   more: number;
-  /** The new dead letters of all causes, including unlisted causes. */
+  /** The total number of new dead letters, including those with unlisted causes. */
   letters: number;
 }
 
 /** All durations are in milliseconds. */
 export interface Timing {
-  /** The shortest time between two digests of a cause. */
+  /** The minimum interval between digests for the same cause. */
   every: number;
-  /** A digest is sent once no message has died for `quiet`, or once its first dead letter has waited for `gather`. */
+  /** A digest is sent after `quiet` with no new dead letters, or at the latest `gather` after its first dead letter. */
   quiet: number;
   gather: number;
-  /** Other problems are reported once they have lasted this long, and any problem is over once it has been gone this long. */
+  /** Problems other than dead letters must last this long to be reported. Any problem must be absent this long to count as resolved. */
   steady: number;
 }
 
@@ -33,13 +33,13 @@ export const timingOf = (every: number): Timing => ({
   steady: Math.min(every, 30_000),
 });
 
-/** The state of a problem in one channel. Times are in milliseconds since 1970. */
+/** A problem's state in one channel. Times are in epoch milliseconds. */
 export interface Tracked {
   problem: StoredProblem;
-  /** Whether the last notification about it said that it exists. */
+  /** Whether the problem was last reported as open. */
   isOpen: boolean;
   reportedAt: number | null;
-  /** `count` is the number of unreported dead letters, or 1 for any other unreported problem. `isBacklog` means that it predates the channel. */
+  /** `count` is the number of unreported dead letters, or 1 for other problem types. `isBacklog` means the problem predates the channel. */
   pending: { count: number; since: number; grewAt: number; isBacklog: boolean } | null;
   goneSince: number | null;
 }
@@ -53,16 +53,16 @@ interface Observation {
   absenceOf: (problem: StoredProblem) => Absence;
 }
 
-/** If more problems of a type are due at once, they share one notification, which lists this many. */
+/** The maximum number of problems listed per notification. If more of one type are due at once, they are batched into one notification. */
 const MAX_LISTED = 5;
-/** Once so many problems of a type were reported within a period, further ones share one notification per `gather`. */
+/** After this many problems of one type within `every`, notifications are throttled to one per `gather`. */
 const CROWD = 10;
-/** A problem other than dead letters that returns is reported again after the period, or after this many milliseconds. */
+/** Upper bound on how long a recurring problem stays muted, in milliseconds. Does not apply to dead letters. */
 const LONGEST_SILENCE = 15 * 60_000;
 
 export const OTHER_CAUSES = 'dead_letters:others';
 
-/** Returns the new states, and the notifications to send. It does not change `before`. */
+/** Returns the new states and the notifications to send. Does not mutate `before`. */
 export function decide(
   before: ReadonlyMap<string, Tracked>,
   observation: Observation,
@@ -80,8 +80,8 @@ export function decide(
   const all = [...after.values()];
   for (const type of new Set(all.map(({ problem }) => problem.type))) {
     const ofType = all.filter(({ problem }) => problem.type === type);
-    // A stopped consumer affects all lanes at once, so problems that are due together share a notification. Receivers of the types of
-    // release 1.3.0 expect one for each problem.
+    // Merge problems that are due together, since a stopped consumer affects all lanes at once. Types that shipped in 1.3.0 are not merged,
+    // because their receivers expect one notification per problem.
     const merge = (groups: Tracked[][]) =>
       groups.length < 2 || RELEASED_TYPES.includes(type) ? groups : [groups.flat()];
     for (const group of merge(groupsToOpen(ofType, present, now, timing))) {
@@ -110,7 +110,7 @@ function trackFound(
     // A newly tracked cause may already have been reported as part of `OTHER_CAUSES`.
     const untracked = before.has(OTHER_CAUSES) ? problem.count : 0;
     const previous = !known ? untracked : known.goneSince === null ? sizeOf(known.problem) : 0;
-    // The count catches deaths that were committed late. `recent` catches those that leave the count unchanged, as after a failed redrive.
+    // The count catches dead letters that were committed late. `recent` catches failures that leave the count unchanged, such as a failed redrive.
     gained = Math.max(problem.count - previous, recent);
   }
   const count = Math.min(sizeOf(problem), (pending?.count ?? 0) + gained);
@@ -123,7 +123,7 @@ function trackFound(
 function trackAbsent(tracked: Tracked, absence: Absence, now: number, timing: Timing): Tracked | undefined {
   if (absence === 'unwatched') return undefined;
   if (absence === 'unknown') return { ...tracked, goneSince: null };
-  // A resolved problem is remembered until it may be reported again, so that flapping cannot flood the channel.
+  // Keep tracking a resolved problem until its cooldown ends, so that flapping cannot flood the channel.
   if (!tracked.isOpen && mayReport(tracked, now, timing)) return undefined;
   return { ...tracked, pending: null, goneSince: tracked.goneSince ?? now };
 }
@@ -132,7 +132,7 @@ const mayReport = ({ problem, reportedAt }: Tracked, now: number, { every }: Tim
   reportedAt === null ||
   now - reportedAt >= (problem.type === 'dead_letters' ? every : Math.min(every, LONGEST_SILENCE));
 
-/** Selects the problems of one type that are reported now. Each group becomes one notification. */
+/** Selects which problems of one type to report now. Each group becomes one notification. */
 function groupsToOpen(
   all: readonly Tracked[],
   present: ReadonlySet<Tracked>,
@@ -152,7 +152,7 @@ function groupsToOpen(
     return waiting.filter(isDue).map((one) => [one]);
   if (waiting.length === 0 || (isCrowded && reportedWithin(timing.gather) > 0)) return [];
   if (!waiting.every(isDue) && !waiting.some(hasWaited)) return [];
-  // Dead letters are always included, but any other problem that has only just begun may still resolve itself.
+  // Always include dead letters. Hold back other problems until they are due, since they may still resolve themselves.
   return [waiting.filter((one) => one.problem.type === 'dead_letters' || isDue(one))];
 }
 
@@ -173,7 +173,7 @@ function notificationOf(
     .map(({ problem, pending }) => ({ problem, letters: type === 'dead_letters' ? (pending?.count ?? 0) : 0 }))
     .toSorted((a, b) => b.letters - a.letters || a.problem.key.localeCompare(b.problem.key));
   const listed = all.filter(({ problem }) => problem.key !== OTHER_CAUSES).slice(0, MAX_LISTED);
-  // It is not known which of the other causes have new letters, but there cannot be more such causes than dead letters.
+  // We don't know how many of the `OTHER_CAUSES` have new dead letters, so use the new dead letter count as an upper bound.
   const counts = all.map(({ problem, letters }) =>
     problem.type === 'dead_letters' && problem.cause_key === null ? Math.min(problem.causes, letters) : 1,
   );

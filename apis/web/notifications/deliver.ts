@@ -1,4 +1,4 @@
-// Delivers the notifications in the outbox of a channel.
+// Delivers the notifications in a channel's outbox.
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import {
   type Leased,
@@ -26,20 +26,20 @@ export interface DeliveryContext {
   deskUrl: () => string | undefined;
   metrics: Pick<WebMetrics, 'notifications'>;
   logger: Logger;
-  /** Interrupts a post. */
+  /** Aborts an in-flight post. */
   stop: AbortSignal;
 }
 
-/** In milliseconds. A lease outlasts reading the details and posting. */
+/** In milliseconds. `LEASE` must be long enough to read the details and post the notification. */
 const DETAILS_TIMEOUT = 15_000;
 const LEASE = DETAILS_TIMEOUT + POST_TIMEOUT + 10_000;
 /** Slack accepts one post per second. */
 const SPACING = 1_000;
 const BACKOFF = { shortest: 2_000, longest: 60_000 };
-/** A notification that is rejected this many times is dropped, because it would hold up all later ones. */
+/** Drop a notification after this many rejections, so that it doesn't block later notifications. */
 const MAX_REJECTIONS = 8;
 
-/** Posts the oldest notification, unless there is none or the channel has to wait. Rejects with errors of the database. */
+/** Posts the oldest pending notification, if any, unless the channel is throttled. Rejects on database errors. */
 export async function deliverNext(context: DeliveryContext, channel: ConfiguredChannel): Promise<void> {
   const { pool, logger, stop } = context;
   const leased = await leaseNotification<Notification>(pool, channel.name, LEASE, Object.keys(RULES));
@@ -47,7 +47,7 @@ export async function deliverNext(context: DeliveryContext, channel: ConfiguredC
   // A notification without an example is better than none.
   const details = await inTime(readDetails(context, leased.content), DETAILS_TIMEOUT);
   const release = await send(context, channel, leased, details);
-  // Unless this is recorded, the notification is posted again when the lease ends.
+  // If the release isn't recorded, the notification is posted again when its lease expires.
   await retry(() => releaseNotification(pool, leased, release), {
     stop,
     onFailure: (err) =>
@@ -57,7 +57,7 @@ export async function deliverNext(context: DeliveryContext, channel: ConfiguredC
 
 export type Queued = Omit<Leased<Notification>, 'channel' | 'lease'>;
 
-/** Posts a notification, logs and counts the outcome, and decides whether to retry. It does not need the destination. */
+/** Posts a notification, logs and counts the outcome, and decides whether to retry. Works even if the destination is down. */
 export async function send(context: DeliveryContext, channel: ConfiguredChannel, queued: Queued, details?: Details) {
   const { kinds, deskUrl, metrics, logger, stop } = context;
   const isConfigured = (kind: string) => kinds.has(kind);
@@ -89,7 +89,7 @@ function releaseOf(posted: Posted, { failures, rejections }: Queued): Release {
   };
 }
 
-/** Texts from messages are read only now, so an erasure never has to clean the outbox. */
+/** Message content is read at send time rather than stored, so erasures never have to scrub the outbox. */
 async function readDetails(
   { pool, kinds, checkHealth }: DeliveryContext,
   { type, status, troubles }: Notification,

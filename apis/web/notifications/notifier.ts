@@ -1,4 +1,4 @@
-// Runs the notifications of a web process. Each channel has its own tasks, so a slow one delays no other.
+// Runs the web process's notifier. Each channel has its own tasks, so a slow channel doesn't delay the rest.
 import { type ConfiguredChannel, faultsOfCredentials } from '../../../messages/channels.ts';
 import { readChannels } from '../../../db/destination/notifications/outbox.ts';
 import { deleteAbandonedChannels } from '../../../db/destination/notifications/problems.ts';
@@ -24,7 +24,7 @@ interface NotifierOptions extends Pick<Services, 'pool' | 'kinds' | 'metrics' | 
   readFacts: () => Promise<Facts>;
 }
 
-/** The additional database connections that a web process opens if its config has channels. */
+/** The number of extra database connections that a web process opens when channels are configured. */
 export const NOTIFIER_CONNECTIONS = 3;
 
 export const NO_DESK_URL =
@@ -32,7 +32,7 @@ export const NO_DESK_URL =
 
 /** How often to check for problems, in milliseconds. */
 const INTERVAL = 3_000;
-/** A health check counts as failed after this many milliseconds, so that it cannot hold up the digests of dead letters. */
+/** Health check timeout in milliseconds. Keeps a hung check from delaying dead-letter digests. */
 const CHECK_TIMEOUT = 10_000;
 
 /** Throws a `ConfigurationError` if a channel lacks a valid URL or secret. */
@@ -41,7 +41,7 @@ export function checkChannels(channels: readonly ConfiguredChannel[]): void {
   if (faults.length > 0) throw new ConfigurationError(faults.join('\n'));
 }
 
-/** `stop` gives a post that is in flight `timeout` milliseconds to finish. */
+/** The returned `stop` waits up to `timeout` milliseconds for in-flight posts, then aborts them. */
 export function startNotifier(options: NotifierOptions): { stop: (timeout: number) => Promise<void> } {
   const { channels, metrics, logger } = options;
   const pool = createCountingPool(options.destinationUrl, { name: 'web: notify', logger, max: NOTIFIER_CONNECTIONS });
@@ -53,7 +53,7 @@ export function startNotifier(options: NotifierOptions): { stop: (timeout: numbe
     };
     return selectProblems(await unlessAborted(options.readFacts(), timeout).catch(log));
   }
-  // The pool of requests has short timeouts, so it also notices a server that hangs.
+  // Probe through the request pool, because its short timeouts also detect a hung server.
   const isDown = async () => !(await options.pool.query('select').catch(() => false));
   const context = { ...options, pool, checkHealth, stop: interrupting.signal };
 
@@ -70,13 +70,13 @@ export function startNotifier(options: NotifierOptions): { stop: (timeout: numbe
   });
   for (const channel of channels) {
     const { name, every } = channel;
-    // A series that starts with its first event would hide that event from increase().
+    // Initialize the counters to zero, or increase() would miss the first event.
     for (const outcome of ['sent', 'failed', 'dropped']) metrics.notifications.inc({ channel: name, outcome }, 0);
     startOnceReady(`plan notifications for ${name}`, INTERVAL, async () => {
       const health = await checkHealth();
       const began = performance.now();
       await planNotifications(context, channel, health, { ...timingOf(every), interval: INTERVAL / 2 });
-      // Only slow counting lengthens the pause. `restFactor` would also delay notifications while a server hangs.
+      // Back off only when counting is slow. Using `restFactor` would also delay notifications whenever a server hangs.
       return { nextIn: INTERVAL + Math.min(4 * (performance.now() - began), 30_000) };
     });
     startOnceReady(`deliver notifications for ${name}`, 1_000, () => deliverNext(context, channel));

@@ -1,5 +1,5 @@
-// Notifies a channel that the destination is down. The outbox is down with it, so each web process keeps this state in memory and posts
-// its own notifications.
+// Notifies a channel that the destination is down. The outbox lives in the destination, so each web process tracks the outage in memory and
+// posts its own notifications.
 import { randomUUID } from 'node:crypto';
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import { decide, timingOf, type Tracked } from './decide.ts';
@@ -8,7 +8,7 @@ import type { StoredProblem } from './select.ts';
 
 const problem: StoredProblem = { type: 'destination_unavailable', key: 'destination_unavailable', kinds: [] };
 
-/** Returns the `runOnce` of a task. `isDown` probes the destination. */
+/** Returns a task's `runOnce` function. `isDown` probes the destination. */
 export function watchDestination(context: DeliveryContext, channel: ConfiguredChannel, isDown: () => Promise<boolean>) {
   let tracked = new Map<string, Tracked>();
   let queued: Queued | undefined;

@@ -1,4 +1,4 @@
-// Compares the current problems with a channel's tracked ones, and writes the resulting notifications to its outbox.
+// Diffs the current problems against a channel's tracked problems, and writes the resulting notifications to the channel's outbox.
 import { isDeepStrictEqual } from 'node:util';
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import {
@@ -16,12 +16,12 @@ import { RULES } from '../status/problems.ts';
 import type { Absence } from '../status/rule.ts';
 import type { HealthCheck, StoredProblem } from './select.ts';
 
-/** No notifications are added while this many wait. When the channel recovers, it is notified of the problems that exist then. */
+/** Stop queuing notifications once this many are pending. When the channel recovers, it is notified of any problems that are still open. */
 const MAX_WAITING = 10;
-/** Limits the kinds in a digest, because publishers can invent any number of them. */
+/** Caps the number of kinds in a digest, because publishers can send arbitrary kind names. */
 const MAX_KINDS = 50;
 
-/** Does nothing if another process has done this within the last `interval` milliseconds. */
+/** No-op if another process has checked this channel within the last `interval` milliseconds. */
 export const planNotifications = (
   { pool, kinds }: { pool: Pool; kinds: Kinds },
   channel: Pick<ConfiguredChannel, 'name' | 'kinds'>,
@@ -37,11 +37,11 @@ export const planNotifications = (
     const isWanted = (problem: StoredProblem) =>
       !wanted || problem.kinds.length === 0 || problem.kinds.some((kind) => wanted.includes(kind));
     const absenceOf = (problem: StoredProblem): Absence => {
-      // The sum of the other causes also disappears when they become tracked individually, so it is never reported as over.
+      // Never report the "other causes" total as resolved: it also disappears when those causes start being tracked individually.
       if (!isWanted(problem) || problem.key === OTHER_CAUSES) return 'unwatched';
       return problem.type === 'dead_letters' ? 'over' : health.absenceOf(problem);
     };
-    // Problems of unknown types belong to a newer release that runs beside this one.
+    // Skip unknown problem types, which come from a newer release running alongside this one.
     const states = (await readTracked<Tracked>(client, channel.name)).filter(({ problem }) => problem.type in RULES);
     const before = new Map(states.map((state) => [state.problem.key, state]));
     const tracked = states.flatMap(({ problem }) => (problem.type === 'dead_letters' ? (problem.cause_key ?? []) : []));

@@ -1,4 +1,4 @@
-// Posts a report to a channel. No result and no error contains its URL, which is a secret.
+// Posts a report to a channel. The channel's URL is a secret, so it never appears in results or errors.
 import type { ConfiguredChannel } from '../../../messages/channels.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import { parseRetryAfter } from '../../../messages/failure.ts';
@@ -9,8 +9,8 @@ import type { Report } from './report.ts';
 import { slackMessageOf } from './slack.ts';
 
 /**
- * `unavailable` is temporary. `refused` means that the channel needs an operator, and `rejected` that the receiver does not accept
- * this request.
+ * `unavailable` is a transient failure. `refused` means that an operator must fix the channel. `rejected` means that the receiver won't
+ * accept this particular request.
  */
 export type Posted =
   | { outcome: 'sent' }
@@ -26,12 +26,12 @@ export const POST_TIMEOUT = 15_000;
 const LONGEST_RETRY_AFTER = 24 * 3_600_000;
 
 interface Envelope {
-  /** Stays the same when a notification is posted again. */
+  /** Stable across retries. */
   id: string;
   createdAt: Date;
 }
 
-/** Never rejects. The credentials of the channel must be valid. */
+/** Never rejects. Assumes that the channel's credentials are valid. */
 export async function post(
   channel: ConfiguredChannel,
   report: Report,
@@ -46,7 +46,7 @@ export async function post(
     const explanation = await explanationIn(response, channel).catch(() => '');
     return response.ok ? { outcome: 'sent' } : failureOf(response, explanation);
   } catch (error) {
-    // The message of an error may quote the URL.
+    // Report only the error code, because the error message may contain the URL.
     const { code } = fieldsOf(fieldsOf(error).cause);
     const problem = timeout.aborted
       ? `the receiver did not respond within ${POST_TIMEOUT / 1_000} s`
@@ -74,7 +74,7 @@ function requestOf({ type, credentials }: ConfiguredChannel, report: Report, { i
   return { url, headers: { ...headers, ...signed }, body };
 }
 
-/** Slack explains an error with a word such as `channel_is_archived`. Any other body is left unread, because it may quote the request. */
+/** Extracts Slack's error code, such as `channel_is_archived`. Other response bodies are ignored, because they may echo the request. */
 async function explanationIn({ ok, body }: Response, { type }: ConfiguredChannel): Promise<string> {
   const reader = (body as ReadableStream<Uint8Array> | null)?.getReader();
   const chunk = !ok && type === 'slack' ? (await reader?.read())?.value : undefined;

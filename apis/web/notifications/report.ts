@@ -1,4 +1,4 @@
-// Puts a notification into words. Texts from messages are kept apart from our own, so that a chat can treat them as untrusted.
+// Renders a notification as text. Message content is kept separate from our own wording, so that chat channels can treat it as untrusted.
 import type { Example } from '../../../db/destination/notifications/problems.ts';
 import { causeUnder } from '../../../messages/cause.ts';
 import { storableError } from '../../../messages/failure.ts';
@@ -8,22 +8,22 @@ import { SUBJECTS } from '../status/rule.ts';
 import type { Notification } from './decide.ts';
 import type { StoredProblem } from './select.ts';
 
-/** The texts that are only read when a notification is sent, by the key of their problem. */
+/** Maps problem keys to details that are only loaded at send time. */
 export type Details = ReadonlyMap<string, { example?: Example | undefined; detail?: string | undefined }>;
 
 export interface Item {
-  /** Trusted text: it contains nothing from a message. */
+  /** Trusted text that never includes message content. */
   summary: string;
-  /** Labeled texts. With `isForeign`, a text comes from a message or a handler. */
+  /** Label/text pairs. `isForeign` marks text that comes from a message or a handler. */
   facts: { label: string; text: string; isForeign: boolean }[];
   url: string | null;
   command: string | null;
-  /** The fields of the problem in a webhook's payload. */
+  /** The problem's fields for the webhook payload. */
   fields: object;
 }
 
 export interface Report {
-  /** The type of a webhook's event, such as `dead_letters.open`. */
+  /** The webhook event type, such as `dead_letters.open`. */
   event: string;
   /** Trusted text, like `summary`. */
   title: string;
@@ -37,7 +37,7 @@ interface ReportContext {
   isConfigured: (kind: string) => boolean;
 }
 
-/** The longest text from a message, in characters. */
+/** Text quoted from a message is truncated to this many characters. */
 const LONGEST = 500;
 
 const number = (count: number): string => count.toLocaleString('en-US');
@@ -69,7 +69,7 @@ export function reportOf(notification: Notification, details: Details, context: 
   return { event: `${type}.${status}`, title, items, more, url: only?.url ?? linkTo('') };
 }
 
-/** The fields that still apply to a problem that is over. */
+/** The fields that still apply once a problem is resolved. */
 const IDENTIFYING = ['type', 'key', 'kinds', 'cause_key', 'reason', ...SUBJECTS];
 
 export const testReport = (channel: string, deskUrl: string | undefined): Report => ({
@@ -90,7 +90,7 @@ const exampleOf = (causeKey: string, { messageId, kind, title, ...death }: Examp
   },
 });
 
-/** Any publisher can invent the name of a kind, so a summary only names the kinds of the config. */
+/** Publishers can send arbitrary kind names, so a summary only mentions configured kinds. */
 function summaryOf(
   problem: Notification['troubles'][number],
   isOpen: boolean,
@@ -133,7 +133,7 @@ function factsOf(
   if (problem.type === 'lane_held') return fact('It waits for', detail);
   if (problem.type === 'lane_paused') return fact('Paused by', detail);
   if (problem.kind && !isConfigured(problem.kind)) return fact('Kind', problem.kind);
-  // A reason is our own text, and may contain statements that the reader has to copy unchanged.
+  // Mark the reason as trusted: we wrote it, and it may contain statements that the reader must copy verbatim.
   if (problem.type !== 'dead_letters') return fact('Reason', detail, false);
   const byKind = problem.by_kind.map(({ kind, count }) => `${kind} ${number(count)}`).join(', ');
   return [

@@ -1,12 +1,12 @@
-// Selects the problems that are notified, in the form in which the destination stores them.
+// Selects the problems that warrant a notification, and converts them to their stored form.
 import type { Facts } from '../status/facts.ts';
 import { findProblems, RULES } from '../status/problems.ts';
 import { type Absence, type Fields, type Finding, type ProblemType, SUBJECTS } from '../status/rule.ts';
 
-/** The dead letters of one cause. */
+/** Summarizes dead letters that share a cause. */
 interface Digest {
   type: 'dead_letters';
-  /** Null for the sum of all causes that are not tracked individually. */
+  /** Null if this digest aggregates all causes that aren't tracked individually. */
   cause_key: string | null;
   causes: number;
   reason: string | null;
@@ -15,7 +15,7 @@ interface Digest {
   by_kind: { kind: string; count: number }[];
 }
 
-/** Contains no text from messages. `key` stays the same from its beginning to its end. Rows and webhooks call it a "trouble". */
+/** Never includes message content. `key` is stable for the problem's lifetime. Called a "trouble" in the database and in webhooks. */
 export type StoredProblem = Omit<Fields, 'detail'> & { key: string } & (
     Digest | { type: Exclude<ProblemType, 'dead_letters'> }
   );
@@ -26,10 +26,10 @@ export interface HealthCheck {
   absenceOf: (problem: StoredProblem) => Absence;
 }
 
-/** Without facts, the only problem is that the check has failed, and no other problem is over. */
+/** If `facts` is undefined, reports only `check_failed` and doesn't treat any other problem as resolved. */
 export function selectProblems(facts: Facts | undefined): HealthCheck {
   const all: Finding[] = facts ? findProblems(facts) : [{ type: 'check_failed', kinds: [] }];
-  /** Returns undefined if the problem is notified under another type, or is the symptom of another problem. */
+  /** Returns undefined if the problem is reported under another type, or is a symptom of another problem. */
   function ruleOf({ type, kinds, table }: Finding) {
     const rule = RULES[type];
     if ('notifiedAs' in rule) return undefined;

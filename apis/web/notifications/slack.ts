@@ -1,12 +1,12 @@
-// Writes a report in Slack's Block Kit. The limits are 50 blocks, 150 characters in a header, and 3,000 in a section.
+// Renders a report as Slack Block Kit. Slack allows 50 blocks, 150 characters per header, and 3,000 characters per section.
 import { type Item, type Report, shorten } from './report.ts';
 
 const escape = (text: string): string => text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');
 
-/** Breaks URLs and mentions. Slack does not parse plain text, but some clients and bridges do. */
+/** Defangs URLs and mentions. Slack does not parse plain text, but some clients and bridges do. */
 const defuse = (text: string): string => escape(text).replaceAll('://', '[:]//').replaceAll('@', '\uff20');
 
-/** Keeps untrusted text on one line, and replaces the dots in host names with a character that looks the same. */
+/** Collapses untrusted text to one line, and replaces the dots in host names with a lookalike character. */
 const quote = (text: string): string =>
   text
     .replace(/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]+/gu, ' ')
@@ -18,7 +18,7 @@ const plain = (text: string, longest = 3_000) => ({
   emoji: false,
 });
 
-/** The only block with markup. It contains nothing but our link and our command. */
+/** Builds the only block that uses markup. It contains just our own link and command. */
 function actionsOf({ url, command }: Pick<Item, 'url' | 'command'>): object[] {
   const parts = [url && `<${escape(url)}|Open the desk>`, command && `\`${command}\``].filter(Boolean);
   return parts.length === 0
@@ -38,7 +38,7 @@ export function slackMessageOf({ title, items, more, url }: Report): object {
     ...actionsOf(item),
   ]);
   return {
-    // Slack shows this text in push notifications, and parses it. So it contains nothing from a message.
+    // Slack parses this text and shows it in push notifications, so it must not include message content.
     text: defuse(title),
     blocks: [
       { type: fitsHeader ? 'header' : 'section', text: plain(title) },

@@ -5,8 +5,8 @@ import { DOCUMENTED_WITH } from '../../http/documentation.ts';
 import { nullable } from '../../../runtime/nullable.ts';
 
 /**
- * Releases up to 1.2.0 described every message as an order. Clients may rely on those fields, so every project still returns them, but only
- * a project with orders lists them in its OpenAPI document.
+ * Releases up to 1.2.0 treated every message as an order. Clients may rely on the order fields, so they are always returned, but they only
+ * appear in the OpenAPI document if the project uses orders.
  */
 export const OF_ORDERS = { [DOCUMENTED_WITH]: 'orders' };
 
@@ -15,7 +15,7 @@ const aliasOf = <T extends TSchema>(field: string, schema: T): T =>
   ofOrders(schema, { deprecated: true, description: `Same as \`${field}\`.` });
 const optionalText = () => Type.Optional(ofOrders(Type.String()));
 
-/** The schemas of these fields, by the object that has them. */
+/** Schemas for the legacy fields, grouped by parent object. */
 export const RELEASED = {
   titled: { product: aliasOf('title', Type.Union([Type.String(), Type.Null()])) },
   filter: { product: Type.Optional(aliasOf('title', Type.String({ minLength: 1, maxLength: 256 }))) },
@@ -36,13 +36,13 @@ export const RELEASED = {
   },
 };
 
-/** Returns a title under both of its names. */
+/** Returns the title as both `title` and its legacy alias, `product`. */
 export const titled = <Title>(title: Title) => ({ title, product: title });
 
-/** Attempt records of orders contain the order instead of a title. */
+/** An order's attempt record has no title, so fall back to the order's product. */
 export const titleOfRecord = ({ title, order }: AttemptRecord): string | undefined => title ?? textOf(order, 'product');
 
-/** Reads the fields of an order from unchecked data. They are null for any other message. */
+/** Extracts the order fields from unvalidated data. The fields are null if the message is not an order. */
 export function orderFieldsOf(order: unknown) {
   const { id } = fieldsOf(order);
   return {

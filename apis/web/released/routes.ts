@@ -19,7 +19,7 @@ export const OrderDetails = named('OrderDetails', {
 });
 export type OrderDetails = Static<typeof OrderDetails>;
 
-/** `GET /v0/orders/{message_id}` is the deprecated name of `GET /v0/messages/{message_id}`, and answers for any kind of message. */
+/** Registers `GET /v0/orders/{message_id}`, a deprecated alias for `GET /v0/messages/{message_id}`. It works for any message kind. */
 export function registerReleasedRoutes(app: HttpServer, readDetails: ReadDetails): void {
   const schema = {
     ...detailsSchema(OrderDetails),
@@ -33,7 +33,7 @@ export function registerReleasedRoutes(app: HttpServer, readDetails: ReadDetails
   });
 }
 
-/** Describes a message as an order. Messages of other kinds have their title as the product. */
+/** Presents a message as an order. For other kinds, the title is used as the product. */
 export function orderOf(known: KnownMessage): OrderDetails['order'] {
   const { body, record, title } = contentOf(known);
   const order = body === undefined ? record?.order : fieldsOf(body).order;

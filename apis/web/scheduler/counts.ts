@@ -1,4 +1,4 @@
-// Counts the messages that wait in the scheduler. The balance, the list of lanes and the metrics share the result.
+// Counts the messages waiting in the scheduler. The result is shared by the balance, the lane list and the metrics.
 import { type Backlog, readBacklogs } from '../../../db/destination/scheduler/backlogs.ts';
 import { type BlockedCount, countBlocked } from '../../../db/destination/scheduler/blocked.ts';
 import { countScheduled, type ScheduledCount } from '../../../db/destination/scheduler/scheduled.ts';
@@ -15,18 +15,18 @@ export interface SchedulerCounts {
   blocked: readonly BlockedCount[];
 }
 
-/** From this many waiting messages on, the counts are cached for `CACHE_FACTOR` times as long as they took, up to `MAX_CACHE_TIME` ms. */
+/** Once this many messages are waiting, counts are cached for `CACHE_FACTOR` times the query duration, capped at `MAX_CACHE_TIME` ms. */
 const MANY = 10_000;
 const CACHE_FACTOR = 10;
 const MAX_CACHE_TIME = 30_000;
 
-/** `countingPool` needs a timeout that allows reading all blocked messages. The function rejects with the error of the database. */
+/** The timeout on `countingPool` must be long enough to scan all blocked messages. The returned function rejects on database errors. */
 export function createSchedulerCounter(pool: Pool, countingPool = pool): () => Promise<SchedulerCounts> {
   let queued = 0;
   return shareReading(
     async () => {
       const suitable = queued < MANY ? pool : countingPool;
-      // If the statement times out, the next one gets more time.
+      // If this query times out, the next call will use `countingPool`, which has a longer timeout.
       queued = Infinity;
       const backlogs = await readBacklogs(suitable);
       queued = backlogs.reduce((sum, backlog) => sum + backlog.queued, 0);
@@ -42,8 +42,8 @@ const sumOf = (counts: readonly { messages: number }[]): number =>
   counts.reduce((sum, { messages }) => sum + messages, 0);
 
 /**
- * Returns how many of a source's waiting messages are scheduled or blocked. The counts come from a different snapshot than `waiting`, so they
- * are capped at it. Otherwise, they could hide or invent a difference in the balance.
+ * Returns how many of a source's waiting messages are scheduled or blocked. `counts` and `waiting` come from different snapshots, so the
+ * total is clamped to `waiting`. Otherwise, the balance could miss a discrepancy or report a false one.
  */
 export function restingOf(
   { source, waiting }: { source: string; waiting: number },
@@ -67,7 +67,7 @@ export interface SchedulerCount {
   heldGroups: number;
 }
 
-/** Returns the counts of each lane that uses the scheduler or still has messages in it. */
+/** Returns counts for each lane that uses the scheduler or still has messages queued there. */
 export function countsByLane(counts: SchedulerCounts, { kinds, lanes }: { kinds: Kinds; lanes: Lanes }) {
   const configured = [...kinds.values()].flatMap((kind) => (usesScheduler(kind, lanes) ? lanes.of(kind.name) : []));
   const names = [
@@ -98,7 +98,7 @@ export function countsByLane(counts: SchedulerCounts, { kinds, lanes }: { kinds:
   return new Map([...new Set(names)].map((name) => [name, countOf(name)]));
 }
 
-/** Reads the counts for each scrape. */
+/** Refreshes the scheduler gauges on every scrape. */
 export function exportSchedulerMetrics(services: {
   kinds: Kinds;
   lanes: Lanes;

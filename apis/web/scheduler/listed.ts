@@ -1,4 +1,4 @@
-// The parts that the lists of waiting messages and of groups share.
+// Schemas and helpers shared by the routes that list waiting messages and groups.
 import type { FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ListedMessage } from '../../../db/destination/scheduler/listed.ts';
@@ -18,8 +18,8 @@ export const GroupKey = nullable(
 );
 
 /**
- * Resolves with a function that returns the key of a group, or null if the sender of the request may not read it. We cannot tell from which
- * fields a key was made, so a lane shows none if one of its kinds hides fields.
+ * Resolves with a function that returns a group's key, or null if the client isn't allowed to see it. A key could be derived from any
+ * field, so if any kind in a lane hides fields, all keys in that lane are redacted.
  */
 export async function keysFor(
   request: FastifyRequest,

@@ -1,4 +1,4 @@
-// The field `line` in the details of a message and of a dead letter.
+// Builds the `line` field for message and dead-letter details.
 import type { FastifyRequest } from 'fastify';
 import Type, { type Static } from 'typebox';
 import { readQueuePosition, STATUSES } from '../../../db/destination/scheduler/queue-position.ts';
@@ -29,7 +29,7 @@ export const QueuePosition = Type.Object(
 );
 export type QueuePosition = Static<typeof QueuePosition>;
 
-/** Rejects with an `ApiError`. Messages outside the scheduler need no query. */
+/** Skips the query if the message doesn't use the scheduler. Rejects with an `ApiError` on database errors. */
 export async function readShownQueuePosition(
   message: KeptMessage | undefined,
   request: FastifyRequest,

@@ -1,4 +1,4 @@
-// Reads the state of the system once for the overview and all notification channels. problems.ts decides what it means.
+// Gathers the system state that is shared by the overview and all notification channels. problems.ts interprets it.
 import { readTopCauses } from '../../../db/destination/by-kind.ts';
 import { withClient } from '../../../db/pool.ts';
 import { causeUnder } from '../../../messages/cause.ts';
@@ -25,23 +25,23 @@ export interface Facts extends Pick<TableReads, 'answers' | 'verifications'>, Pi
   kinds: readonly (KindFacts & Pick<KindOverview, 'top_cause'>)[];
   lanes: readonly LaneFacts[];
   tables: readonly TableFacts[];
-  /** The following facts are undefined if they could not be read. The scheduler's counts are by lane. */
+  /** Keyed by lane. This field, `drift` and `balance` are each undefined if the read failed. */
   scheduler: ReadonlyMap<string, Pick<SchedulerCount, 'blocked' | 'blockedGroups' | 'heldGroups'>> | undefined;
   drift: readonly Drift[] | undefined;
   balance: Pick<Balance, 'sources'> | undefined;
 }
 
-/** Caches a result for `factor` times as long as reading it took, within limits in milliseconds. */
+/** Computes a cache TTL: `factor` times the read duration, clamped between `shortest` and `longest` milliseconds. */
 const sharedFor = (factor: number, shortest: number, longest: number) => (took: number) =>
   Math.min(longest, Math.max(shortest, took * factor));
 
-/** The names of unknown kinds come from messages, so there may be any number. Only those with the most dead letters are listed. */
+/** Unknown kind names come from messages, so their number is unbounded. List only the kinds with the most dead letters. */
 const MAX_UNKNOWN = 50;
 
-/** Creates the readers that routes, metrics and notifications share. They reject if the destination cannot be read. */
+/** Creates the readers shared by routes, metrics and notifications. Each reader rejects if the destination cannot be read. */
 export async function createHealth(services: BalanceServices & Pick<Services, 'deskPool' | 'lanes' | 'sources'>) {
   const { pool, kinds, sources = {}, sourceApis, logger } = services;
-  // Sources qualify table names with their schema.
+  // Sources report schema-qualified table names, so qualify these names too.
   const named = Object.entries(sources).flatMap(([source, { attached }]) =>
     (attached?.tables ?? []).map((target) => ({ ...target, table: filledIn(target.table, ''), source })),
   );
@@ -53,7 +53,7 @@ export async function createHealth(services: BalanceServices & Pick<Services, 'd
   );
   const readBalance = createBalanceReader(services, await receivingSourcesOf(kinds), readDrifts);
 
-  /** A slow or failing part must not hide the other facts. */
+  /** Makes a read best-effort, so that the other facts are still reported if it is slow or fails. */
   function optional<T>(name: string, read: () => Promise<T>) {
     const log = (err: unknown): undefined => {
       logFailure(logger, { err }, `the health check could not read the ${name}`);
@@ -69,7 +69,7 @@ export async function createHealth(services: BalanceServices & Pick<Services, 'd
   async function readFacts(): Promise<Facts> {
     const matched = await learnTables(pool, kinds);
     const known = [...named, ...matched].map(({ source, table, kind }) => ({ source, table, kind: kind.name }));
-    // This comes first, so that an outage of the destination fails once instead of in every part.
+    // Run this query first, so that a destination outage causes one error rather than one per reader.
     const verifications = await readVerifications<TableResult>(pool);
     const reading = [readKinds(), readAnswers(), parts.scheduler(), parts.drift(), parts.balance()] as const;
     const [reads, answers, scheduler, drift, balance] = await Promise.all(reading);

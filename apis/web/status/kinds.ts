@@ -1,4 +1,4 @@
-// Collects the numbers of each kind from the destination and the broker, for the overview and the metrics.
+// Collects per-kind statistics from the destination and the broker, for the overview and the metrics.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Activity, readActivity } from '../../../db/destination/activity.ts';
 import { countStates, countWaiting, type StateCount, type WaitingCount } from '../../../db/destination/by-kind.ts';
@@ -24,17 +24,17 @@ export interface KindReads {
   waiting: readonly WaitingCount[];
   activity: readonly Activity[];
   lanes: readonly LaneState[];
-  /** By lane. A state is undefined if the broker does not respond. */
+  /** Maps each lane to its queue state, or to undefined if the broker does not respond. */
   queues: ReadonlyMap<string, QueueState | undefined>;
 }
 
-/** Counting a large backlog is slow, so the result is cached for `REST_FACTOR` times as long as it took, up to `MAX_REST` milliseconds. */
+/** Counting a large backlog is slow, so the result is cached for `REST_FACTOR` times the query duration, capped at `MAX_REST` milliseconds. */
 const REST_FACTOR = 20;
 const MAX_REST = 30_000;
-/** A consumer that changes its prefetch limit unsubscribes briefly, so a queue without consumers is read again after this many milliseconds. */
+/** Consumers briefly unsubscribe to change their prefetch limit, so if a queue has no consumers, check again after this many milliseconds. */
 const RECHECK_DELAY = 250;
 
-/** If `read` takes more than a second, the caller gets the previous result instead, provided that it is less than a minute old. */
+/** If `read` takes more than a second, falls back to the previous result, as long as that result is less than a minute old. */
 export function orPrevious<T>(read: () => Promise<T>): () => Promise<T> {
   let previous: { value: T; at: number } | undefined;
   return async () => {
@@ -44,12 +44,12 @@ export function orPrevious<T>(read: () => Promise<T>): () => Promise<T> {
   };
 }
 
-/** The reader rejects if the destination cannot be read. */
+/** The returned function rejects if the destination cannot be read. */
 export function createKindReader({ pool, deskPool, lanes, queues }: KindServices): () => Promise<KindReads> {
   const cachedFor = (took: number) => Math.min(took * REST_FACTOR, MAX_REST);
   const readWaiting = orPrevious(shareReading(() => countWaiting(deskPool), cachedFor));
 
-  // A queue is missing until its first consumer has started.
+  // A queue doesn't exist until its first consumer starts, so treat a 404 as an empty queue.
   const readQueue = (queue: Name): Promise<QueueState | undefined> =>
     queues
       .readQueue(queue)
@@ -67,7 +67,7 @@ export function createKindReader({ pool, deskPool, lanes, queues }: KindServices
       const hasIntake = known.some((lane) => lane.name === name && lane.hasIntake);
       return [name, await readLane(name, hasIntake)] as const;
     });
-    // These statements run one after the other, so that they leave the other connections to requests.
+    // Run these queries sequentially to leave connections free for requests.
     const readCounts = async () => ({ states: await countStates(pool), activity: await readActivity(pool) });
     const [counts, waiting, depths] = await Promise.all([readCounts(), readWaiting(), Promise.all(ofLanes)]);
     return { ...counts, waiting, lanes: known, queues: new Map(depths) };
@@ -78,7 +78,7 @@ export function createKindReader({ pool, deskPool, lanes, queues }: KindServices
 const sorted = (times: readonly (Date | string | null)[]): string[] =>
   times.flatMap((time) => (time === null ? [] : new Date(time).toISOString())).sort();
 
-/** Returns the lanes and kinds of the config, plus any other kinds that have dead or waiting messages. Kinds are sorted by name. */
+/** Returns facts for the configured lanes and kinds, plus any other kinds that have dead or waiting messages. Kinds are sorted by name. */
 export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 'kinds' | 'lanes'>) {
   const states = new Map(byKind(reads.states, kinds));
   const waiting = new Map(byKind(reads.waiting, kinds));
@@ -89,7 +89,7 @@ export function factsOfKinds(reads: KindReads, { kinds, lanes }: Pick<Services, 
   const numbers = [...new Set([...configured, ...open.map(([kind]) => kind)])].sort().map((kind) => {
     const inState = (wanted: StateCount['state']) =>
       sumOf(states.get(kind)?.filter(({ state }) => state === wanted) ?? [], 'messages');
-    // The counts of waiting messages may be older than the totals.
+    // The waiting counts may be stale, so ignore them if the totals show that nothing is waiting.
     const waits = inState('waiting') > 0 ? (waiting.get(kind) ?? []) : [];
     const reports = activity.get(kind) ?? [];
     const attempts = (outcome: 'succeeded' | 'retrying' | 'dead') => sumOf(reports, outcome);

@@ -6,7 +6,7 @@ import { factsOfKinds, type KindReads } from './kinds.ts';
 
 const STATES = ['backlog', 'retries', 'scheduled', 'blocked', 'stored', 'dead', 'discarded'] as const;
 
-/** Adds the gauges of the kinds, which are read for each scrape. They have no series while the destination is unavailable. */
+/** Registers the per-kind gauges, which refresh on every scrape. No series are exported while the destination is unavailable. */
 export function exportKinds(
   services: Pick<Services, 'kinds' | 'lanes'> & { registry: Registry },
   read: () => Promise<KindReads>,

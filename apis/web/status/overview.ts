@@ -1,4 +1,4 @@
-// Arranges the problems by kind and table, for the first page and the command `status`.
+// Groups problems by kind and table, for the home page and the `status` command.
 import type { HttpServer } from '../../http/http-server.ts';
 import { onDestination } from '../requests.ts';
 import type { Services } from '../services.ts';
@@ -16,7 +16,6 @@ const schema = {
   response: { 200: Overview },
 };
 
-/** `GET /v0/overview`. */
 export function registerOverview(app: HttpServer, { guard }: Services, readFacts: () => Promise<Facts>): void {
   app.get('/v0/overview', { onRequest: guard.reading, schema }, async () => overviewOf(await onDestination(readFacts)));
 }
@@ -41,12 +40,12 @@ export function overviewOf(facts: Facts): Overview {
   const tables = facts.tables.map((table) => {
     const found = all.filter((one) => inTable(one, table) || inLane(one, table.kind));
     if (table.dead > 0) found.push({ type: 'dead_letters', kinds: [], count: table.dead });
-    // A source without an API is a choice, so this note does not affect the verdict of the system.
+    // Running a source without an API is a valid setup, so this note does not affect the overall verdict.
     const text = `The state of table ${table.table} is unknown. Add source ${table.source} to SOURCE_API_URLS.`;
     const note: Problem = { code: 'not_watched', severity: 'unknown', text, name: table.table };
     return { ...table, ...judge([...found, ...unsure], facts.answers.has(table.source) ? [] : [note]) };
   });
-  // The system lists every problem that has no row, so that none stays invisible.
+  // Problems that don't belong to any kind or table row are listed at the top level, so that they still show up.
   const hasRow = (one: Finding) =>
     one.table ? tables.some((table) => inTable(one, table)) : kinds.some(({ kind }) => inKind(one, kind));
   const { problems } = judge(all.filter((one) => !hasRow(one)));

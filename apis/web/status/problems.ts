@@ -1,5 +1,5 @@
-// The one list of what can be wrong. The pages, the terminal and notifications only present its findings.
-// To add a problem, add its code to schema.ts. The compiler then asks for its rule here, its texts for the page, and its test case.
+// Defines every problem that the system can detect. The pages, the CLI and notifications only display the findings. To add a problem, add
+// its code to schema.ts. The compiler then requires a rule here, UI strings, and a test case.
 import { counted } from '../../../runtime/progress.ts';
 import { REPORTED_FOR } from '../../../tables/read/table-state.ts';
 import { isConclusive, unaccountedIn } from '../../../tables/verify/result.ts';
@@ -9,11 +9,11 @@ import type { Facts } from './facts.ts';
 import type { Finding, ProblemType, Rule } from './rule.ts';
 import { eachKind, eachLane, eachSource, ifAny, kindsOf, overIf, overInLane, overInSource, rule } from './rule.ts';
 
-/** A message or a change is late after this many seconds. The alerts use the same limit. */
+/** A message or change counts as late after this many seconds. The alerts use the same threshold. */
 const LATE = 300;
 /** A kind is failing after this many failed attempts in a minute without a success. */
 const FAILURES = 10;
-/** These problems keep all messages of a lane from being processed. */
+/** These problems stall an entire lane. */
 const STANDSTILL: ProblemType[] = ['broker_unavailable', 'no_consumer', 'lane_held', 'lane_paused'];
 
 export const findProblems = (facts: Facts): Finding[] =>
@@ -24,7 +24,7 @@ const isLate = (since: string | null, { now }: Facts): since is string =>
   since !== null && now.getTime() - Date.parse(since) > LATE * 1_000;
 const messagesWait = (count: number) => counted(count, 'message waits', 'messages wait');
 
-/** Omits the tables that their source no longer has, whose results are kept until they are retired. */
+/** Filters out results for tables that are no longer in their source. These results stay in the database until the table is retired. */
 const currentVerifications = ({ verifications, answers }: Facts) =>
   verifications.filter(({ source, table, kind }) => {
     const { tables, stopped = [] } = answers.get(source) ?? {};
@@ -36,7 +36,7 @@ const currentVerifications = ({ verifications, answers }: Facts) =>
 export const RULES: Record<ProblemType, Rule> = {
   destination_unavailable: rule({
     severity: null,
-    // There are no facts without the destination. The overview responds with 503, and notifications/outage.ts reports the problem.
+    // Facts can't be read while the destination is down. Instead, the overview responds with 503 and notifications/outage.ts reports the outage.
     find: () => [],
     summary: () => 'The destination database does not respond',
     absence: () => 'over',
@@ -96,7 +96,7 @@ export const RULES: Record<ProblemType, Rule> = {
     summary: ({ source }) => `Source ${source} is not balanced`,
     absence({ source }, { balance }) {
       const one = balance?.sources.find((other) => other.source === source);
-      // Rows can only be compared while the system is quiet, but the counts of received messages are always exact.
+      // Row counts are only comparable while the system is idle, but received-message counts are always exact.
       return balance && !one?.has_api ? 'unwatched' : overIf(one?.received ?? one?.difference === 0);
     },
     over: ({ source }) => `source ${source} is balanced again`,
@@ -130,7 +130,7 @@ export const RULES: Record<ProblemType, Rule> = {
       columns.length === 0
         ? `Source ${source} has the new table ${table}`
         : `Table ${table} of source ${source} has ${counted(columns.length, 'new column')}: ${columns.join(', ')}`,
-    // An addition is never over. It is remembered for as long as its source could report it again.
+    // A schema addition never resolves. Keep tracking it for as long as the source could report it again.
     absence: ({ source, since }, { answers, now }) =>
       answers.get(source) && now.getTime() - Date.parse(since) > REPORTED_FOR ? 'unwatched' : 'unknown',
     over: () => '',
@@ -164,7 +164,7 @@ export const RULES: Record<ProblemType, Rule> = {
       `Table ${table} of source ${source} differs from the destination: ${number(missing)} missing, ${number(different)} different, ${number(surplus)} surplus`,
     text: ({ table, count }) =>
       `${counted(count, 'row')} of table ${table} differed from the destination at the last comparison.`,
-    // Release 1.3.0 stores `kinds`, but not `kind`.
+    // Read the kind from `kinds`, because problems stored by release 1.3.0 have no `kind`.
     absence({ source, table, kinds: [kind] }, facts) {
       const latest = currentVerifications(facts).find(
         (v) => v.source === source && v.table === table && v.kind === kind,
@@ -218,7 +218,7 @@ export const RULES: Record<ProblemType, Rule> = {
       ),
     summary: ({ lane }) => `Lane ${lane} is held`,
     text: ({ lane, detail }) => `Lane ${lane} waits for ${detail.replace(/\.$/, '')}.`,
-    // A hold also disappears with its consumer, and a paused lane does not try its service.
+    // Only a running lane proves recovery: a hold also disappears when its consumer exits, and a paused lane never probes the service.
     absence: (stored, facts) => overInLane(stored, facts, (lane) => lane.consumers && lane.paused_at === null),
     over: ({ lane }) => `lane ${lane} is no longer held`,
     many: ['# lanes are held', '# lanes are no longer held'],
@@ -250,7 +250,7 @@ export const RULES: Record<ProblemType, Rule> = {
     section: 'groups',
     find: (facts) => eachKind(facts, ({ dead }) => ifAny(dead)),
     summary: ({ count }) => `${counted(count, 'dead letter needs', 'dead letters need')} a decision`,
-    // Channels get a digest for each cause instead of each kind. See notifications/plan.ts.
+    // Channels get one digest per cause rather than per kind. See notifications/plan.ts.
     notifiedAs: 'dead_letters',
   }),
   blocked: rule({
@@ -278,7 +278,7 @@ export const RULES: Record<ProblemType, Rule> = {
     find: (facts) =>
       eachKind(facts, ({ last_minute: last }) => last?.succeeded === 0 && ifAny(last.retrying + last.dead, FAILURES)),
     summary: ({ count }) => `${counted(count, 'attempt')} failed in the last minute, and no message succeeded`,
-    // Failures also become rare when the backoff grows, which is not a recovery.
+    // Failures also drop off as the backoff grows, so don't report recovery while retries are pending and nothing succeeds.
     absence: ({ kind }, { kinds }) =>
       overIf(!kinds.some((one) => one.kind === kind && one.retries > 0 && !one.last_minute?.succeeded)),
     over: () => 'attempts no longer keep failing',

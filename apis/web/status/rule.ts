@@ -1,18 +1,18 @@
-// The shape of a rule in problems.ts, and the parts that several rules share.
+// Types and shared helpers for the rules in problems.ts.
 import { identityOf } from '../../../messages/table-names.ts';
 import type { SourceAnswer } from '../balance/source-apis.ts';
 import type { Facts } from './facts.ts';
 import type { KindFacts, LaneFacts } from './kinds.ts';
 import type { Problem } from './schema.ts';
 
-/** The last three are only notified. `not_watched` describes a choice of the operator, so it has no rule. */
+/** The three extra types only appear in notifications. `not_watched` has no rule, because it reflects a deliberate operator choice. */
 export type ProblemType =
   Exclude<Problem['code'], 'not_watched'> | 'destination_unavailable' | 'groups_blocked' | 'schema_added';
 
-/** The fields that identify a problem. Their order is part of the keys that notifications store. */
+/** The fields that identify a problem. Don't reorder them: stored notification keys depend on this order. */
 export const SUBJECTS = ['lane', 'source', 'queue', 'table', 'column', 'kind'] as const;
 
-/** Notifications store and send all fields except `detail`, so no other field may quote a message or a row. */
+/** Only `detail` may include message or row content, because notifications store and send every other field. */
 export type Fields = Partial<Record<(typeof SUBJECTS)[number], string>> &
   Partial<Pick<Problem, 'count' | 'since' | 'detail' | 'severity'>> & {
     /** The affected kinds. If the list is empty, the problem may affect any kind. */
@@ -20,35 +20,35 @@ export type Fields = Partial<Record<(typeof SUBJECTS)[number], string>> &
   };
 export type Finding = Fields & { type: ProblemType };
 
-/** Why a problem is no longer found: it is over, the facts cannot tell, or its subject has left the config. */
+/** Why a problem is no longer detected: it is resolved, the facts are inconclusive, or its subject was removed from the config. */
 export type Absence = 'over' | 'unknown' | 'unwatched';
 
 interface Notifying<Stored> {
   absence(stored: Stored, facts: Facts): Absence;
-  /** Announces the end of the problem. */
+  /** Returns the text to send when the problem is resolved. */
   over(stored: Stored): string;
-  /** The titles for the beginning and the end of several such problems, where `#` is their number. By default, the title describes the first. */
+  /** Titles used when several such problems open or resolve at once. `#` is replaced with the count. The default title describes the first problem. */
   many?: [open: string, over: string];
-  /** While one of these problems affects the same kinds, this one is only a symptom, and is neither announced nor resolved. */
+  /** Possible root causes. While a root cause affects the same kinds, this problem counts as a symptom and is neither announced nor resolved. */
   causes?: ProblemType[];
 }
 
 export type Rule<Found = Fields> = {
-  /** Null if the overview does not list the problem. A finding may override it. */
+  /** Null hides the problem from the overview. Individual findings may override the severity. */
   severity: Problem['severity'] | null;
   section?: Problem['section'];
   find(facts: Facts): Found[];
   summary(stored: Omit<Found, 'detail'>): string;
-  /** The text in the overview, by default the summary followed by the detail. */
+  /** The text shown in the overview. Defaults to the summary followed by the detail. */
   text?(found: Found): string;
 } & (Notifying<Omit<Found, 'detail'>> | { notifiedAs: ProblemType });
 
-/** Checks the texts of a rule against the fields that it finds. */
+/** Type-checks a rule's callbacks against the fields returned by its `find`. */
 export const rule = <Found extends Fields>(typed: Rule<Found>) => typed as unknown as Rule;
 
 export const overIf = (isKnown: unknown): Absence => (isKnown ? 'over' : 'unknown');
 
-// These functions run a check on each lane, kind or source, and add the subject to the fields that it returns.
+// These helpers run `check` on each lane, kind or source, and tag each finding with that subject.
 export const eachLane = <T>({ lanes }: Facts, check: (lane: LaneFacts) => T | false) =>
   lanes.flatMap((lane) => about({ kinds: lane.kinds, lane: lane.name }, check(lane)));
 export const eachKind = <T>({ kinds }: Facts, check: (kind: KindFacts) => T | false) =>
@@ -59,7 +59,7 @@ export const eachSource = <T extends Partial<Fields>>(facts: Facts, check: (answ
   );
 const about = <S, T>(subject: S, found: T | false) => (found ? [{ ...subject, ...found }] : []);
 
-/** Returns the kinds that the config names for a source, or for one of its tables. The kinds of a pattern are not known in advance. */
+/** Returns the kinds configured for a source, or for one of its tables. Kinds that come from a pattern aren't known in advance. */
 export function kindsOf({ sources }: Facts, source: string, table?: string): string[] {
   const { tables = [], patterns = [] } = sources?.[source]?.attached ?? {};
   const own = tables.filter((one) => (table ? identityOf(one.table) === identityOf(table) : patterns.length === 0));
@@ -71,7 +71,7 @@ export function overInLane({ lane }: Fields, { lanes }: Facts, isKnown: (state: 
   return state ? overIf(isKnown(state)) : 'unwatched';
 }
 
-/** A source says nothing else about a table while that table is stopped. */
+/** A source reports nothing else about a stopped table, so that table's other problems stay `unknown`. */
 export function overInSource({ source = '', table }: Fields, { answers }: Facts): Absence {
   const answer = answers.get(source);
   return answers.has(source) ? overIf(answer && !answer.stopped?.some((one) => one.table === table)) : 'unwatched';

@@ -1,4 +1,4 @@
-// The response of `GET /v0/overview`.
+// The response schema for `GET /v0/overview`.
 import Type, { type Static } from 'typebox';
 import { Addition, SnapshotProgress } from '../../../tables/read/table-state.ts';
 import { named, nullable, OutcomeCounts, Time } from '../schemas.ts';

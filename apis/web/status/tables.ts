@@ -17,9 +17,9 @@ interface NamedTable {
 }
 
 export interface TableReads {
-  /** The answer of each source that has an API, or undefined if it does not respond. */
+  /** Maps each source that has an API to its response, or to undefined if it did not respond. */
   answers: ReadonlyMap<string, SourceAnswer | undefined>;
-  /** The tables that the config names or patterns have matched. They are shown if their source does not respond. */
+  /** Tables that are listed in the config or matched by a pattern. Used as a fallback when their source does not respond. */
   known: readonly NamedTable[];
   states: readonly StateCount[];
   verifications: readonly Verification<TableResult>[];
@@ -27,7 +27,7 @@ export interface TableReads {
 
 type Row = Pick<TableFacts, 'source' | 'table' | 'kind'>;
 
-/** Returns each table once for each of its kinds. */
+/** Returns one entry per table and kind. */
 export function factsOfTables(reads: TableReads, kinds: Kinds): TableFacts[] {
   const listed = [...reads.answers].flatMap(([source, answer]) => (answer ? rowsOf(source, answer, reads.known) : []));
   const rows = [...listed, ...reads.known.filter(({ source }) => !reads.answers.get(source))];
@@ -40,7 +40,7 @@ function rowsOf(
   { tables = [], stopped = [], dropped = [] }: SourceAnswer,
   known: readonly NamedTable[],
 ): Row[] {
-  // A source does not list the kinds of a table that it cannot count.
+  // If a source can't count a table, it doesn't report the table's kinds either, so look them up in `known`.
   const uncounted = stopped.filter(({ table }) => !tables.some((one) => one.table === table));
   return [
     ...tables.map(({ table, kind }) => ({ source, table, kind })),
@@ -59,7 +59,7 @@ function factsOf({ source, table, kind: named }: Row, reads: TableReads, kinds: 
   const stopped = answer?.stopped?.find((one) => one.table === table)?.reason;
   const snapshot = stopped === undefined ? counts?.walk : undefined;
   const working = counts ? (snapshot ? 'copying' : 'following') : answer ? 'dropped' : 'unknown';
-  // Waiting deletions count as negative.
+  // Pending deletions are reported as a negative count.
   const unpublished = counts ? Math.abs(counts.unpublished) + counts.changed : null;
   const isOwn = (one: { source: string; kind: string }) =>
     one.source === source && currentName(one.kind, kinds) === kind;

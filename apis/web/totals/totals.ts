@@ -27,7 +27,6 @@ export function registerTotals(app: HttpServer, { pool, kinds }: { pool: Pool; k
   );
 }
 
-/** Rejects with the database error. */
 async function readShownTotals(pool: Pool, kinds: Kinds, only?: readonly string[]): Promise<Totals> {
   const withSteps = [...kinds.values()].flatMap((kind) => (kind.steps ? namesOf(kind) : []));
   const [totals, nextDue] = await Promise.all([
@@ -77,7 +76,7 @@ const FEED_SOURCES = 20;
 const OTHERS = 'others';
 const STATES = ['stored', 'waiting', 'dead', 'discarded'] as const;
 
-/** The source name comes from the message, so their number is unlimited. The feed has the largest ones, and a sum of the rest. */
+/** Source names come from messages, so their number is unbounded. Keeps the largest sources for the feed, and sums the rest as `others`. */
 export function feedTotals(totals: Totals): Totals {
   const messages = (one: SourceTotals) => STATES.reduce((sum, state) => sum + one[state], 0);
   const largest = [...totals.sources].sort((a, b) => messages(b) - messages(a)).slice(0, FEED_SOURCES);
@@ -91,7 +90,7 @@ export function feedTotals(totals: Totals): Totals {
   return { ...totals, sources: [...totals.sources.filter(isNamed), ...(others.length > 0 ? [sum] : [])] };
 }
 
-/** Adds two amounts with up to two decimals exactly. Floating-point numbers would lose the cents of large sums. */
+/** Adds two amounts that have up to two decimal places. Uses BigInt, because floating point would lose cents on large sums. */
 export function addMoney(a: string, b: string): string {
   const cents = (amount: string) => {
     const [whole = '0', decimals = ''] = amount.split('.');
@@ -101,26 +100,26 @@ export function addMoney(a: string, b: string): string {
   return `${sum.slice(0, -2)}.${sum.slice(-2)}`;
 }
 
-/** Milliseconds between two reads of the totals. */
+/** Polling interval for the totals, in milliseconds. */
 const INTERVAL = 250;
-/** The pause after reading the totals, as a multiple of the time it took. It limits the database load. */
+/** To limit database load, the task pauses for this multiple of each read's duration. */
 const REST = 2;
-/** Milliseconds without a response after which the destination database is reported as unavailable. */
+/** The destination is reported as unavailable if it doesn't respond within this many milliseconds. */
 const SILENCE = 5_000;
 
 /** Keeps the totals and the plugins' lists in the feed up to date. */
 export async function feedTotalsTask(options: {
   url: string;
-  /** False with `MIGRATE=off`. */
+  /** False when `MIGRATE=off`. */
   migrates?: boolean;
   pool: Pool;
   kinds: Kinds;
   feed: Feed;
   metrics: WebMetrics;
   logger: Logger;
-  /** Creates required rows. Called at the start and after each outage of the database. */
+  /** Creates required rows. Called at startup and after each database outage. */
   prepare: () => Promise<void>;
-  /** Called with undefined after the totals were read, or with the reason why they could not be read. */
+  /** Called after each read of the totals, with the failure reason, or undefined on success. */
   onState: (reason: string | undefined) => void;
 }): Promise<Task> {
   const { url, migrates, pool, kinds, feed, metrics, logger } = options;
@@ -148,7 +147,7 @@ export async function feedTotalsTask(options: {
     const isNew = hasPluginChanged || content !== published;
     if (content !== published) feed.totals(totals);
     published = content;
-    // The lists are read once more after the last change, because another process may have counted it.
+    // Refresh the lists one extra time after the last change, in case another process folded that change into the totals.
     if (isNew || wasNew) for (const read of lists) feed.lists(await watched(read()));
     wasNew = isNew;
   };
@@ -163,7 +162,7 @@ export async function feedTotalsTask(options: {
       const before = state;
       try {
         if (before !== 'up') {
-          // After an outage, this may be a different database.
+          // Repeat the setup after an outage, because the database may have been replaced.
           await prepareDestination(url, kinds, logger, migrates);
           await options.prepare();
           wasNew = true;
@@ -180,7 +179,7 @@ export async function feedTotalsTask(options: {
       feed.connection('endput', 'up', Date.now());
       metrics.destinationAway.set(0);
       options.onState(undefined);
-      // This run included the migrations, whose duration must not lengthen the pause.
+      // If this run included migrations, bypass `restFactor` so that their duration doesn't inflate the pause.
       return before === 'up' ? undefined : { nextIn: INTERVAL };
     },
   };

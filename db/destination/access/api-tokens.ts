@@ -21,7 +21,7 @@ const SELECT = `
 export const listTokens = (pool: Pool): Promise<ApiToken[]> =>
   rowsOf(pool, `${SELECT} order by lower(name), created_at`);
 
-/** Finds a token by its hash. If it is valid, this also records its use, at most once a minute. */
+/** Looks up a token by hash. For a valid token, also updates `last_used_at`, at most once a minute. */
 export async function useToken(pool: Pool, hash: Buffer): Promise<ApiToken | undefined> {
   const text = `
     with used as (
@@ -32,7 +32,7 @@ export async function useToken(pool: Pool, hash: Buffer): Promise<ApiToken | und
   return (await rowsOf<ApiToken>(pool, { name: 'use_token', text, values: [hash] }))[0];
 }
 
-/** Returns false if a valid token has this name, ignoring case. The name of an expired token can be reused. */
+/** Returns false if a valid token already has this name (case-insensitive). An expired token's name can be reused. */
 export async function addToken(client: PoolClient, hash: Buffer, token: NewToken): Promise<boolean> {
   const { name, role, expiresAt } = token;
   await client.query(
@@ -43,7 +43,7 @@ export async function addToken(client: PoolClient, hash: Buffer, token: NewToken
   return hasRow(client, text, [hash, name, role, expiresAt]);
 }
 
-/** Resolves with the name as it is stored, or undefined if there is no such token. */
+/** Resolves with the token's stored name, or undefined if there is no such token. */
 export async function markRevoked(client: PoolClient, name: string): Promise<string | undefined> {
   const text = `update ingestion.api_tokens set revoked_at = now() where lower(name) = lower($1) and revoked_at is null returning name`;
   return (await rowsOf<{ name: string }>(client, text, [name]))[0]?.name;

@@ -9,41 +9,39 @@ import { CONNECTIONS, type PoolOptions, rowsOf, withClient } from '../../pool.ts
 import { leavesState } from '../lasting-state.ts';
 import { createUserPool } from '../pool.ts';
 
-/** The statements of one attempt, or of one request. They run one after the other, and nothing that they set up outlives the session. */
+/** Runs the statements for one attempt or request, sequentially. Connection state never outlives the session. */
 export interface UserSession {
   query: Query;
-  /** Waits for all statements. Rejects if writes were lost, or would be: with an `OpenTransactionError` if `commit` is missing. */
+  /** Waits for all statements. Rejects if any writes were lost, or with an `OpenTransactionError` if a transaction was left open. */
   finish: () => Promise<void>;
   /**
-   * Rolls back an open transaction and releases the connection. Later statements still run, so that a handler can clean up, unless they
-   * depend on that transaction or on the state of the connection.
+   * Rolls back any open transaction and releases the connection. Later statements still run so that a handler can clean up, unless they
+   * depend on that transaction or on connection state.
    */
   end: () => void;
 }
 
 export interface SessionOptions {
-  /** A statement that is still queued when this is aborted never runs. */
+  /** Aborting cancels any statements that are still queued. */
   signal?: AbortSignal;
-  /** Handles the error of a statement. `again` repeats it on a new connection, and is undefined if it depends on earlier statements. */
+  /** Called when a statement fails. `again` retries it on a new connection, and is undefined if the statement depends on earlier ones. */
   recover?: <Rows>(error: unknown, again: (() => Promise<Rows>) | undefined) => Promise<Rows>;
 }
 
-/** User code has left a transaction open. */
+/** Thrown when user code leaves a transaction open. */
 export class OpenTransactionError extends TypeError {
   override readonly name = 'OpenTransactionError';
 }
 
 /**
- * Runs user-supplied SQL on connections that our own statements never use. Hundreds of attempts share a few connections, so a session holds
- * one only while its statements follow each other without a pause, while its transaction is open, or once it has changed the state of the
- * connection. Every connection is reset before another session gets it.
+ * Runs user-supplied SQL on a dedicated pool. Hundreds of attempts share a few connections, so a session holds a connection only while
+ * running back-to-back statements, during a transaction, or after changing connection state. Connections are reset between sessions.
  */
 export function createUserSessions(url: string, options: Omit<PoolOptions, 'prepare'>) {
   const { borrow, close } = createLender(url, options);
   const open = (sessionOptions: SessionOptions = {}) => openSession(borrow, sessionOptions);
   return {
     open,
-    /** Runs `work` in a new session. */
     async use<T>(work: (query: Query) => Promise<T> | T): Promise<T> {
       const session = open();
       try {
@@ -65,7 +63,7 @@ interface Loan {
   giveBack: (isUsable: boolean) => void;
 }
 
-/** This is `discard all`, except that functions keep their plans, and that it can share a round trip with other statements. */
+/** Like `discard all`, but keeps cached function plans and can share a round trip with other statements. */
 const RESET =
   'close all; reset session authorization; reset role; reset all; deallocate all; unlisten *; ' +
   'select pg_catalog.pg_advisory_unlock_all(); discard temp; discard sequences';
@@ -73,7 +71,7 @@ const RESET =
 function createLender(url: string, options: Omit<PoolOptions, 'prepare'>) {
   const pool = createUserPool(url, options);
   const resets = new WeakMap<pg.ClientBase, string>();
-  /** After an error, `withClient` closes the connection. */
+  /** Relies on `withClient` closing the connection if the callback throws. */
   const lendTo = (take: (loan: Loan) => void) =>
     withClient(pool, async (client) => {
       const reset = resets.get(client) ?? [RESET, ...(await readSessionSettings(client))].join('; ');
@@ -82,9 +80,9 @@ function createLender(url: string, options: Omit<PoolOptions, 'prepare'>) {
       if (!isUsable) throw new Error('the connection cannot be reset');
       await client.query(isInTransaction(client) ? `rollback; ${reset}` : reset);
     });
-  // If hundreds of sessions waited in the pool, their timeouts would look like an outage of the destination.
+  // Queue here instead of in the pool, where hundreds of waiting sessions would time out and look like a destination outage.
   const limit = pLimit(options.max ?? CONNECTIONS);
-  /** Resolves with undefined if the connection is no longer wanted by the time one is free. */
+  /** Resolves with undefined if `isWanted` returns false by the time a connection is free. */
   const borrow = (isWanted: () => boolean) =>
     new Promise<Loan | undefined>((resolve, reject) => {
       limit(async () => {
@@ -95,9 +93,9 @@ function createLender(url: string, options: Omit<PoolOptions, 'prepare'>) {
   return { borrow, close: () => pool.end() };
 }
 
-/** Returns the statements that restore what was set on a new connection: by us, or by a pooler, which sets the encoding that way. */
+/** Returns statements that restore a new connection's session settings, including any from a pooler, such as the encoding. */
 export async function readSessionSettings(client: pg.ClientBase): Promise<string[]> {
-  // `set` is much faster than the function, but it would mistake a list of schemas for a single name.
+  // `set` is much faster than `set_config`, but would treat the `search_path` list as a single schema name.
   const settings = await rowsOf<{ statement: string }>(
     client,
     `select format(case name when 'search_path' then 'select pg_catalog.set_config(%L, %L, false)' else 'set %s to %L' end,
@@ -115,9 +113,9 @@ const ROLLBACK = /^\s*(rollback|abort)(\s+(work|transaction))?\s*;?\s*$/i;
 function openSession(borrow: ReturnType<typeof createLender>['borrow'], options: SessionOptions): UserSession {
   const { signal, recover } = options;
   let loan: Loan | undefined;
-  /** Whether a statement has left a setting, a lock or the like on the connection. */
+  /** Whether a statement has left state on the connection, such as a setting or a lock. */
   let hasState = false;
-  /** Why later statements are refused. Without the lost transaction or settings, they would silently do something else. */
+  /** Once set, later statements fail with this error. Running them without the lost transaction or settings would silently change their effect. */
   let lost: Error | undefined;
   let hasEnded = false;
   let pending = 0;
@@ -140,17 +138,17 @@ function openSession(borrow: ReturnType<typeof createLender>['borrow'], options:
     const { client } = loan;
     let results: pg.QueryResult<object>[];
     try {
-      // A query with several statements has several results.
+      // A multi-statement query returns an array of results.
       results = [await withApplicationParsers(client, () => client.query<object>(text, [...values]))].flat();
     } catch (error) {
-      // The error arrives before the status of the transaction, so an empty statement waits for that.
+      // The error arrives before the new transaction status, so run an empty query to wait for the status.
       const isUsable = isDatabaseError(error) && (await client.query('').then(Boolean, () => false));
       if (!isUsable) giveBack(false, reasonOf(error));
       throw error;
     }
     const commands = results.map(({ command }) => command);
     hasState ||= leavesState(text, values, commands);
-    // PostgreSQL reports no error in this case.
+    // PostgreSQL silently turns COMMIT into ROLLBACK if the transaction has failed.
     if (commands[0] === 'ROLLBACK' && COMMIT.test(text))
       throw new TransientError(
         'the transaction was rolled back instead of committed, because a statement in it had failed',
@@ -170,7 +168,7 @@ function openSession(borrow: ReturnType<typeof createLender>['borrow'], options:
     } catch (error) {
       if (!recover) throw error;
       const again = () => {
-        // After a failover, the old connection may lead to a server that is read-only.
+        // Discard the old connection. After a failover, it may point to a read-only server.
         loan?.giveBack(false);
         loan = undefined;
         return run(text, values, () => true);
@@ -184,7 +182,7 @@ function openSession(borrow: ReturnType<typeof createLender>['borrow'], options:
     const result = last.then(work);
     const done = () => {
       pending -= 1;
-      // By then, the caller has sent its next statement, unless it waits for something else.
+      // Defer the release, so that a caller running back-to-back statements keeps its connection.
       setImmediate(giveBackUnlessNeeded);
     };
     last = result.then(done, done);

@@ -2,7 +2,7 @@ import { hasRow, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 
 type Client = Pool | PoolClient;
 
-/** Sorted by permissions: each role includes the previous ones. Customers only see their own orders. */
+/** In ascending order of privilege: each role includes the previous ones. Customers see only their own orders. */
 export const USER_ROLES = ['customer', 'viewer', 'operator'] as const;
 export type UserRole = (typeof USER_ROLES)[number];
 
@@ -11,16 +11,15 @@ export interface User {
   role: UserRole;
   passwordHash: string;
   createdAt: Date;
-  /** When the login was disabled. */
   disabledAt: Date | null;
 }
 
-/** The table has the same check. */
+/** Mirrors the table's check constraint. */
 export const USER_NAME = '^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$';
 
 const SELECT = `select name, role, password_hash as "passwordHash", created_at as "createdAt", disabled_at as "disabledAt" from ingestion.users`;
 
-/** Finds a user by name, ignoring case. If earlier releases stored several such names, the exact one wins. */
+/** Finds a user by name, ignoring case. Earlier releases allowed names that differ only in case, so an exact match wins. */
 export async function findUser(client: Client, name: string): Promise<User | undefined> {
   const text = `${SELECT} where lower(name) = lower($1) order by name <> $1, created_at limit 1`;
   return (await rowsOf<User>(client, { name: 'find_user', text, values: [name] }))[0];
@@ -32,7 +31,7 @@ export const listUsers = (client: Client): Promise<User[]> =>
 export const hasUsers = (client: Client): Promise<boolean> =>
   hasRow(client, `select from ingestion.users where role <> 'customer' limit 1`);
 
-/** Returns false if the name is taken, ignoring case. Locks the users until the transaction ends. */
+/** Returns false if the name is taken (case-insensitive). Holds the users lock until the transaction ends. */
 export async function addUser(
   client: PoolClient,
   { name, role, passwordHash }: Pick<User, 'name' | 'role' | 'passwordHash'>,
@@ -44,7 +43,7 @@ export async function addUser(
   return hasRow(client, text, [name, role, passwordHash]);
 }
 
-/** Customers keep their role. Open sessions continue until `endSessions`. Returns false if the user does not exist. */
+/** A customer's role cannot be changed. Sessions stay open until `endSessions` is called. Returns false if no user was updated. */
 export const changeUser = (
   client: Client,
   name: string,
@@ -65,7 +64,7 @@ export async function removeCustomers(client: Client, name: string): Promise<voi
   await client.query(`delete from ingestion.users where lower(name) = lower($1) and role = 'customer'`, [name]);
 }
 
-/** Locks until the transaction of `client` ends, so that web processes that start together do not each create the first user. */
+/** Takes a transaction-level advisory lock, so that web processes starting together do not race to create the first user. */
 export async function lockUsers(client: PoolClient): Promise<void> {
   await client.query(`select pg_advisory_xact_lock(hashtext('order-ingestion users'))`);
 }
@@ -76,13 +75,13 @@ export interface SessionOfUser {
   role: UserRole;
   expiresAt: Date;
   renewableUntil: Date;
-  /** False after a logout, and if the user is disabled. */
+  /** False if the user has logged out or is disabled. */
   isOpen: boolean;
 }
 
 /**
- * Returns false if the user was disabled or the password changed since it was checked. Such a change ends all sessions, and must
- * not miss one that is being opened at the same time.
+ * Returns false if the user was disabled or the password was changed after the login check. Those changes revoke all sessions, and must not
+ * miss a session being opened concurrently.
  */
 export function openSession(
   client: Client,
@@ -103,7 +102,7 @@ export async function readSession(client: Client, id: string): Promise<SessionOf
   return (await rowsOf<SessionOfUser>(client, { name: 'read_session', text, values: [id] }))[0];
 }
 
-/** Records that another token was issued, which expires at `expiresAt`. Returns false if the session has ended. */
+/** Extends the session to `expiresAt`, the expiry of a newly issued token. Returns false if the session has ended. */
 export function renewSession(client: Client, id: string, expiresAt: Date): Promise<boolean> {
   const text =
     'update ingestion.sessions set expires_at = greatest(expires_at, $2) where id = $1 and revoked_at is null';
@@ -117,21 +116,21 @@ export async function endSession(client: Client, id: string): Promise<void> {
   );
 }
 
-/** Resolves with the number of sessions that it ended. */
+/** Resolves with the number of sessions revoked. */
 export async function endSessions(client: Client, name: string): Promise<number> {
   const text = `
     update ingestion.sessions set revoked_at = clock_timestamp() where user_name = $1 and revoked_at is null and expires_at > now()`;
   return (await client.query(text, [name])).rowCount ?? 0;
 }
 
-/** Deletes at most `limit` sessions. Tokens without a session are refused. */
+/** Deletes up to `limit` expired sessions. This is safe because a token with no session is rejected. */
 export async function forgetSessions(client: Client, endedBefore: Date, limit: number): Promise<void> {
   const text = `delete from ingestion.sessions where id in (select id from ingestion.sessions where expires_at < $1 order by expires_at limit $2)`;
   await client.query(text, [endedBefore, limit]);
 }
 
 export interface AuditEntry {
-  /** Name of the user. Empty if the request had no login. */
+  /** The user name, or empty for an unauthenticated request. */
   actor: string;
   /** For example `login`, `redrive`, `discard` or `refused`. */
   action: string;
@@ -156,7 +155,7 @@ export const readAudit = (client: Pool, limit: number, before: string | undefine
     [limit, before],
   );
 
-/** Deletes at most `limit` audit entries of refused requests and logins. */
+/** Deletes up to `limit` audit entries for refused requests and logins. */
 export async function forgetRefusals(client: Pool, before: Date, limit: number): Promise<void> {
   await client.query(
     `delete from ingestion.audit where id in (

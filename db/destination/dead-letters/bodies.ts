@@ -7,10 +7,7 @@ interface LetterBody {
   body: Buffer | null;
 }
 
-/**
- * Reads the bodies and stacks of the first of these messages, in the given order, until the bodies have `bytes.all` bytes. A body with more
- * than `bytes.each` is left out.
- */
+/** Reads bodies and error stacks in the given order, stopping once the bodies total `bytes.all`. Omits any body larger than `bytes.each`. */
 export const readLetterBodies = (
   pool: Pool,
   messageIds: readonly string[],

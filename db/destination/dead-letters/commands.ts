@@ -18,24 +18,21 @@ export interface Command {
   rate: number | null;
   maxDeadShare: number | null;
   body?: Buffer;
-  /** Selects among the dead letters that were sent back to another program and count as stored. */
+  /** Selects dead letters that were already sent back to another program and now count as stored. */
   again?: boolean;
 }
 
-/** An operation lists only its most frequent kinds, because senders can invent any number of unknown ones. */
+/** An operation lists only its most frequent kinds, because senders can make up any number of kind names. */
 const MAX_KINDS = 1_000;
 
 const conditionFor = (action: Action, { filter, messageIds }: Selection) =>
   conditionOfAction(action, { ...filter, message_ids: messageIds }, 1);
 
-/**
- * Resolves with undefined without starting an operation if no dead letter matches. `pool` needs a timeout that allows counting the
- * dead letters.
- */
+/** If no dead letters match, starts nothing and resolves with undefined. The pool's timeout must be long enough to count the dead letters. */
 export const startOperation = (pool: Pool, command: Command): Promise<Operation | undefined> =>
   inTransaction(pool, async (client) => {
     if (!command.again) return insertOperation(client, command);
-    // Store IDs instead of the filter, which a worker of release 1.3.0 would apply to the messages that are still dead.
+    // Store IDs instead of the filter, because a 1.3.0 worker would apply the filter to messages that are still dead.
     const { sql, values } = conditionFor(command.act, command.selection);
     const text = `select message_id as id from ${lettersOf(command)} m where ${sql}`;
     const messageIds = (await rowsOf<{ id: string }>(client, text, values)).map(({ id }) => id);
@@ -55,7 +52,7 @@ async function insertOperation(client: PoolClient, command: Command): Promise<Op
     .sort((a, b) => b.letters - a.letters)
     .slice(0, MAX_KINDS)
     .map(({ kind }) => kind);
-  // Releases before 1.3.0 would ignore `kinds` and act on the dead letters of all kinds. An empty list of IDs makes them skip every dead letter.
+  // Releases before 1.3.0 ignore `kinds` and would act on every kind. An empty ID list makes the operation a no-op for them.
   const storedIds = filter?.kinds ? [] : messageIds;
   await client.query(
     `insert into ingestion.operations (id, act, actor, comment, filter, message_ids, body, rate, max_dead_share, canary_step, total, kinds, again)
@@ -101,7 +98,7 @@ export interface Edit {
   body: Buffer;
   actor: string;
   comment: string | null;
-  /** The table of the kind, and the columns that identify the source row. */
+  /** The kind's table, and the columns that identify the source row. */
   row: { table: string; identity: Readonly<Record<string, unknown>> };
   /** The ID of another message, if the previous body contains one. */
   otherId: string | undefined;
@@ -114,7 +111,7 @@ export type EditRefusal =
   | { refused: 'copy'; of: string }
   | { refused: 'stored'; as: string };
 
-/** Refuses an edit if the row or the message already exists under another ID, because it would be stored twice. */
+/** Refuses the edit if the row or message already exists under another ID, since the edit would create a duplicate. */
 export const startEdit = (pool: Pool, edit: Edit): Promise<Operation | EditRefusal> =>
   inTransaction<Operation | EditRefusal>(pool, async (client) => {
     const { messageId, body, actor, comment } = edit;
@@ -160,7 +157,7 @@ export interface Preview {
 
 type Selecting = Pick<Command, 'act' | 'selection' | 'again'>;
 
-/** The IDs of the first dead letters of a kind that a command would select. */
+/** Returns the IDs of up to `limit` dead letters of this kind that the command would select, oldest first. */
 export async function readSelected(pool: Pool, command: Selecting, kind: string, limit: number): Promise<string[]> {
   const { sql, values } = conditionFor(command.act, command.selection);
   const text = `select m.message_id from ${lettersOf(command)} m where ${sql} and m.kind = $${values.length + 1}
@@ -168,7 +165,7 @@ export async function readSelected(pool: Pool, command: Selecting, kind: string,
   return (await rowsOf<{ message_id: string }>(pool, text, [...values, kind])).map(({ message_id: id }) => id);
 }
 
-/** Describes the dead letters that a command would select now. Aborting `signal` cancels the query in the database too. */
+/** Summarizes the dead letters that a command would select right now. Aborting `signal` also cancels the query on the server. */
 export const previewCommand = (pool: Pool, command: Selecting, signal: AbortSignal): Promise<Preview> =>
   inTransaction(pool, async (client) => {
     let ending: Promise<unknown> | undefined;

@@ -6,7 +6,7 @@ import { TOTALS_NOW } from '../totals.ts';
 
 export type LetterState = 'dead' | 'discarded';
 
-/** Selects the dead letters that match all given fields. Stored with each operation in this form. */
+/** A dead letter must match every field that is set. The filter is stored as is with each operation. */
 export interface DeadLetterFilter {
   state?: LetterState;
   source?: string;
@@ -14,9 +14,9 @@ export interface DeadLetterFilter {
   kinds?: readonly string[];
   reason?: DeadLetterReason;
   cause_key?: string;
-  /** Prefixes of words in the title. Operations store their filter, and workers of earlier releases only recognize this field name. */
+  /** Word prefixes to match in the title. Named `product` because filters are persisted, and older workers only recognize that name. */
   product?: string;
-  /** Time range of the death in ISO 8601. The end is exclusive. */
+  /** `died_from` (inclusive) and `died_before` (exclusive) are ISO 8601 timestamps. */
   died_from?: string;
   died_before?: string;
 }
@@ -26,7 +26,7 @@ type Condition = DeadLetterFilter & { message_ids?: readonly string[] | null | u
 const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => string> = {
   state: (value) => `m.state = ${value}`,
   source: (value) => `m.source = ${value}`,
-  // With `any`, the index would not return the dead letters in the order of their death.
+  // Use plain equality for a single kind. With `any`, the index scan would not return rows in `died_at` order.
   kinds: (value, { kinds }) => `m.kind = ${kinds?.length === 1 ? `(${value}::text[])[1]` : `any (${value}::text[])`}`,
   reason: (value) => `m.reason = ${value}`,
   cause_key: (value) => `m.cause_key = ${value}::uuid`,
@@ -39,7 +39,7 @@ const CONDITIONS: Record<keyof Condition, (value: string, asked: Condition) => s
 interface LetterCondition {
   sql: string;
   values: unknown[];
-  /** The condition without the words of the title. Undefined if it has none. */
+  /** The same condition without the title search. Undefined if there is no title search. */
   withoutWords: string | undefined;
 }
 
@@ -56,14 +56,13 @@ export function conditionOf(asked: Condition, first: number): LetterCondition {
   };
 }
 
-/** Words count as common if one in this many dead letters has them. */
+/** Search words count as common if they match at least one in this many dead letters. */
 const COMMON = 20;
 
 /**
- * Returns a query for `died_at` and `message_id` of the first `limit` dead letters in the order of death. `range` is a further condition.
- *
- * The planner cannot tell common words from rare ones, and would split the titles of all dead letters in search of a rare one. So the query tries
- * the nearest dead letters, and uses the index of words if too few of them match.
+ * Returns a query for the `died_at` and `message_id` of the first `limit` dead letters, sorted by `died_at`. `range` is an extra condition.
+ * The planner cannot tell common words from rare ones, and would tokenize every title looking for a rare word. So the query scans the first
+ * few rows in sort order, and falls back to the word index if too few match.
  */
 export function firstLetters(
   { sql, withoutWords }: LetterCondition,
@@ -80,7 +79,7 @@ export function firstLetters(
            union all (${first(`(select * from ${among(sql)} offset 0) m where not ${isEnough}`)})`;
 }
 
-/** Returns a filter with the field names of the API. */
+/** Converts a stored filter to the API's field names. */
 export function askedFilter({ product: title, kinds: [kind] = [], ...others }: DeadLetterFilter) {
   return { ...others, ...(kind !== undefined && { kind }), ...(title !== undefined && { title }) };
 }
@@ -105,7 +104,7 @@ export interface DeadLetterRow extends Death {
   died: string;
 }
 
-/** A position in the order of death. `died` is in microseconds since 1970, as a string because a `Date` would round it. */
+/** A pagination cursor in `died_at` order. `died` is epoch microseconds, kept as a string because a `Date` would lose precision. */
 interface LetterPlace {
   died: string;
   messageId: string;
@@ -146,7 +145,7 @@ export async function findDeadLetter(
 
 type LetterCount = Pick<DeadLetterRow, 'kind' | 'source' | 'state' | 'reason'> & { letters: number };
 
-/** Counts the dead letters of the given kinds, or of all. Skips totals without a cause, whose messages retention has deleted. */
+/** Counts dead letters, optionally filtered by kind. Skips totals with no cause, which represent messages deleted by retention. */
 export const countLetters = (pool: Pool, kinds?: readonly string[]): Promise<LetterCount[]> =>
   rowsOf(pool, {
     name: 'count_letters',
@@ -176,7 +175,7 @@ interface GroupPlace {
 
 type CountedGroup = Pick<LetterGroup, 'causeKey' | 'letters' | 'parts'>;
 
-/** Largest first. Reads the totals, unless the filter contains times or words. In that case it counts the matching dead letters. */
+/** Largest group first. Uses the precomputed totals, but falls back to counting rows if the filter has a time range or title search. */
 export async function readLetterGroups(
   pool: Pool,
   filter: DeadLetterFilter,
@@ -201,7 +200,7 @@ export async function readLetterGroups(
   return described.filter((group) => group !== undefined);
 }
 
-/** Returns undefined if the last dead letter has just left the group. */
+/** Returns undefined if the group has become empty since it was counted. */
 async function describeGroup(
   pool: Pool,
   group: CountedGroup,
@@ -225,7 +224,7 @@ async function describeGroup(
   );
 }
 
-/** An entry in the history of a dead letter, with the death that preceded it. */
+/** An entry in a dead letter's history, along with the failure that preceded it. */
 export interface LetterEvent extends Death {
   at: Date;
   actor: string;
@@ -239,7 +238,7 @@ export interface LetterEvent extends Death {
   bodyAfter: Buffer | null;
 }
 
-/** Limits how much of a body is read, because a dead letter may have any size. */
+/** Caps how much of a body is read, because dead letters can be arbitrarily large. */
 export const MAX_SHOWN_BYTES = 1_048_576;
 
 export type LetterDetails = KeptMessage & {
@@ -247,13 +246,13 @@ export type LetterDetails = KeptMessage & {
   causeKey: string | null;
   errorStack: string | null;
   firstSeenAt: Date;
-  /** Size of the complete body, while `body` contains at most `MAX_SHOWN_BYTES`. Null if the body was deleted. */
+  /** The body's full size, before truncation to `MAX_SHOWN_BYTES`. Null if the body was deleted. */
   bodyBytes: number | null;
   /** Oldest first. */
   events: LetterEvent[];
 };
 
-/** Returns undefined if the message never was a dead letter. */
+/** Returns undefined if the message was never dead-lettered. */
 export async function readLetterDetails(pool: Pool, messageId: string): Promise<LetterDetails | undefined> {
   type Columns = [
     title: string | null,
@@ -289,7 +288,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
   const [title, causeKey, errorStack, firstSeenAt, bodyBytes, ...columns] = row;
   const message = messageReader()(...columns);
   if (events.length === 0 && message.state !== 'dead' && message.state !== 'discarded') return undefined;
-  // The body after an update is saved by the next event that replaced it. Without such an event, it is the current body.
+  // An update's resulting body is the `bodyBefore` of the next event that changed the body, or the current body if there is no such event.
   let bodyAfter = message.body() ?? null;
   for (const event of events.toReversed()) {
     if (event.act === 'update') event.bodyAfter = bodyAfter;
@@ -298,7 +297,7 @@ export async function readLetterDetails(pool: Pool, messageId: string): Promise<
   return { ...message, title, causeKey, errorStack, firstSeenAt, bodyBytes, events };
 }
 
-/** SQL for whether `messages m` still has an edited body. Every later cycle must come from an operator, and none from a new version. */
+/** SQL condition: `messages m` still has an edited body, meaning every cycle since the edit was started by an operator, not a new version. */
 export const IS_EDITED = `
   m.operation is not null and exists (
     select from (select a.cycle, o.act, count(*) over (order by a.cycle desc) as cycles

@@ -10,7 +10,7 @@ import { TOTALS_NOW } from '../totals.ts';
 import { writeAudit } from '../access/users.ts';
 import { countBlockedOf } from '../scheduler/blocked.ts';
 
-/** Actions on dead letters. `rebuild` only refills `dlq_queue` and does not change them. */
+/** Actions on dead letters. `rebuild` only refills `dlq_queue` and leaves the dead letters unchanged. */
 export type Action = 'redrive' | 'edit' | 'discard' | 'restore' | 'rebuild';
 type OperationState = 'running' | 'paused' | 'stopped' | 'cancelled' | 'done';
 
@@ -22,7 +22,7 @@ export const TAKES: Record<Action, LetterState> = {
   rebuild: 'dead',
 };
 
-/** The condition on `messages m` for the dead letters that an action selects. A canceled or erased message must never run, so it cannot be restored. */
+/** Builds the condition on `messages m` that selects an action's dead letters. `restore` excludes canceled and erased messages, which must never run. */
 export function conditionOfAction(
   action: Action,
   asked: Parameters<typeof conditionOf>[0],
@@ -41,37 +41,37 @@ export interface Operation {
   id: string;
   act: Action;
   state: OperationState;
-  /** The error that the operation waits out, for example while the broker is unavailable. */
+  /** The error currently blocking the operation, such as a broker outage. */
   waitsFor: string | null;
   actor: string;
   comment: string | null;
-  /** The kinds of the dead letters that matched at the start. */
+  /** The kinds that matched when the operation started. */
   kinds: string[];
   filter: DeadLetterFilter | null;
   messageIds: string[] | null;
   body: Buffer | null;
-  /** Whether it selects dead letters that were already sent back to another program, and sends them once more. */
+  /** Whether the operation resends dead letters that were already sent back to another program. */
   again?: boolean;
   /** Messages per second. */
   rate: number | null;
   /** Null unless the operation has a canary. */
   maxDeadShare: number | null;
   canaryStep: number | null;
-  /** How many messages were sent, and how many had died again, before the current canary step. */
+  /** `canaryTaken` and `canaryDead` are the values of `taken` and `deadAgain` at the start of the current canary step. */
   canaryTaken: number;
   canaryDead: number;
   orderedAt: Date;
   finishedAt: Date | null;
-  /** Number of messages that matched at the start, and number of messages processed so far. */
+  /** `total` counts the messages that matched at the start. `taken` counts the messages processed so far. */
   total: number;
   taken: number;
-  /** Outcomes of the messages that were sent again. */
+  /** `stored`, `underWay` and `deadAgain` count the resent messages by outcome. */
   stored: number;
   underWay: number;
   deadAgain: number;
 }
 
-/** The totals say how many messages of an operation are stored or waiting. The rest have died again. */
+/** An operation's stored and waiting counts come from the totals. Its remaining messages were dead-lettered again. */
 const SELECT = `
   select o.id, o.act, o.state, o.waits_for as "waitsFor", o.actor, o.comment, o.kinds, o.filter, o.message_ids as "messageIds", o.body,
          o.again, o.rate, o.max_dead_share as "maxDeadShare", o.canary_step as "canaryStep", o.canary_taken as "canaryTaken",
@@ -120,7 +120,7 @@ const CHANGES: Record<StateChange, { to: OperationState; from: OperationState[] 
   cancel: { to: 'cancelled', from: ['running', 'paused', 'stopped'] },
 };
 
-/** `changed` is false if the operation is in another state. Resolves with undefined if the operation does not exist. */
+/** `changed` is false if the operation's current state does not allow the change. Resolves with undefined if the operation does not exist. */
 export function changeOperation(
   pool: Pool,
   id: string,
@@ -145,7 +145,7 @@ export function changeOperation(
 
 type ActedState = 'sent' | 'stored' | 'dead_again' | 'marked';
 
-/** A message that an operation changed, and how it had died before. */
+/** A message changed by an operation, along with its preceding failure. */
 interface ActedMessage extends Death {
   messageId: string;
   state: ActedState;
@@ -188,13 +188,13 @@ export async function readWorstError(pool: Pool, id: string): Promise<string | u
   return rows[0]?.error;
 }
 
-/** `reason` is null once the operation continues. */
+/** Pass a null `reason` when the operation resumes. */
 export async function noteWaiting(client: PoolClient, id: string, reason: string | null): Promise<void> {
   const text = 'update ingestion.operations set waits_for = $2 where id = $1 and waits_for is distinct from $2';
   await client.query(text, [id, reason]);
 }
 
-/** Starts a rebuild. Consumers publish the dead letters that die from now on. */
+/** Sets the rebuild's cutoff time. Later dead letters are published by the consumers. */
 export async function beginRebuild(client: PoolClient, id: string): Promise<void> {
   await client.query('update ingestion.operations set until = clock_timestamp() where id = $1', [id]);
 }
@@ -211,13 +211,13 @@ export type TakenLetter = KeptMessage & { revision: number; diedAt: string };
 
 const ofOperation = (value: string) => `(select ${value} from ingestion.operations where id = $1)`;
 /**
- * The dead letters that operation `$1` has not reached. With a join or an `or`, each step would scan the index from its beginning. Before the first
- * step, any ID will do.
+ * Matches dead letters past the cursor of operation `$1`. Uses subqueries because a join or `or` would rescan the index from the start on
+ * every step. Before the first step, the cursor's ID is just a placeholder.
  */
 const REMAINING = `m.died_at <= ${ofOperation('until')} and (m.died_at, m.message_id) >
   (${ofOperation(`coalesce(after_died_at, '-infinity')`)}, ${ofOperation('coalesce(after_message_id, id)')})`;
 
-/** Returns the next dead letters in the order of death: at least one, and no more than fit into `bytes` bytes. Empty at the end. */
+/** Returns the next batch of dead letters, oldest first. Capped at `bytes`, but includes at least one dead letter unless none remain. */
 export async function readNextLetters(
   client: PoolClient,
   operation: Operation,
@@ -249,8 +249,8 @@ export async function readNextLetters(
 const TRANSITIONS = { redrive, edit, discard, restore };
 
 /**
- * Applies an operation to dead letters, and resolves with those that it changed. Skips any that have changed since they were read. `ownIds`
- * maps dead letters to the IDs under which they continue, and `placements` to their new lanes and groups.
+ * Applies an operation and resolves with the dead letters it changed. Skips any that were modified since they were read. `ownIds` maps
+ * message IDs to new IDs, and `placements` maps message IDs to new lanes and groups.
  */
 export function actOn(
   client: PoolClient,
@@ -267,10 +267,10 @@ export function actOn(
       operation: id,
       newSource: source ?? undefined,
     }));
-    // Dead letters return to the scheduler in the order in which they died. If some of them move, it is notified of all of them afterward.
+    // Dead letters must reenter the scheduler in `died_at` order. If any might move, defer all scheduler notifications until after the moves.
     const mayMove = ownIds.size + placements.size > 0;
     const changed = await change(client, mayMove ? { ...transition, notifies: false } : transition, selected, {
-      // If the clock was set back, a message may be selected twice.
+      // Ignore conflicts: a message can be selected twice if the clock was set back.
       also: `recorded as (
         insert into ingestion.acts (operation, message_id, cycle, attempt, reason, error_kind, error_message, died_at, body_before)
         select $1, m.message_id, m.cycle, m.attempt, m.reason, m.error_kind, m.error_message, m.died_at, b.body
@@ -295,7 +295,7 @@ export function actOn(
   }
 
   return transactionOn(client, async () => {
-    // The operation may have been paused or canceled while the broker was publishing.
+    // The operation may have been paused or canceled while we were publishing to the broker.
     const isRunning = `select from ingestion.operations where id = $1 and state = 'running' for update`;
     if (!(await hasRow(client, isRunning, [id]))) return [];
     const changed = act === 'rebuild' ? [] : await apply(again ? sendAgain : TRANSITIONS[act]);
@@ -309,7 +309,7 @@ export function actOn(
   });
 }
 
-/** Resolves with the new IDs by the old ones. If several dead letters claim the same ID, the first one gets it. */
+/** Resolves with a map of old IDs to new IDs. If several dead letters claim the same ID, the first one wins. */
 async function renameLetters(client: PoolClient, ids: readonly string[], ownIds: ReadonlyMap<string, string>) {
   const oldIds = new Map(ids.toReversed().map((id) => [ownIds.get(id), id]));
   const claims = [...oldIds].flatMap(([newId, messageId]) => (newId ? { messageId, newId } : []));
@@ -327,15 +327,15 @@ export const leftOfCanary = ({ canaryStep, canaryTaken, taken }: Operation): num
   canaryStep === null ? Infinity : canaryStep - (taken - canaryTaken);
 
 /**
- * Once all messages of a canary step have an outcome, starts the next step, or stops the operation if too many died again. Messages that wait
- * behind another dead letter do not count, and a step with only such messages is repeated. Resolves with false while it has to wait.
+ * Once every message in a canary step has an outcome, starts the next step, or stops the operation if too many died again. Messages blocked behind
+ * another dead letter are not counted, and a step is repeated if all its messages are blocked. Resolves with false while outcomes are still pending.
  */
 export async function judgeCanary(client: PoolClient, operation: Operation): Promise<boolean> {
   const { id, taken, canaryTaken, canaryDead, deadAgain, underWay, maxDeadShare } = operation;
   const sent = taken - canaryTaken;
   const blocked = underWay === 0 ? 0 : await countBlockedOf(client, id, sent);
   if (blocked === undefined || maxDeadShare === null) return false;
-  // A message may have died since the operation was read.
+  // Check that the counts are not stale, since a message may have died after the operation was read.
   if (underWay > 0 && (await readOperation(client, id))?.underWay !== underWay) return false;
   if ((deadAgain - canaryDead) / Math.max(1, sent - blocked) > maxDeadShare)
     await client.query(`update ingestion.operations set state = 'stopped' where id = $1 and state = 'running'`, [id]);

@@ -1,4 +1,4 @@
-// Table `sent_letters` remembers the dead letters of other programs that were sent back, so that they are recognized if they die again.
+// The `sent_letters` table tracks dead letters that were sent back to other programs, so we can recognize them if they die again.
 import type { Arrived, Dead, KeptMessage } from '../../../messages/message.ts';
 import { causeKey } from '../../../messages/cause.ts';
 import type { Query } from '../../../messages/steps.ts';
@@ -8,38 +8,38 @@ import { change } from '../messages/change.ts';
 import { escapeDead, writeOrEscape } from '../messages/encoding.ts';
 import { markDead } from '../messages/transitions.ts';
 
-/** Hashes in the form of UUIDs. */
+/** Hashes, formatted as UUIDs. */
 export interface LetterHashes {
   body: string;
   /** Undefined if the message has no AMQP message ID. */
   id: string | undefined;
-  /** Two deliveries of the same death have the same hash. */
+  /** Identifies a single dead-lettering event. Stable across redeliveries. */
   death: string;
 }
 
-/** The queue of a dead letter, and how it had arrived there, as far as that is known. */
+/** A dead letter's original queue and, if known, how it was routed there. */
 export interface Route {
   queue: string;
-  /** Why we believe that this is its queue: a header names it, it is its routing key, it has expired there, or nothing confirms it. */
+  /** How the queue was determined: from a header, from the routing key, from where the message expired, or by guessing. */
   basis?: 'named' | 'routingKey' | 'expiry' | 'guess' | undefined;
   exchange?: string | undefined;
   routingKey?: string | undefined;
-  /** The additional routing keys in the header `CC`. */
+  /** Additional routing keys from the `CC` header. */
   cc?: readonly string[] | undefined;
 }
 
 export interface SentLetter {
   messageId: string;
-  /** The cycle in which it was last sent. */
+  /** The cycle of the most recent send. */
   cycle: number;
   hashes: LetterHashes;
   route: Route;
 }
 
-/** An erasure relies on the queue being first. */
+/** `queue` must be the first key, because erasure truncates the JSON after it. */
 const bytesOf = ({ queue, ...rest }: Route): Buffer => Buffer.from(JSON.stringify({ queue, ...rest }));
 
-/** Records a send, and keeps the body for `keepFor` ms. Resolves with the cycle, or with undefined unless the message is being redriven. */
+/** Records a send and keeps the body for `keepFor` ms. Resolves with the cycle, or undefined if the message is not being redriven. */
 export async function noteSending(
   query: Query,
   { messageId, hashes, route }: Omit<SentLetter, 'cycle'>,
@@ -61,7 +61,7 @@ export async function noteSending(
   return row?.cycle;
 }
 
-/** Reads the dead letters of some kinds that have one of these IDs, or the same AMQP message ID and body as one of `alike`. */
+/** Finds sent dead letters of the given kinds, either by `messageIds` or by matching an AMQP message ID and body in `alike`. */
 export async function readSentLetters(
   pool: Pool,
   kinds: readonly string[],
@@ -88,29 +88,26 @@ export async function readSentLetters(
 
 const ASKED_AGAIN = 'it was sent back, but an operator has asked to send it again';
 
-/**
- * The messages that were sent back and can be sent again. They are stored, but this query presents them as dead, so that the filters for
- * dead letters apply to them.
- */
+/** Messages that were sent back and can be resent. Their state is `stored`, but this subquery presents them as dead so that dead-letter filters work on them. */
 const SENT_BACK = `(
   select message_id, m.source, m.kind, m.title, m.cycle, m.attempt, 'dead' as state, m.changed_at as died_at, 'attempts_exhausted' as reason,
          'transient' as error_kind, '${ASKED_AGAIN}' as error_message,
          '${causeKey('attempts_exhausted', 'transient', ASKED_AGAIN)}'::uuid as cause_key
     from ingestion.messages m join ingestion.message_bodies b using (message_id) where m.state = 'stored' and b.kept_until > now())`;
 
-/** The table from which a command or an operation takes its dead letters. */
+/** Returns the table or subquery to select dead letters from. */
 export const lettersOf = ({ again }: { again?: boolean }): string => (again ? SENT_BACK : 'ingestion.messages');
 
-/** Deletes the progress, so that the next cycle begins with the step that sends the message. */
+/** Clears the saved progress, so that the next cycle starts at the send step. */
 export async function resetSending(client: PoolClient, messageIds: readonly string[]): Promise<void> {
   const text = `update ingestion.message_bodies set progress = null, kept_until = 'infinity' where message_id = any ($1::uuid[])`;
   await client.query(text, [messageIds]);
 }
 
 export interface NextDeath extends Omit<SentLetter, 'cycle' | 'messageId'> {
-  /** The dead letter as it was read. */
+  /** The dead letter as last read from the database. */
   before: KeptMessage;
-  /** Its new body. */
+  /** The incoming message, with the new body. */
   arrived: Arrived;
   dead: Dead;
 }

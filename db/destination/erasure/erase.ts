@@ -1,4 +1,4 @@
-// Erases the content of messages in the destination. Their rows stay, so the balance still holds and duplicates are still recognized.
+// Erases message content in the destination. The rows are kept, so the balance still adds up and duplicates are still detected.
 import type { MessageState } from '../../../messages/message.ts';
 import { inTransaction, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { holdRetention } from '../retention/step.ts';
@@ -9,12 +9,12 @@ import { erase } from '../messages/transitions.ts';
 
 export interface EraseCommand {
   messageIds: readonly string[];
-  /** The follow-ups of selected messages that retention has deleted, and whose IDs are unknown. */
+  /** Follow-ups whose ancestor matches the selection but was deleted by retention, so the ancestor's ID is unknown. */
   orphans: readonly string[];
-  /** The kinds whose queues have a backlog, which may contain the redelivery of a late attempt. */
+  /** Kinds with a queue backlog, which could still contain a late attempt's redelivery. */
   backlogged: readonly string[];
   withFollowUps: boolean;
-  /** Without it, nothing is changed. */
+  /** Omit for a dry run. */
   by?: { actor: string; comment: string } | undefined;
 }
 
@@ -24,14 +24,14 @@ export interface FoundMessage {
   /** The state before the erasure. */
   state: MessageState;
   cycle: number;
-  /** True if it was only selected as a follow-up of another message. */
+  /** True if the message was selected only because it is another message's follow-up. */
   isFollowUp: boolean;
-  /** True if it has a source row whose deletion has not reached the destination. */
+  /** True if the message comes from a source row and no deletion for that row has reached the destination. */
   rowExists: boolean;
   isRow: boolean;
   /**
-   * If set, only the history is erased, because the message may still have to run. A change of a source row, its follow-ups, or its repeat
-   * after a late attempt may be what removes the data from other systems.
+   * If set, only the history is erased, because the message may still need to run. Other systems may rely on it to remove the data, whether
+   * it is a source row change, that change's follow-up, or a rerun after a late attempt.
    */
   pending: 'change' | 'follow-up' | 'repeat' | null;
 }
@@ -40,19 +40,19 @@ export interface Erasure {
   /** The ID of the audit entry. Undefined if nothing was changed. */
   request: number | undefined;
   messages: FoundMessage[];
-  /** The follow-ups that were left out. */
+  /** Follow-ups that were skipped because `withFollowUps` is false. */
   followUps: string[];
 }
 
 /** How long a disconnected consumer may still run a late attempt after a change or its last report. This is RabbitMQ's default delivery timeout. */
 export const LATE_ATTEMPT_WINDOW = '30 minutes';
 
-/** Stands for every cycle of a message that has no row. */
+/** Sentinel meaning "all cycles", used for messages that have no row. */
 const LAST_CYCLE = 2 ** 31 - 1;
 
 /**
- * Changes the destination in one transaction, which also asks the web processes to clean the other stores. They do that for IDs without a
- * row, too, because retention may have deleted it.
+ * Erases the messages from the destination in one transaction, which also queues cleanup of the other stores for the web processes. Cleanup
+ * includes IDs with no row, because retention may have deleted the row.
  */
 export const eraseMessages = (
   pool: Pool,
@@ -65,7 +65,7 @@ export const eraseMessages = (
     const family = new Set(named);
     const messages: FoundMessage[] = [];
     const followUps: string[] = [];
-    // A message is locked before its follow-ups are read, so that an attempt in flight cannot add any.
+    // Lock each message before reading its follow-ups, so that an in-flight attempt cannot add more.
     let generation = [...named];
     do {
       const found = await readMessages(client, generation, backlogged, by !== undefined);
@@ -122,7 +122,7 @@ async function readSent(client: PoolClient, parents: readonly string[]): Promise
   return (await rowsOf<{ id: string }>(client, text, [parents])).map(({ id }) => id);
 }
 
-/** Finds the follow-ups of deleted messages. No index helps with that. */
+/** Finds follow-ups of deleted messages. This query cannot use an index. */
 async function readOrphans(client: PoolClient, ancestors: readonly string[]): Promise<string[]> {
   const text = `
     select message_id as id from ingestion.follow_ups
@@ -140,7 +140,7 @@ async function askToClean(
     ...messages.map(({ messageId: id, state, cycle, pending }) => ({
       id,
       cycle: pending ? cycle - 1 : cycle,
-      // Only a new cycle takes a message out of the dead letters.
+      // Reviving a dead letter always starts a new cycle, so any message past cycle 0 may have been dead before.
       has_died: state === 'dead' || state === 'discarded' || cycle > 0,
     })),
     ...unknown.map((id) => ({ id, cycle: LAST_CYCLE, has_died: true })),
@@ -152,7 +152,7 @@ async function askToClean(
   );
 }
 
-/** Removes the keys of erased rows from the examples in the results of `verify`. */
+/** Removes erased rows' keys from the examples in stored `verify` results. */
 async function eraseDifferences(client: PoolClient, messageIds: readonly string[]): Promise<void> {
   await client.query(
     `update ingestion.verifications v set result = jsonb_set(result, '{examples}', (
@@ -166,8 +166,8 @@ async function eraseDifferences(client: PoolClient, messageIds: readonly string[
 }
 
 /**
- * A dead letter that was sent back must still be recognized if it dies again, so its route keeps the queue. The route is JSON in UTF-8, which
- * the database may be unable to decode. The pattern matches the bytes of `{"queue":"` and all up to a quote (22) that no backslash (5c) escapes.
+ * Truncates each route to just its queue, which is needed to recognize a resent dead letter if it dies again. Routes are UTF-8 JSON that the database may be
+ * unable to decode, so the pattern works on hex. It matches `{"queue":"` and everything up to the first quote (22) not escaped by a backslash (5c).
  */
 const WITHOUT_BODIES = `
   bodies as (delete from ingestion.message_bodies where message_id = any ($1::uuid[])),
@@ -176,8 +176,8 @@ const WITHOUT_BODIES = `
      where message_id = any ($1::uuid[]))`;
 
 /**
- * Erases the title filter of finished operations on these messages, and the comment of operations whose messages are all erased. Does the
- * same in the audit log. A running operation still needs its filter.
+ * Redacts the operations on these messages, and their audit entries. The title filter is erased only if the operation has finished and no
+ * longer needs it. The comment is erased only if all of the operation's messages are erased.
  */
 async function eraseRemarks(client: PoolClient, messageIds: readonly string[]): Promise<void> {
   const changed = await rowsOf<{ id: string; comment: string | null; title: string | null }>(
@@ -193,7 +193,7 @@ async function eraseRemarks(client: PoolClient, messageIds: readonly string[]): 
     [messageIds],
   );
   if (changed.length === 0) return;
-  // The audit log has no index for this, so one statement reads it once.
+  // No index covers this lookup, so use a single statement to scan the audit log only once.
   await client.query(
     `update ingestion.audit
         set detail = jsonb_set(jsonb_set(jsonb_set(detail, '{comment}', $1::jsonb #> array[detail ->> 'operation', 'comment'], false),
@@ -204,7 +204,7 @@ async function eraseRemarks(client: PoolClient, messageIds: readonly string[]): 
   );
 }
 
-/** Unblocks the groups of these messages at once, even if no consumer runs. A leased message leaves the scheduler when its lease ends. */
+/** Unblocks these messages' groups immediately, even if no consumer is running. A leased message leaves the scheduler when its lease ends. */
 async function releaseGroups(client: PoolClient, messageIds: readonly string[]): Promise<void> {
   const lanes = await rowsOf<{ lane: string }>(
     client,

@@ -1,11 +1,11 @@
-// Finds messages to erase by criteria that have no index. Each of these statements may take seconds in a large destination.
+// Finds messages to erase by unindexed criteria. Each query may take seconds on a large destination.
 import { UUID_TEXT } from '../../../messages/body.ts';
 import { inTransaction, type Pool, rowsOf } from '../../pool.ts';
 import { hashOfGroup } from './lineage.ts';
 
-/** Finds the ID that a body claims, if it is a single message that begins with its envelope. The pattern works in JavaScript and PostgreSQL. */
+/** Extracts the claimed message ID from a single-message body that starts with its envelope. Works in both JavaScript and PostgreSQL. */
 export const CLAIMED_ID = String.raw`^\s*\{[^{]*"message_id"\s*:\s*"(${UUID_TEXT})"`;
-/** How many bytes at the start of a body are searched for that ID. */
+/** How many leading bytes of a body are searched for `CLAIMED_ID`. */
 export const ENVELOPE_BYTES = 512;
 
 const scan = (pool: Pool, text: string, values: unknown[]): Promise<string[]> =>
@@ -23,7 +23,7 @@ const MAY_HAVE_CONTENT = `
     or exists (select from ingestion.message_bodies where message_id = m.message_id)
     or exists (select from ingestion.follow_ups where parent_id = m.message_id))`;
 
-/** Finds messages that may belong to a group without being stored under it: they have no group yet, or their body contains its key. */
+/** Finds possible group members that are not stored under the group: messages with no group yet, or whose body contains the group key. */
 export const findNearGroup = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
   scan(
     pool,
@@ -35,11 +35,11 @@ export const findNearGroup = (pool: Pool, kinds: readonly string[], group: strin
 const descendsFrom = (group: string) =>
   `deleted_groups && array(select ${hashOfGroup('name', group)} from unnest($1::text[]) as name)`;
 
-/** Finds the follow-ups of the messages of a group that retention has deleted. */
+/** Finds follow-ups whose ancestor was in this group but has been deleted by retention. */
 export const findOrphans = (pool: Pool, kinds: readonly string[], group: string): Promise<string[]> =>
   scan(pool, `select message_id from ingestion.follow_ups where ${descendsFrom('$2::text')}`, [kinds, group]);
 
-/** Finds the follow-ups that may descend from any group of these kinds: their deleted ancestors had no group, or release 1.3.0 has deleted them. */
+/** Finds follow-ups that cannot be traced to a group, because their deleted ancestors had no group or were deleted by release 1.3.0. */
 export const findUntraceable = (pool: Pool, kinds: readonly string[]): Promise<string[]> =>
   scan(
     pool,
@@ -50,7 +50,7 @@ export const findUntraceable = (pool: Pool, kinds: readonly string[]): Promise<s
     [kinds],
   );
 
-/** Finds source rows without asking their source. `key` has the values of the primary key. */
+/** Finds messages by source row key, without querying the source. `key` holds the primary key values. */
 export const findByRowKey = (pool: Pool, kinds: readonly string[], key: readonly string[]): Promise<string[]> =>
   scan(
     pool,
@@ -59,10 +59,10 @@ export const findByRowKey = (pool: Pool, kinds: readonly string[], key: readonly
     [kinds, key, JSON.stringify(key[0])],
   );
 
-/** A message that is invalid when it arrives is stored under the hash of its bytes. This finds those that claim one of these IDs. */
+/** Finds invalid messages whose body claims one of these IDs. Such messages are stored under a content hash instead of the claimed ID. */
 export function findInvalid(pool: Pool, claimedIds: readonly string[]): Promise<string[]> {
-  // The pattern takes a hundred times as long as splitting the text, so it only confirms a match. `case` keeps the planner from trying either
-  // on the bodies of other messages.
+  // The regex is 100 times slower than splitting the string, so it is only used to confirm a match. `case` stops the planner from running
+  // either check on other messages' bodies.
   const claims = (body: string) => {
     const envelope = `encode(substring(${body} for ${ENVELOPE_BYTES}), 'escape')`;
     return `reason = 'invalid_message' and case when reason = 'invalid_message' and exists (

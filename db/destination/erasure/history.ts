@@ -1,4 +1,4 @@
-// Removes the earlier bodies and errors of messages. The entries of their history stay, because operations count them.
+// Erases messages' previous bodies and errors. The history entries themselves are kept, because operations count them.
 import { ERASED_TEXT } from '../../../messages/erased.ts';
 import type { KeptMessage, Message } from '../../../messages/message.ts';
 import { bulkOf } from '../../bulk.ts';
@@ -6,7 +6,7 @@ import type { PoolClient } from '../../pool.ts';
 import { change } from '../messages/change.ts';
 import { eraseEarlierVersions } from '../messages/transitions.ts';
 
-/** Two common table expressions for a statement whose first parameter is a list of message IDs. */
+/** Two CTEs. The enclosing statement must pass an array of message IDs as `$1`. */
 export const WITHOUT_HISTORY = `
   acts as (
     update ingestion.acts set body_before = null, error_message = '${ERASED_TEXT}' where message_id = any ($1::uuid[]) returning message_id
@@ -18,17 +18,17 @@ const DELETED = bulkOf<KeptMessage>({
   message_id: ['uuid', ({ messageId }) => messageId],
   cycle: ['int4', ({ cycle }) => cycle],
   was: ['text', ({ state }) => state],
-  // The number of failures is not known, only whether there were any.
+  // Always 0 or 1, since we only know whether there were failures, not how many.
   failures: ['int4', (row) => Number(row.error !== undefined || row.attempt > 1 || row.followsFailure === true)],
 });
 
-/** Whether a message deletes its row in the destination, too. A row that has only stopped matching a filter has a digest, and does not count. */
+/** Whether the message is a deletion that propagates to the destination. Excludes rows that just stopped matching a filter (they have a digest). */
 export const isFollowedDeletion = ({ content, version }: Message): boolean =>
   content !== undefined && 'deletion' in content && content.deletion.isFollowed && version?.digest === undefined;
 
 /**
- * Erases the earlier versions of deleted rows in the destination. If a version had failed, a web process then cleans the other stores.
- * Call it in the transaction that has replaced them, with the messages as they were before.
+ * Erases deleted rows' earlier versions from the destination. If any version had failed, a web process later cleans up the other stores.
+ * Call inside the transaction that replaced those versions, passing the messages as they were before the change.
  */
 export async function eraseDeletedRows(client: PoolClient, rows: readonly KeptMessage[]): Promise<void> {
   await change(client, eraseEarlierVersions, rows, {

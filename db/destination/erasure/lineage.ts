@@ -1,13 +1,13 @@
-// SQL for the ancestry of follow-ups. When retention deletes an ancestor, it saves that ancestry in the follow-up's row of `follow_ups`.
+// SQL for tracking follow-up ancestry. When retention deletes an ancestor, the ancestry is preserved in the descendant's `follow_ups` row.
 
-/** A chain of follow-ups can be endless, so a link keeps only this many ancestors and groups from each of its ends. */
+/** Follow-up chains are unbounded, so each link stores only this many ancestors and groups from each end of the chain. */
 const KEPT_PER_END = 50;
 
-/** A null `group` stands for the messages of a kind that had no groups. */
+/** A null `group` represents the kind's ungrouped messages. */
 export const hashOfGroup = (kind: string, group: string): string =>
   `md5(json_build_array(${kind}, ${group})::text)::uuid`;
 
-/** Whether a message descends from a source row. Keys that are used again can form a loop, which `union` ends. */
+/** Whether a message descends from a source row. Reused keys can form a loop, so `union` is needed to end the recursion. */
 export const followsRow = (messageId: string): string => `exists (
   with recursive up as (
     select parent_id, follows_row from ingestion.follow_ups where message_id = ${messageId}
@@ -21,7 +21,7 @@ const distinct = (list: string) =>
   `array(select id from unnest(${list}) with ordinality as u (id, n) group by id order by min(n))`;
 const isGone = (messageId: string) => `(${messageId} in (select message_id from gone))`;
 
-/** Common table expressions for a statement that deletes the messages `gone`. They visit each link once, from the top of its chain. */
+/** CTEs that relink follow-ups when the messages in `gone` are deleted. Each chain is walked top-down, visiting every link once. */
 export const RELINK_FOLLOW_UPS = `
   lineage as (
     with recursive down as (

@@ -1,4 +1,4 @@
-// Table `erasures` lists the messages that still have to be removed from the stores besides the destination.
+// The `erasures` table queues messages for removal from stores other than the destination.
 import type { ErasedCycles } from '../../../messages/erased.ts';
 import { hasRow, type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 
@@ -27,7 +27,7 @@ export const takeDue = (client: PoolClient, limit: number): Promise<PendingErasu
 const TAKEN = `json_to_recordset($1) as i (message_id uuid, cycle integer, request bigint)`;
 const IS_TAKEN = `(e.message_id, e.cycle, e.request) = (i.message_id, i.cycle, i.request)`;
 
-/** Each erasure is cleaned twice. After the first time it is due again in `delay` ms, and after the second it is deleted. */
+/** Cleanup runs twice per erasure. The first pass reschedules the entry for `delay` ms later, and the second pass deletes it. */
 export async function noteCleaned(client: PoolClient, taken: readonly PendingErasure[], delay: number): Promise<void> {
   await client.query(
     `with finished as (delete from ingestion.erasures e using ${TAKEN} where ${IS_TAKEN} and is_cleaned)
@@ -37,7 +37,7 @@ export async function noteCleaned(client: PoolClient, taken: readonly PendingEra
   );
 }
 
-/** Records why the erasures failed, and retries them after `delay` ms. */
+/** Records why the erasures failed and schedules a retry in `delay` ms. */
 export async function noteProblem(
   client: PoolClient,
   taken: readonly PendingErasure[],
@@ -50,7 +50,7 @@ export async function noteProblem(
   );
 }
 
-/** Counts the messages of a request that are waiting for their first cleanup. Undefined if there is no such request. */
+/** Counts the request's messages that are still awaiting their first cleanup. Undefined if there is no such request. */
 export async function readProgress(
   pool: Pool,
   request: number,

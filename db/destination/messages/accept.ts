@@ -1,4 +1,4 @@
-// Inserts messages before their first attempt, with their bodies and their pending entries for the scheduler. Existing messages never change.
+// Inserts new messages ahead of their first attempt, along with their bodies and pending scheduler entries. Never modifies existing messages.
 import type { ReceivedMessage } from '../../../messages/incoming.ts';
 import type { Arrived } from '../../../messages/message.ts';
 import { keptTitleOf } from '../../../messages/title.ts';
@@ -11,11 +11,11 @@ import { byMessageId, changedAmong, ID } from './change.ts';
 import { ARRIVED, ERROR } from './columns.ts';
 import { escapeMessage, writeOrEscape } from './encoding.ts';
 
-/** The limits of one statement. A single body may be larger. */
+/** Per-statement limits. A single body may exceed the byte limit. */
 const BYTES_AT_ONCE = 16 * 1024 * 1024;
 const MESSAGES_AT_ONCE = 2_000;
 
-/** Returns how many of the first messages fit into a statement. At least one does. */
+/** Returns how many leading messages fit in one statement. The first message is always included. */
 export function countFitting(messages: readonly Pick<Arrived, 'body'>[]): number {
   let bytes = 0;
   const end = messages.findIndex(
@@ -26,7 +26,7 @@ export function countFitting(messages: readonly Pick<Arrived, 'body'>[]): number
 
 const namesOf = (columns: object) => Object.keys(columns).join(', ');
 
-/** `rows` has `columns` and the columns of a placement. To avoid deadlocks, it must be sorted by message ID. */
+/** `rows` must provide `columns` plus the placement columns, and must be sorted by message ID to avoid deadlocks. */
 const insertOf = (columns: object, rows: string, isDead = 'false') => `
   insert into ingestion.messages (${namesOf(columns)}, lane, group_key, state, due_at, died_at)
   select ${namesOf(columns)}, new_lane, new_group, case when ${isDead} then 'dead' else 'waiting' end,
@@ -47,8 +47,8 @@ const WAITING = bulkOf<Waiting>({ ...REQUESTED, ...PLACEMENT });
 const INSERT_WAITING = { name: 'insert_waiting', text: insertOf(REQUESTED, WAITING.unnest()) };
 
 /**
- * Resolves with the IDs of the messages that are new. If an ID is repeated, the first message counts. Messages with a placement reach the
- * scheduler in the order of the list. `client` must be in a transaction.
+ * Resolves with the newly inserted IDs. If an ID appears twice, the first message wins. Messages with a placement enter the scheduler in
+ * list order. `client` must be in a transaction.
  */
 export async function insertWaiting(client: PoolClient, messages: readonly Waiting[]): Promise<string[]> {
   const seen = new Set<string>();
@@ -64,10 +64,10 @@ export async function insertWaiting(client: PoolClient, messages: readonly Waiti
 export const insertAllWaiting = (pool: Pool, messages: readonly Arrived[]): Promise<string[]> =>
   writeOrEscape(messages, escapeMessage, (some) => inTransaction(pool, (client) => insertWaiting(client, some)));
 
-/** The counters of a source are spread over this many rows, so that connections rarely wait for each other. */
+/** Each source's counters are sharded across this many rows to reduce lock contention. */
 const SLOTS = 8;
 
-/** Returns SQL that adds the rows of a query to the counters of their sources. To avoid deadlocks, it must be the last write of its transaction. */
+/** Returns SQL that adds the `counts` query's rows to the per-source counters. Must be the transaction's last write, to avoid deadlocks. */
 export const countReceived = (counts: string): string => `
   insert into ingestion.received_totals as t (source, received, duplicates, ignored, ignored_types, slot)
   select *, pg_backend_pid() % ${SLOTS} from (${counts}) counts order by 1
@@ -76,7 +76,7 @@ export const countReceived = (counts: string): string => `
          ignored_types = case when excluded.ignored_types is null then t.ignored_types else
            ${topTypesOf('select * from jsonb_each_text(t.ignored_types) union all select * from jsonb_each_text(excluded.ignored_types)')} end`;
 
-/** A message that is not a candidate is only counted, because it is ignored or known to be a duplicate. */
+/** `isCandidate` is false for ignored messages and known duplicates, which are counted but not inserted. */
 interface Received {
   message: ReceivedMessage;
   messageId: string;
@@ -102,7 +102,7 @@ function statementOf(isPlaced: boolean) {
   });
   const placement = Object.entries(PLACEMENT).map(([name, [type]]) => (isPlaced ? name : `null::${type} as ${name}`));
   const isNew = '(message_id in (table inserted)) is true';
-  // The bodies are not part of `given`, which PostgreSQL keeps in a temporary store.
+  // Keep the bodies out of `given`, because PostgreSQL materializes that CTE.
   const text = `
     with given as (select ${namesOf(RECEIVED)}, ignored, ignored_type, ${placement.join(', ')} from ${bulk.unnest()}),
     inserted as (${insertOf(RECEIVED, 'given where message_id is not null order by message_id', '(reason is not null)')}),
@@ -120,6 +120,6 @@ function statementOf(isPlaced: boolean) {
 }
 const [plain, placed] = [statementOf(false), statementOf(true)];
 
-/** Returns a single statement that inserts and counts the messages of webhooks and queues. Its rows are the IDs of the new messages. */
+/** Builds a single statement that inserts and counts messages from webhooks and queues. The statement returns the newly inserted IDs. */
 export const receiveStatement = (received: readonly Received[]) =>
   (received.some(({ message }) => message.placement) ? placed : plain)(received);

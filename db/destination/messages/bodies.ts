@@ -5,7 +5,7 @@ import { bulkOf } from '../../bulk.ts';
 import { type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import type { Statement } from '../../together.ts';
 
-/** Table `message_bodies` stores the data for the next attempt of a message, because tickets contain only IDs. */
+/** Tickets carry only IDs, so the `message_bodies` table stores the payload for a message's next attempt. */
 
 type WithBody = Pick<Message, 'messageId' | 'traceparent' | 'body'>;
 
@@ -32,16 +32,16 @@ const writeBodies =
     });
   };
 
-/** Leaves existing bodies as they are. */
+/** Inserts bodies, skipping any that already exist. */
 export const keepBodies = writeBodies('keep_bodies', 'nothing');
 
-/** Writes the bodies of newer versions. */
+/** Upserts bodies for newer versions. */
 export const replaceBodies = writeBodies(
   'replace_bodies',
   'update set traceparent = excluded.traceparent, body = excluded.body, progress = null',
 );
 
-/** Deletes the bodies of older versions, which must not be mistaken for those of newer ones. */
+/** Deletes stale bodies, so that an old version's body is not mistaken for the new version's. */
 export async function dropBodies(client: PoolClient, messages: readonly WithBody[]): Promise<void> {
   if (messages.length === 0) return;
   await client.query({
@@ -66,7 +66,7 @@ export async function keepProgress(client: PoolClient, attempts: readonly Attemp
   });
 }
 
-/** Reads the field `origin` from the beginning of the body of a large row. */
+/** Reads a large row's `origin` field, fetching only the start of the body. */
 export async function readOrigin(pool: Pool, messageId: string): Promise<unknown> {
   const text = 'select substring(body for 4096) as start from ingestion.message_bodies where message_id = $1';
   const [row] = await rowsOf<{ start: Buffer }>(pool, text, [messageId]);
@@ -76,7 +76,7 @@ export async function readOrigin(pool: Pool, messageId: string): Promise<unknown
 
 const BODIES_AT_ONCE = 5_000;
 
-/** Deletes the bodies of messages that were stored more than `after` ms ago, except for those that are kept for repeats or for sending again. */
+/** Deletes the bodies of messages stored more than `after` ms ago, except bodies kept for a rerun or resend. */
 export async function forgetBodies(pool: Pool, after: number, stop: AbortSignal): Promise<void> {
   for (let from: string | undefined = '00000000-0000-0000-0000-000000000000'; from !== undefined && !stop.aborted;) {
     const found: { rows: { last: string; looked: number }[] } = await pool.query({

@@ -1,4 +1,4 @@
-// Runs the transitions of `transitions.ts`, and adds the rules that all of them share.
+// Applies the transitions defined in `transitions.ts` and enforces their common rules.
 import type pg from 'pg';
 import type { Arrived, MessageState } from '../../../messages/message.ts';
 import { bulkOf, type Columns } from '../../bulk.ts';
@@ -10,7 +10,7 @@ export type Identified = Pick<Arrived, 'messageId'>;
 /** SQL expressions by column name. */
 type Assignments = Readonly<Record<string, string>>;
 
-/** A change of messages. In its SQL, `m` is the row before the change, and `i` has the columns of `input`. */
+/** Describes an update to messages. In the SQL fragments, `m` is the row before the update and `i` holds the `input` columns. */
 export interface Transition<Item = Identified> {
   /** Messages in other states are skipped. */
   from: readonly MessageState[];
@@ -19,14 +19,14 @@ export interface Transition<Item = Identified> {
   where?: string;
   /** Overrides the assignments that `to` implies. */
   set?: Assignments;
-  /** Replaces the body, and deletes the progress of its steps. The caller must be in a transaction. */
+  /** Replaces the body and clears step progress. The caller must be in a transaction. */
   body?: (item: Item) => Arrived;
   /** By default, the same statement notifies the scheduler of each changed message that has a lane. */
   notifies?: false;
 }
 
 export const cleared = (...columns: string[]): Assignments => Object.fromEntries(columns.map((name) => [name, 'null']));
-/** Assigns each of these columns its value in `i`. */
+/** Builds a `column = i.column` assignment for each column. */
 export const copied = (columns: object): Assignments =>
   Object.fromEntries(Object.keys(columns).map((name) => [name, `i.${name}`]));
 export const setList = (set: Assignments): string =>
@@ -34,12 +34,12 @@ export const setList = (set: Assignments): string =>
     .map((pair) => pair.join(' = '))
     .join(', ');
 
-/** Part of every change that sets the state. The new revision makes operations skip a message that they have read before. */
+/** Included in every state change. Bumping the revision lets operations detect a stale read and skip the message. */
 export const REVISED = { revision: 'm.revision + 1', changed_at: 'now()' };
 const NO_ERROR = cleared('died_at', ...Object.keys(ERROR));
 const GIVEN_UP = { due_at: 'null', died_at: 'coalesce(m.died_at, now())' };
 
-/** The columns that a message gets when it enters a state. Only `settle.ts` stores a message, or lets it wait again within its cycle. */
+/** Column values to set on entering each state. Only `settle.ts` moves a message to `stored`, or back to `waiting` within the same cycle. */
 const ON_ENTRY = {
   waiting: {
     ...NO_ERROR,
@@ -54,7 +54,7 @@ const ON_ENTRY = {
   deleted: { ...NO_ERROR, ...cleared('due_at', 'title', 'failures') },
 };
 
-/** Returns the UPDATE of a transition for the rows that meet `condition`. Unlike `change`, it does not write bodies or notify the scheduler. */
+/** Builds a transition's UPDATE for rows matching `condition`. Unlike `change`, does not write bodies or notify the scheduler. */
 export function updateOf(transition: Transition<never>, condition: string, input?: string): string {
   const { from, to, where = 'true' } = transition;
   const set: Assignments = { ...(to && { state: `'${to}'`, ...ON_ENTRY[to] }), ...transition.set };
@@ -67,7 +67,7 @@ export function updateOf(transition: Transition<never>, condition: string, input
 export const deleteOf = (condition: string): string =>
   `delete from ingestion.messages where ${condition} and state not in ('waiting', 'dead')`;
 
-/** Common table expressions that write no row, but fail unless the table is writable. */
+/** No-op CTEs that fail if the table is not writable. */
 export const EMPTY_WRITES = `inserted as (insert into ingestion.messages select * from ingestion.messages where false),
   updated as (update ingestion.messages set attempt = attempt where false)`;
 
@@ -82,13 +82,13 @@ type Changed = { id: string } & Record<'cycle' | 'deaths', number>;
 interface ChangeOptions {
   /** Prepares the statement under this name. */
   name?: string;
-  /** Common table expressions that write other tables. They see messages as they were before, and their IDs in `changed`. */
+  /** Extra CTEs that write to other tables. They see the messages as of before the update, and can read the updated IDs from `changed`. */
   also?: string;
-  /** The parameters of `also`. */
+  /** Parameter values for `also`. */
   values?: readonly unknown[];
 }
 
-/** Applies a transition in one statement, and resolves with the messages that it changed. They reach the scheduler in the order of `items`. */
+/** Applies a transition in one statement and resolves with the changed messages. The scheduler is notified in `items` order. */
 export async function change<Item extends Identified>(
   client: Pool | pg.ClientBase,
   transition: Transition<Item>,
@@ -103,7 +103,7 @@ export async function change<Item extends Identified>(
   const update = input
     ? updateOf(transition, 'm.message_id = i.message_id', bulk.unnest(values.length + 1))
     : updateOf(transition, `m.message_id = any ($${values.length + 1}::uuid[])`);
-  // The function is volatile, so it sees the changed rows. `is true` makes PostgreSQL hash their IDs even where hash joins are disabled.
+  // `look_again` is volatile, so it sees the updated rows. `is true` makes PostgreSQL hash the IDs even when hash joins are disabled.
   const notify = `ingestion.look_again(array(
     select id from unnest($${parameters.length}::uuid[]) id where (id in (select message_id from changed where lane is not null)) is true))`;
   const text = `
@@ -115,7 +115,7 @@ export async function change<Item extends Identified>(
   return changed;
 }
 
-/** Returns the items that `change` has changed, in their original order. */
+/** Returns the items that `change` updated, in their original order. */
 export function changedAmong<Item extends Identified>(
   items: readonly Item[],
   changed: readonly { id: string }[],

@@ -1,25 +1,25 @@
-// A claim tells other consumers that an attempt is running. The compare-and-swap does not depend on it.
+// A claim tells other consumers that an attempt is running. Claims are advisory: the compare-and-swap does not rely on them.
 import type { Message } from '../../../messages/message.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
 /** Migration 0035 describes the fields. */
 type ClaimsRow = Record<'attempts' | 'disconnected', string[]>;
 
-/** Names the next attempt of a message. Two versions of a row have the same position until one of them is settled. */
+/** Identifies a message's next attempt. Includes the digest because two versions of a row share a position until one is settled. */
 export const claimOf = ({ messageId, cycle, attempt, version }: Message): string =>
   `${messageId} ${cycle} ${attempt} ${version?.digest ?? ''}`;
 
-/** The claims of a consumer that has died end soon after its connection. If it hangs or is unreachable, they expire at `until`. */
+/** A crashed consumer's claims expire soon after its connection closes. A hung or unreachable consumer's claims expire at `until`. */
 const CURRENT = `
   select attempts, disconnected from ingestion.claims
    where until > now() and (seen_at > now() - interval '2 s' or exists (select from pg_catalog.pg_stat_get_activity(backend)))`;
 
-/** SQL for the IDs of the messages whose attempts are running. */
+/** SQL that selects the IDs of messages with a running attempt. */
 export const CLAIMED_IDS = `select left(unnest(attempts), 36)::uuid from (${CURRENT}) c`;
 
 export const readClaims = (pool: Pool): Promise<ClaimsRow[]> => rowsOf(pool, { name: 'read_claims', text: CURRENT });
 
-/** Replaces the claims of a consumer. They last for up to `time` ms. */
+/** Replaces a consumer's claims. The new claims expire after at most `time` ms. */
 export async function writeClaims(pool: Pool, consumer: string, row: ClaimsRow, time: number): Promise<void> {
   await pool.query(
     `insert into ingestion.claims values ($1, $2, $3, pg_backend_pid(), now(), now() + $4 * interval '1 ms')
@@ -29,7 +29,7 @@ export async function writeClaims(pool: Pool, consumer: string, row: ClaimsRow, 
   );
 }
 
-/** Also deletes the rows that dead consumers have left behind. */
+/** Also deletes stale rows left by crashed consumers. */
 export async function deleteClaims(pool: Pool, consumer: string): Promise<void> {
   await pool.query(`delete from ingestion.claims where consumer = $1 or until < now() - interval '1 hour'`, [consumer]);
 }

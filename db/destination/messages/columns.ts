@@ -1,10 +1,10 @@
-// The groups of columns that inserts, transitions and settlements have in common.
+// Column groups shared by inserts, transitions and settlements.
 import { causeKey } from '../../../messages/cause.ts';
 import type { Failure } from '../../../messages/failure.ts';
 import type { Arrived, DeadLetterReason } from '../../../messages/message.ts';
 import type { Columns } from '../../bulk.ts';
 
-/** The columns that the sender determines. A newer version replaces all of them. */
+/** Columns supplied by the sender. A newer version overwrites all of them. */
 export const ARRIVED: Columns<Arrived> = {
   kind: ['text', ({ kind }) => kind],
   source: ['text', ({ source }) => source],

@@ -6,8 +6,8 @@ import { escapeMessage, writeOrEscape } from './encoding.ts';
 import { countCrash, uncountCrash } from './transitions.ts';
 
 /**
- * Counts a crash in advance, before the process runs a quarantined message. Settling the message resets the counter. Resolves with the
- * number of earlier crashes, or undefined if the message has moved on.
+ * Increments the crash counter before a quarantined message runs. Settling the message resets the counter. Resolves with the number of
+ * previous crashes, or undefined if the message has advanced in the meantime.
  */
 export async function expectCrash(pool: Pool, message: Message): Promise<number | undefined> {
   const [row] = await writeOrEscape([message], escapeMessage, (alone) =>
@@ -19,7 +19,7 @@ export async function expectCrash(pool: Pool, message: Message): Promise<number 
   return row && row.deaths - 1;
 }
 
-/** Undoes `expectCrash` if the process survives, but requeues the message without settling it. */
+/** Undoes `expectCrash`. Used when the process survived but is requeuing the message without settling it. */
 export async function takeCrashBack(pool: Pool, message: Message): Promise<void> {
   await change(pool, uncountCrash, [message]);
 }

@@ -4,14 +4,14 @@ import { keptTitleOf } from '../../../messages/title.ts';
 import { lacksCharacter } from '../../errors.ts';
 
 /**
- * A destination with an encoding such as LATIN1 lacks most characters. Our own tables must still accept every message, or a single one
- * would stop its lane.
+ * Encodings such as LATIN1 cannot represent most characters. Our own tables must accept every message regardless of the destination's
+ * encoding, or one message could block its lane.
  */
 
-/** Escapes the strings of an item, and with `withNames` also the names of its kind and source, under which it is counted. */
+/** Escapes an item's strings. `withNames` also escapes the kind and source names, which the totals are keyed by. */
 type Escape<Item> = (item: Item, withNames: boolean) => Item;
 
-/** Writes items. If the database lacks a character, the batch is split until the offending item is found, and only that one is escaped. */
+/** Writes items. If the database cannot encode a character, bisects the batch and escapes only the offending item. */
 export async function writeOrEscape<Item, Result>(
   items: readonly Item[],
   escape: Escape<Item>,
@@ -35,7 +35,7 @@ export async function writeOrEscape<Item, Result>(
   );
 }
 
-/** Escaping does not change the meaning of a version's key, because that is JSON. */
+/** `version.key` is JSON, so escaping it is lossless. */
 export function escapeMessage<Some extends Omit<Arrived, 'messageId' | 'body'>>(
   message: Some,
   withNames: boolean,

@@ -1,12 +1,12 @@
-// Column `failures` of a message has its latest failed attempts. The statement that settles an attempt writes the row anyway, so this
-// history needs no extra write, and a success clears it.
+// A message's `failures` column holds its most recent failed attempts, and is cleared on success. Settling an attempt updates the row
+// anyway, so this history costs no extra write.
 import { type StepRecord, stepRecordOf } from '../../../messages/attempt-record.ts';
 import { escapeUnicode, type Failure, type FailureKind, storableError } from '../../../messages/failure.ts';
 import type { Attempt, Message } from '../../../messages/message.ts';
 import { CONSUMER, recordedAttempt } from '../../../messages/record.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 
-/** In characters. The history has at least about 20 attempts, and more if their errors are short. */
+/** In characters. Enough for about 20 attempts, or more if the errors are short. */
 const LONGEST_HISTORY = 8_000;
 const LONGEST_ERROR = 300;
 
@@ -38,7 +38,7 @@ type Line = [
 
 const consumer = escapeUnicode(CONSUMER);
 
-/** The line that an attempt adds to the history. Undefined unless it has failed. */
+/** Formats an attempt as a history line. Returns undefined if the attempt did not fail. */
 export function failureLineOf({ message, outcome, endedAt, durationMs }: Attempt): string | undefined {
   const { error } = outcome;
   if (!error) return undefined;
@@ -59,15 +59,15 @@ export function failureLineOf({ message, outcome, endedAt, durationMs }: Attempt
 function stepOf(message: Message): string {
   const { content, progress } = message;
   if (!content || !('message' in content) || !content.kind.steps) return '{}';
-  // The encoding of the database may lack a character of the step's name.
+  // Escape the step name, since the database encoding may not support all its characters.
   return escapeUnicode(JSON.stringify(stepRecordOf(recordedAttempt(content, progress, message) ?? {})));
 }
 
-/** SQL for the history of `messages m` with another line, which may be null. It cuts off the beginning of a long history. */
+/** SQL that appends `line`, unless null, to the failure history of `messages m`. A long history is truncated from the front. */
 export const withFailure = (line: string): string =>
   `case when ${line} is null then m.failures else right(concat(m.failures, ${line}), ${LONGEST_HISTORY}) end`;
 
-/** The columns of a message that are only read for display. */
+/** Message columns that are only read for display. */
 export interface Trail {
   title: string | undefined;
   errorStack: string | undefined;
@@ -81,7 +81,7 @@ export async function readTrail(pool: Pool, messageId: string): Promise<Trail> {
     'select title, error_stack, failures from ingestion.messages where message_id = $1',
     [messageId],
   );
-  // Each line begins with a line break, so the first part is empty, or the rest of a line that was cut.
+  // Every entry starts with a newline, so skip the first segment: it is either empty or a truncated entry.
   const lines = row?.failures?.split('\n').slice(1) ?? [];
   return { title: row?.title ?? undefined, errorStack: row?.error_stack ?? undefined, failures: lines.map(failureOf) };
 }

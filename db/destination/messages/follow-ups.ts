@@ -1,4 +1,4 @@
-// Creates the follow-ups of attempts in the transaction that settles them, and reads which message has sent which.
+// Creates follow-ups in the transaction that settles their parent's attempt, and reads the parent-child links.
 import { escapeUnicode } from '../../../messages/failure.ts';
 import { FOLLOW_UP_SOURCE, followUpsOf } from '../../../messages/follow-ups.ts';
 import type { Arrived, Attempt, Message, MessageState, FollowUp } from '../../../messages/message.ts';
@@ -13,8 +13,8 @@ import { readUnknownMessages } from '../totals.ts';
 type Child = Arrived & Pick<FollowUp, 'sentAt' | 'options'> & { parent: Message; call: number };
 
 /**
- * Accepts the follow-ups of attempts that this transaction has settled, in the order of the calls of `send`. To avoid deadlocks, it has to
- * be the last write before the commit. It runs no statement if the attempts have sent nothing.
+ * Inserts the follow-ups for attempts settled in this transaction, in `send` call order. Must be the last write before the commit, to avoid
+ * deadlocks. No-op if there are no follow-ups.
  */
 export async function acceptFollowUps(client: PoolClient, settled: readonly Attempt[]): Promise<void> {
   if (!settled.some(({ outcome }) => outcome.followUps)) return;
@@ -29,7 +29,7 @@ export async function acceptFollowUps(client: PoolClient, settled: readonly Atte
     const values = [FOLLOW_UP_SOURCE, created.length, children.length - created.length, ...LINKS.values(created)];
     await client.query({ name: 'link_follow_ups', text: LINK_AND_COUNT, values });
   } catch (cause) {
-    // The error would otherwise be blamed on the table of a kind.
+    // Wrap table errors so that they are not blamed on the kind's own table.
     throw isTableError(cause) ? new Error(`follow-ups cannot be stored: ${cause.message}`, { cause }) : cause;
   }
 }
@@ -41,8 +41,8 @@ const childrenOf = (attempt: Attempt): Child[] =>
   }));
 
 /**
- * Leaves out the follow-ups whose keys have been used. An insert would skip them, too, but it would first wait for a transaction that is
- * settling them, which may itself be waiting for a message of this one.
+ * Filters out follow-ups whose keys are already used. The insert would skip them too, but could deadlock: it would block on any transaction
+ * settling the existing message, and that transaction may be waiting for one of our messages.
  */
 async function withoutDuplicates(client: PoolClient, children: readonly Child[]): Promise<Child[]> {
   const keyed = children.flatMap(({ messageId, options }) => (options.key === undefined ? [] : messageId));
@@ -50,7 +50,7 @@ async function withoutDuplicates(client: PoolClient, children: readonly Child[])
   return children.filter(({ messageId, options }) => options.key === undefined || unused.delete(messageId));
 }
 
-/** The encoding of the database may lack a character of a group or a title. That must not end the transaction, so such a write gets a savepoint. */
+/** Uses a savepoint if a group or title might not be encodable, so that an encoding error does not abort the transaction. */
 function insertChildren(client: PoolClient, children: readonly Child[]): Promise<string[]> {
   const names = children
     .map(({ kind, placement, keptTitle = '' }) => kind + keptTitle + (placement?.group ?? ''))
@@ -77,7 +77,7 @@ const LINKS = bulkOf<Child>({
   call: ['int4', ({ call }) => call],
 });
 
-// A link can only exist already if an operator has deleted its message.
+// A conflict is only possible if an operator deleted the message and left its link behind.
 const LINK_AND_COUNT = `
   with linked as (
     insert into ingestion.follow_ups (${LINKS.names}) select * from ${LINKS.unnest(4)}
@@ -87,7 +87,7 @@ const LINK_AND_COUNT = `
   )
   ${countReceived('values ($1::text, $2::int, $3::int, 0, null::jsonb)')}`;
 
-/** The parent or a follow-up of a message. The position is that of the attempt that has sent the follow-up. */
+/** A message's parent or follow-up. The position identifies the attempt that sent the follow-up. */
 export interface Relative extends Position {
   messageId: string;
   kind: string;
@@ -105,7 +105,7 @@ export async function readParent(pool: Pool, messageId: string): Promise<Relativ
   return (await rowsOf<Relative>(pool, text, [messageId]))[0];
 }
 
-/** Resolves with the latest follow-ups of a message, in the order in which they were sent. */
+/** Resolves with a message's most recent follow-ups, in send order. */
 export async function readFollowUps(pool: Pool, messageId: string, limit?: number): Promise<Relative[]> {
   const text = `
     select ${RELATIVE} from ingestion.follow_ups f join ingestion.messages m using (message_id)

@@ -1,4 +1,4 @@
-// Finds messages by their keys. The ID of a message is derived from its key, so this needs no index besides the primary key.
+// Looks up messages by key. Message IDs are derived from keys, so the primary key is the only index needed.
 import { timeOrderedId } from '../../../messages/body.ts';
 import { type Kinds, namesFor } from '../../../messages/message-kind.ts';
 import { HTTP_SOURCE, idOfKey, idOfReceived, idOfRequest, numberOfRow } from '../../../messages/outgoing.ts';
@@ -9,14 +9,14 @@ import { TOTALS_NOW } from '../totals.ts';
 const MAX_OWNERS = 5_000;
 
 /**
- * Resolves with the IDs of the messages that a publisher, a handler, an HTTP request, a webhook or another program's queue has sent with
- * this key. If an idempotency key was used again after it had expired, it finds the first and the latest message.
+ * Resolves with the IDs of messages sent with this key, whether by a publisher, handler, HTTP request, webhook or another program's queue.
+ * If an idempotency key was reused after expiring, the result includes the first and the latest message.
  */
 export async function findByKey(pool: Pool, kinds: Kinds, key: string): Promise<string[]> {
   return findExisting(pool, await possibleIdsOf(pool, kinds, key));
 }
 
-/** The IDs that a message with this key would have, for each kind and source in the totals. `only` limits the names of the kinds. */
+/** Computes the key's candidate message IDs for every kind and source in the totals. `only` filters by kind name. */
 export async function possibleIdsOf(
   pool: Pool,
   kinds: Kinds,
@@ -49,7 +49,7 @@ export async function findExisting(pool: Pool, candidates: readonly string[]): P
   return rows.flat().filter((id) => id !== null);
 }
 
-/** Skips through the index from one owner to the next. Retention may have deleted all messages of a token. */
+/** Lists distinct owners with a loose index scan. Also includes every API token, since retention may have deleted all of a token's messages. */
 async function readOwners(pool: Pool): Promise<string[]> {
   const text = `
     with recursive owners (owner) as (
@@ -60,12 +60,12 @@ async function readOwners(pool: Pool): Promise<string[]> {
   return (await rowsOf<[string]>(pool, { rowMode: 'array', text })).flat();
 }
 
-/** SQL for the values of the key of `messages m`, separated by spaces. */
+/** SQL that joins the values in `m.row_key` with spaces. */
 export const ROW_KEY_TEXT = `(select string_agg(value, ' ') from json_each_text(m.row_key::json))`;
 
 /**
- * Resolves with the IDs of the source rows of all tables whose key has these values. It only finds keys that begin with a positive integer,
- * because their IDs begin with it. Other IDs are only known to the source.
+ * Resolves with the message IDs of source rows with these key values, across all tables. Works only if the key starts with a positive
+ * integer, which becomes the ID's prefix. For other keys, only the source knows the ID.
  */
 export async function findRows(pool: Pool, values: readonly string[]): Promise<string[]> {
   const number = numberOfRow(values);

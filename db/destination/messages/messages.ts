@@ -41,18 +41,17 @@ const MESSAGE = selectionOf<MessageColumns>([
   ['m.erased_cycle', 'int4'],
 ]);
 
-/** Columns of `messages m` and `joinBodies`. They are read with `rowMode: 'array'`, which is much cheaper than an object for each row. */
+/** The select list for `messages m` plus `joinBodies`. Read it with `rowMode: 'array'`, which is much cheaper than one object per row. */
 export const MESSAGE_COLUMNS = MESSAGE.list;
 
-/** A row with `MESSAGE_COLUMNS`. */
 export type MessageColumns = Parameters<ReturnType<typeof messageReader>>;
 
 /**
- * Returns a function that converts the rows of one result to messages. This is the only place that converts the nulls of the database.
- * Messages share their equal values, because every object that lives as long as an attempt is copied by the garbage collector.
+ * Returns a row-to-message converter for one result set. All conversion of database nulls happens here. Equal values are interned, because
+ * the garbage collector has to copy every object that lives as long as an attempt.
  */
 export function messageReader() {
-  /** Read after the clock of the database, so that a due time can be late but not early. */
+  /** Sampled after the database clock, so computed due times can be late but never early. */
   let now: number | undefined;
   const dateOf = rememberingAll((time: number) => new Date(time));
   const shared = rememberingAll((text: string) => text);
@@ -83,7 +82,7 @@ export function messageReader() {
     erasedCycle: number | null,
   ) => {
     now ??= Date.now();
-    // The driver may overwrite the bytes, so they need a copy. A string is cheaper to collect than a buffer that outlives an attempt.
+    // Copy the bytes, because the driver may reuse its buffer. A string is cheaper to garbage-collect than a long-lived Buffer.
     const text = bytes?.toString('latin1');
     return {
       messageId,
@@ -110,10 +109,10 @@ export function messageReader() {
   };
 }
 
-/** The default size limit of RabbitMQ 4, in bytes. */
+/** RabbitMQ 4's default message size limit, in bytes. */
 const LARGEST_BODY = 16 * 1024 * 1024;
 
-/** Table `message_bodies` with the size of each body. Bodies above the limits, which are in bytes, are null, and so are large rows (see `limitOfKept`). */
+/** Selects from `message_bodies`, adding each body's size. `body` is null if it exceeds the byte limits or is a large row (see `limitOfKept`). */
 const bodiesUpTo = (largest: number, largestReceived: number): string => `
   select message_id, traceparent, progress, octet_length(body) as size,
          case when octet_length(body) > case when is_received then ${largestReceived} else ${largest} end then null
@@ -121,11 +120,11 @@ const bodiesUpTo = (largest: number, largestReceived: number): string => `
               when encode(substring(body for 51), 'escape') <> '{"message_id":"' || message_id then body end as body
     from ingestion.message_bodies`;
 
-/** Joins the bodies of `messages m` as `b`. Bodies above these limits are left for `withLargeBody`. */
+/** Joins bodies to `messages m` as `b`. Bodies over the limits are omitted and must be loaded with `withLargeBody`. */
 export const joinBodies = (largest = LARGEST_BODY, largestReceived = MAX_BODY_BYTES): string =>
   `left join (${bodiesUpTo(largest, largestReceived)}) b on b.message_id = m.message_id`;
 
-/** Reads the messages that `clauses` select from `messages m`. Large bodies are left out, because a batch of them could exhaust the memory. */
+/** Selects from `messages m` with the given `clauses`. Omits large bodies, because a batch of them could exhaust memory. */
 export async function selectMessages(client: PoolClient, clauses: string, values: unknown[]): Promise<KeptMessage[]> {
   const text = `select ${MESSAGE_COLUMNS} from ingestion.messages m ${joinBodies(MAX_BODY_BYTES)} ${clauses}`;
   const messageOf = messageReader();
@@ -137,10 +136,7 @@ const IDS = bulkOf<string>({ message_id: ['uuid', (id) => id] });
 /** For fewer rows than this, planning the COPY takes longer than it saves. */
 const FEWEST_READ_BY_COPY = 100;
 
-/**
- * `expected` is how many of the messages probably have a row. It only affects the speed. Received messages with more than `largestReceived`
- * bytes come without their bodies.
- */
+/** `expected` is a performance hint: how many of the IDs are likely to exist. Received messages over `largestReceived` bytes are returned without a body. */
 export async function readMessages(
   pool: Pool,
   messageIds: readonly string[],
@@ -162,7 +158,7 @@ export async function readMessages(
   return messages;
 }
 
-/** COPY takes no parameters, so it reads the IDs from a setting that lasts until the end of the round trip. */
+/** COPY takes no parameters, so pass the IDs in a transaction-local setting. */
 const setIds = (messageIds: readonly string[]): Statement => ({
   name: 'set_message_ids',
   text: `select from set_config('ingestion.message_ids', $1, true)`,
@@ -175,8 +171,8 @@ const copyMessages = (
   onRow: (row: MessageColumns) => void,
 ): Statement[] => [
   setIds(messageIds),
-  // A full join reads each index in one pass, while a left join searches for each body separately. `num_nulls` drops bodies without a
-  // message. With `is not null`, the planner would use a left join.
+  // A full join scans each index once, while a left join looks up each body separately. `num_nulls` filters out orphaned bodies. Using `is
+  // not null` there would let the planner switch to a left join.
   MESSAGE.copy(
     (list) => `
       with wanted as materialized (select current_setting('ingestion.message_ids')::uuid[])
@@ -191,8 +187,8 @@ const copyMessages = (
 const BODY = selectionOf<[body: Buffer]>([['b.body', 'bytea']]);
 
 /**
- * Resolves with a copy of a message that has its body, if that was too large to be read with its row. The body stays missing if the message
- * has begun another cycle since, because an edit may have replaced it.
+ * Loads a body that was too large to read with its row, and resolves with a copy of the message. If the message has since started a new
+ * cycle, the body is left undefined, because an edit may have replaced it.
  */
 export async function withLargeBody<Some extends Message>(pool: Pool, message: Some): Promise<Some> {
   const { messageId, cycle, largeBytes } = message;
@@ -215,7 +211,7 @@ export async function adoptMessages(pool: Pool, messages: readonly Message[]): P
   return adopted.map(({ id }) => id);
 }
 
-/** Makes the next attempt of messages due after `delay` ms. Skips messages that have changed since they were read. */
+/** Schedules each message's next attempt for `delay` ms from now. Skips messages that have changed since they were read. */
 export async function postponeMessages(pool: Pool, messages: readonly Message[], delay: number): Promise<void> {
   const fresh = messages.filter(({ state }) => state === 'new');
   if (fresh.length > 0) await insertAllWaiting(pool, fresh);
@@ -223,9 +219,9 @@ export async function postponeMessages(pool: Pool, messages: readonly Message[],
 }
 
 /**
- * Passes messages that are overdue by more than `overdue` ms to `publishAgain`, and then sets their due time to now, so that the next
- * sweep skips them. `except` are kinds of messages that have a reason to be late. Resolves with the number of messages, which is 0 while
- * another process sweeps. Skips running attempts, and messages in the scheduler, which need no tickets.
+ * Passes messages more than `overdue` ms late to `publishAgain`, then resets their due time to now so that the next sweep skips them.
+ * Ignores the kinds in `except`, running attempts, and messages in the scheduler (which need no tickets). Resolves with the number swept,
+ * or 0 if another process is already sweeping.
  */
 export const sweepOverdue = (
   pool: Pool,
@@ -234,7 +230,7 @@ export const sweepOverdue = (
 ): Promise<number> =>
   inTransaction(pool, async (client) => {
     if (!(await takesLock(client, 'order-ingestion sweep of overdue messages'))) return 0;
-    // Publishing may take longer than the timeout of an idle transaction.
+    // Publishing may exceed the usual idle-in-transaction timeout.
     await client.query(`set local idle_in_transaction_session_timeout to '2min'`);
     const oldest = `where m.due_at < now() - $1 * interval '1 ms' and m.kind <> all ($3::text[]) and m.lane is null
                       and m.message_id not in (${CLAIMED_IDS}) order by m.due_at limit $2`;

@@ -1,5 +1,5 @@
-// Stores messages that other programs have written, and counts them in the same transaction. Their sender gets its answer or its
-// acknowledgment afterwards, so their bodies never pass through our queues.
+// Stores and counts messages from other programs in a single transaction. The sender gets a response or acknowledgment only after the
+// commit, so the bodies never need to pass through our queues.
 import type { ReceivedMessage } from '../../../messages/incoming.ts';
 import { isScheduled } from '../../../messages/placement.ts';
 import { refusalOf } from '../../errors.ts';
@@ -8,19 +8,19 @@ import { countFitting, receiveStatement } from './accept.ts';
 import { escapeDead, escapeMessage, writeOrEscape } from './encoding.ts';
 
 export interface Receipt {
-  /** A duplicate has the ID of the message that it repeats. */
+  /** For a duplicate, this is the original message's ID. */
   messageId: string;
-  /** `refused`: the destination rejects this message, which is neither stored nor counted. */
+  /** `refused` means the destination rejected the message, so it was neither stored nor counted. */
   status: 'new' | 'duplicate' | 'ignored' | 'refused';
-  /** The caller should publish a ticket for the first attempt. Otherwise, the message waits for the sweeper. */
+  /** If true, the caller should publish a ticket for the first attempt. Without that ticket, the message waits for the sweeper. */
   needsTicket: boolean;
-  /** Why it was refused. */
+  /** The reason, if `status` is `refused`. */
   error?: string;
 }
 
 /**
- * Stores the messages that are new, and resolves with a receipt for each, in their order. Rejects if the destination is unavailable. Some
- * may have been stored by then, which count as duplicates when the call is repeated. `beforeCommit` can throw to roll a statement back.
+ * Stores new messages and resolves with one receipt per input message, in order. Rejects if the destination is unavailable. Any messages
+ * stored before the failure count as duplicates on retry. `beforeCommit` can throw to roll back the current statement.
  */
 export async function receive(
   pool: Pool,
@@ -28,7 +28,7 @@ export async function receive(
   beforeCommit?: () => void,
 ): Promise<Receipt[]> {
   const receipts: Receipt[] = [];
-  // Both functions split a batch in order, so the receipts keep the order of the messages.
+  // `writeOrEscape` and `isolateRefused` both preserve order when splitting a batch, so the receipts line up with the messages.
   const write = async (some: readonly ReceivedMessage[]) => {
     receipts.push(...(await writeOrEscape(some, escapeReceived, (escaped) => insert(pool, escaped, beforeCommit))));
   };
@@ -50,7 +50,7 @@ const escapeReceived = (message: ReceivedMessage, withNames: boolean): ReceivedM
   dead: message.dead && escapeDead(message.dead),
 });
 
-/** Writes with a single statement, which is its own transaction. */
+/** Writes the batch atomically, in a single statement. */
 async function insert(pool: Pool, messages: readonly ReceivedMessage[], beforeCommit?: () => void): Promise<Receipt[]> {
   const known = await readKnown(pool, messages);
   const seen = new Set<string>();
@@ -73,13 +73,13 @@ async function insert(pool: Pool, messages: readonly ReceivedMessage[], beforeCo
     if (message.isIgnored) return { messageId, status: 'ignored', needsTicket: false };
     if (isFirst && inserted.has(messageId))
       return { messageId, status: 'new', needsTicket: !message.dead && !isScheduled(message.placement) };
-    // Other duplicates get no ticket, because a second one would let two consumers run the same attempt.
+    // Only a redelivery still awaiting its first attempt gets a ticket. Otherwise a second ticket would let two consumers run the same attempt.
     const needsTicket = isFirst && message.redelivered && known.get(messageId) === true;
     return { messageId, status: 'duplicate', needsTicket };
   });
 }
 
-/** Looks up the messages that have aliases or were redelivered. Maps the IDs that exist to whether they wait for their first attempt. */
+/** Looks up messages that have aliases or were redelivered. Maps each existing ID to true if it is still awaiting its first attempt. */
 async function readKnown(pool: Pool, messages: readonly ReceivedMessage[]): Promise<Map<string, boolean>> {
   const ids = messages.flatMap(({ messageId, formerIds, redelivered }) =>
     redelivered || formerIds.length > 0 ? [messageId, ...formerIds] : [],
@@ -90,8 +90,8 @@ async function readKnown(pool: Pool, messages: readonly ReceivedMessage[]): Prom
 }
 
 /**
- * Returns a function that receives one message. Messages that arrive while a transaction is open share the next one. It rejects if the
- * destination is unavailable.
+ * Returns a function that receives one message and rejects if the destination is unavailable. Messages that arrive during a transaction are
+ * batched into the next one.
  */
 export function createReceiver(pool: Pool): (message: ReceivedMessage) => Promise<Receipt> {
   const waiting: { message: ReceivedMessage; resolve: (receipt: Receipt) => void; reject: (error: unknown) => void }[] =
@@ -116,7 +116,7 @@ export function createReceiver(pool: Pool): (message: ReceivedMessage) => Promis
       waiting.push({ message, resolve, reject });
       if (isWriting) return;
       isWriting = true;
-      // Requests that are read in the same turn of the event loop share the first transaction, too.
+      // Defer the first write, so that requests from the same event loop turn are batched too.
       setImmediate(() => void writeAll());
     });
 }

@@ -1,4 +1,4 @@
-// Lets a message process its current content once more. `consumer/late-attempts.ts` decides when that is necessary.
+// Reruns a message with its current content. `consumer/late-attempts.ts` decides when a rerun is needed.
 import type { Attempt, KeptMessage, Message } from '../../../messages/message.ts';
 import { bulkOf } from '../../bulk.ts';
 import type { Pool, PoolClient } from '../../pool.ts';
@@ -12,7 +12,7 @@ const KEPT = bulkOf<Message>({
   kept_cycle: ['int4', ({ cycle }) => cycle],
 });
 
-/** Keeps the bodies of successful attempts that may have to be repeated. Call it in the transaction that settles them. */
+/** Keeps the bodies of successful attempts that may need a rerun. Call inside the settling transaction. */
 export async function keepForRepeats(client: PoolClient, settled: readonly Attempt[]): Promise<void> {
   const kept: Message[] = [];
   for (const { message, outcome } of settled)
@@ -27,7 +27,7 @@ export async function keepForRepeats(client: PoolClient, settled: readonly Attem
   });
 }
 
-/** Protects the bodies from erasure and retention, because they run again once these attempts end. Locked rows wait for the next report. */
+/** Protects these bodies from erasure and retention, for the rerun that follows a late attempt. Locked rows are skipped until the next report. */
 export async function reportLateAttempts(pool: Pool, messageIds: readonly string[]): Promise<void> {
   await pool.query(
     `update ingestion.message_bodies set late_attempt_at = now() where message_id = any (array(
@@ -37,8 +37,8 @@ export async function reportLateAttempts(pool: Pool, messageIds: readonly string
 }
 
 /**
- * Begins a new cycle with the same content, from the first step, and resolves with the IDs of the messages that have begun one. The others
- * have moved since they were read, or their bodies were not kept.
+ * Starts a new cycle with the same content, from the first step. Resolves with the restarted messages' IDs. Skips messages that have
+ * changed since they were read, or whose bodies were not kept.
  */
 export async function beginRepeats(pool: Pool, messages: readonly KeptMessage[]): Promise<Set<string>> {
   const begun = await change(pool, repeat, messages, {

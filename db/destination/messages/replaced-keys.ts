@@ -1,4 +1,4 @@
-// Once the key of a copy has been replaced, the messages of its earlier keys are outdated: they are never written, and leave the balance.
+// When a copied table's key is replaced, messages that use the old key become outdated. They are never written and drop out of the balance.
 import type pg from 'pg';
 import type { Attempt } from '../../../messages/message.ts';
 import { hasRow, type Pool, rowsOf, transactionOn } from '../../pool.ts';
@@ -7,14 +7,14 @@ import { retireReplaced } from './transitions.ts';
 
 interface Replacement {
   source: string;
-  /** The name of the table in the source. */
+  /** The source table's name. */
   table: string;
-  /** The name and the aliases of the copy's kind. */
+  /** The copy's kind name, plus its aliases. */
   kinds: readonly string[];
   version: number;
 }
 
-/** Once this resolves, no transaction writes a row with a lower version. The lock waits for transactions that have already checked their rows. */
+/** Once this resolves, no transaction can write a row with a lower version. The table lock waits out transactions already past the fence check. */
 export async function fenceOutdated(
   client: pg.ClientBase,
   { source, table, kinds, version }: Replacement,
@@ -32,10 +32,10 @@ export async function fenceOutdated(
   });
 }
 
-/** Retires the outdated messages of a copy. Waiting messages are retired by their next attempt. */
+/** Retires a copy's outdated messages. Waiting messages are retired on their next attempt instead. */
 export async function retireOutdated(client: pg.ClientBase, { source, kinds, version }: Replacement): Promise<void> {
   for (let after: string | undefined = '00000000-0000-0000-0000-000000000000'; after !== undefined;) {
-    // There is no index on the kind, so each statement reads a limited range of all messages.
+    // `kind` is not indexed, so scan the whole table one page per statement.
     const last: { id: string }[] = await rowsOf(
       client,
       `with page as materialized (
@@ -50,14 +50,14 @@ export async function retireOutdated(client: pg.ClientBase, { source, kinds, ver
   }
 }
 
-/** Retires outdated dead letters. A row that its source could not send dies without passing the fence, possibly after `retireOutdated` ran. */
+/** Retires outdated dead letters. Rows that the source could not send bypass the fence, and may be dead-lettered after `retireOutdated` has run. */
 export async function retireOutdatedLetters(pool: Pool): Promise<void> {
   const isOutdated = `died_at is not null and kind = any (array(select kind from ingestion.replaced_keys))
     and version < (select version from ingestion.replaced_keys r where (r.source, r.kind) = (m.source, m.kind))`;
   await pool.query(updateOf(retireReplaced, isOutdated));
 }
 
-/** A statement that finds a row if some of the attempts are outdated. Undefined if none of them can be. */
+/** Builds a query for the fences that could make these attempts outdated. Returns undefined if no attempt is subject to fencing. */
 export function findFences(attempts: readonly Attempt[]) {
   const kinds = new Set<string>();
   let lowest = Infinity;
@@ -74,7 +74,7 @@ export function findFences(attempts: readonly Attempt[]) {
   };
 }
 
-/** Resolves with the attempts that are not outdated. If the transaction of `client` has `settled` the others, it retires their messages. */
+/** Filters out outdated attempts. Pass `settled` if the current transaction has already settled them, so that their messages are also retired. */
 export async function withoutOutdated(
   client: pg.ClientBase,
   attempts: readonly Attempt[],

@@ -9,23 +9,22 @@ import { change } from './change.ts';
 import { escapeMessage } from './encoding.ts';
 import { reuseKey } from './transitions.ts';
 
-/** A request to store a message. */
 interface AcceptedRequest {
-  /** Derived from the idempotency key, or from the body. The first message with this key has it as its ID. */
+  /** Derived from the idempotency key or the body. Also used as the ID of the first message with this key. */
   requestId: string;
-  /** Other IDs that the same request may have had, for example under the aliases of its kind. */
+  /** IDs that the same request may have had in the past, for example under a kind alias. */
   formerIds?: readonly string[];
   message: Omit<Arrived, 'messageId' | 'body'>;
-  /** The body as the client sent it, and as it is processed. */
+  /** `requested` returns the body as the client sent it. `completed` returns the body to process. */
   requested: (messageId: string) => Buffer;
   completed: (messageId: string) => Buffer;
-  /** The time that the client asked for, exactly as it was sent. A repetition has to ask for the same. */
+  /** The requested send time, verbatim. A duplicate request must specify the same value. */
   when?: string | undefined;
   owner: string | undefined;
   title: string | undefined;
-  /** How long after the first message a request with the same `requestId` is a repetition, in milliseconds. */
+  /** The deduplication window for `requestId`, in milliseconds from the first message. */
   ttl: number;
-  /** Without a key, a request with the same body as a failed one is a new attempt, and not a repetition. */
+  /** Without an idempotency key, resending a failed request's body creates a new message instead of counting as a duplicate. */
   hasKey: boolean;
   hasFailed: ((messageId: string) => Promise<boolean>) | undefined;
 }
@@ -37,15 +36,15 @@ interface PreviousRequest {
   messageId: string;
   state: OwnState;
   receivedAt: Date;
-  /** False if only the key is the same, but not the body. */
+  /** False if the key matches but the body differs. */
   isSame: boolean;
-  /** True if the sender did not get what was asked for. */
+  /** True if the earlier request failed from the sender's point of view. */
   failed: boolean;
 }
 
 /**
- * Stores a message that was received over HTTP, unless the request repeats an earlier one, which is then returned as `previous`.
- * If equal requests arrive together, even at different processes, only one stores a message.
+ * Stores a message received over HTTP. For a duplicate request, returns the original as `previous` instead. If identical requests race,
+ * even across processes, only one stores a message.
  */
 export const acceptRequest = (pool: Pool, request: AcceptedRequest): Promise<Acceptance> =>
   storeRequest(pool, request).catch((error: unknown) => {
@@ -63,15 +62,15 @@ export interface Acceptance {
   previous?: PreviousRequest;
 }
 
-/** `verdicts` has the answers of `hasFailed` so far. It is the user's code and may be slow, so it runs between two transactions. */
+/** `verdicts` caches the results of `hasFailed`. That callback is user code and may be slow, so it runs outside the transaction. */
 async function storeRequest(
   pool: Pool,
   request: AcceptedRequest,
   verdicts = new Map<string, boolean | undefined>(),
 ): Promise<Acceptance> {
   const { requestId: currentId, formerIds = [], message, requested, completed, when = '', owner, title } = request;
-  // The stored body may differ from the requested one, and may be deleted or edited before the request is repeated.
-  // Release 1.3.0 stored hashes of bodies in which long numbers were quoted.
+  // Hash the request, because the stored body may differ from it, or be edited or deleted before a duplicate arrives. Long numbers are
+  // quoted to match hashes stored by release 1.3.0.
   const requestHash = (messageId: string) =>
     hash('md5', quoteLongNumbers(requested(messageId).toString()) + when, 'hex');
   const accepted = await inTransaction<Acceptance | { askAbout: string } | undefined>(pool, async (client) => {
@@ -84,7 +83,7 @@ async function storeRequest(
     if (requestId === currentId && (await insert(requestId))) return { messageId: requestId };
 
     const lock = 'select from ingestion.messages where message_id = $1 for update';
-    // Retention may just have deleted the first message.
+    // Start over if retention has just deleted the original message.
     if (!(await hasRow(client, lock, [requestId]))) return undefined;
     const [found] = await rowsOf<Omit<PreviousRequest, 'isSame' | 'failed'> & { hash: string | null }>(
       client,
@@ -102,7 +101,7 @@ async function storeRequest(
       if (request.hasKey || (isSame && !failed))
         return { messageId: found.messageId, previous: { ...previous, isSame, failed } };
     }
-    // Later requests look for the current ID first, and may no longer know the former one.
+    // Prefer the current ID: later requests check it first, and may no longer know the former ID.
     let messageId = currentId;
     if (requestId === currentId || !(await insert(currentId))) await insert((messageId = randomUUID()));
     await change(client, reuseKey, [{ messageId: requestId, latest: messageId }]);
@@ -113,7 +112,7 @@ async function storeRequest(
   return storeRequest(pool, request, verdicts);
 }
 
-/** Resolves with the first of these IDs that a message has, or else with the current one. */
+/** Resolves with the first of these IDs that exists, falling back to `currentId`. */
 async function firstKnown(client: PoolClient, currentId: string, formerIds: readonly string[]): Promise<string> {
   const text =
     'select message_id as id from ingestion.messages where message_id = any ($1) order by array_position($1, message_id)';

@@ -5,19 +5,18 @@ import { forgetHeartbeats } from '../retention/horizons.ts';
 import { change } from './change.ts';
 import { retire } from './transitions.ts';
 
-/** The messages to retire. */
 interface Retired {
   source: string;
-  /** Selects the messages of some tables, by the values of their keys. By default, all messages of the source are retired. */
+  /** Selects specific tables' messages, based on their key values. By default, all of the source's messages are retired. */
   includes?: (messageId: string, key: readonly string[]) => boolean;
 }
 
-/** How many messages one statement reads. */
+/** Messages scanned per statement. */
 const PAGE = 10_000;
 
 /**
- * Takes messages out of the balance, as if their source had deleted the rows and the destination had kept them. Resolves with their number.
- * Rejects with a `CodedError`, and changes nothing, while some of them wait for an attempt or are dead letters. It is idempotent.
+ * Removes messages from the balance, as if the source had deleted the rows and the destination had kept them. Resolves with the number
+ * retired. If any are still waiting or dead-lettered, rejects with a `CodedError` and changes nothing. Idempotent.
  */
 export async function retireMessages(pool: Pool, retired: Retired, isDryRun = false): Promise<number> {
   const counts = { stored: 0, deleted: 0, discarded: 0, waiting: 0, dead: 0 };
@@ -30,7 +29,7 @@ export async function retireMessages(pool: Pool, retired: Retired, isDryRun = fa
     );
   if (isDryRun) return counts.stored + counts.deleted + counts.discarded + (await retireForgotten(pool, retired, true));
   let done = 0;
-  // Repeating a kept body would bring its message back into the balance.
+  // Release bodies kept for reruns, since a rerun would put the message back in the balance.
   const also = `released as (
     update ingestion.message_bodies set kept_cycle = null where message_id = any (array(select message_id from changed)) and kept_cycle is not null)`;
   for await (const page of pagesOf(pool, retired)) done += (await change(pool, retire, page, { also })).length;
@@ -39,9 +38,9 @@ export async function retireMessages(pool: Pool, retired: Retired, isDryRun = fa
   return done + (await retireForgotten(pool, retired, false));
 }
 
-/** Takes the messages that retention has deleted out of the totals, and resolves with their number. */
+/** Subtracts messages deleted by retention from the totals. Resolves with the number subtracted. */
 async function retireForgotten(pool: Pool, { source, includes }: Retired, isDryRun: boolean): Promise<number> {
-  // The messages of a table stay as long as their rows.
+  // Nothing to do for tables: retention keeps their messages for as long as the rows exist.
   if (includes) return 0;
   const counted = `source = $1 and state <> 'deleted'`;
   const [row] = await rowsOf<{ messages: number }>(
@@ -56,7 +55,7 @@ async function retireForgotten(pool: Pool, { source, includes }: Retired, isDryR
   return row?.messages ?? 0;
 }
 
-/** Forgets the descriptions of a source's tables, and their results of `verify`. `table` and `kind` narrow the selection. */
+/** Deletes a source's table descriptions and `verify` results, optionally filtered by `table` and `kind`. */
 export async function forgetTables(
   pool: Pool,
   { source, table, kind }: { source: string; table?: string; kind?: string | undefined },
@@ -69,7 +68,7 @@ export async function forgetTables(
   );
 }
 
-/** Deletes the counters of a webhook or queue. If it receives messages again, its balance starts at zero. */
+/** Deletes the counters for a webhook or queue. If more messages arrive later, the balance restarts from zero. */
 export async function forgetReceived(pool: Pool, source: string): Promise<void> {
   await pool.query('delete from ingestion.received_totals where source = $1', [source]);
 }
@@ -80,7 +79,7 @@ interface Found {
   key: string | null;
 }
 
-/** There is no index on the source, so each statement reads a limited range of all messages. */
+/** `source` is not indexed, so this scans the whole table one page per statement. */
 async function* pagesOf(pool: Pool, { source, includes }: Retired): AsyncGenerator<Found[]> {
   const isIncluded = ({ messageId, key }: Found) =>
     !includes || (key !== null && includes(messageId, Object.values(JSON.parse(key) as Record<string, string>)));

@@ -1,4 +1,4 @@
-// Searches all messages. An index on titles would slow down every message, so the search reads the table backward, some pages at a time.
+// Searches all messages. A title index would slow down every write, so the search scans the table backward in chunks.
 import type { MessageState } from '../../../messages/message.ts';
 import { type Pool, rowsOf } from '../../pool.ts';
 import { ROW_KEY_TEXT } from './keys.ts';
@@ -26,7 +26,7 @@ export interface Filter {
 }
 const FILTER = '($1::text[] is null or m.kind = any ($1)) and ($2::text is null or m.state = $2)';
 
-/** Reads the given messages if they pass the filter, in the order of the IDs. */
+/** Reads the given messages in `ids` order, skipping any that do not match the filter. */
 export const readFound = (pool: Pool, ids: readonly string[], { kinds, state }: Filter): Promise<Found[]> =>
   rowsOf(
     pool,
@@ -35,7 +35,7 @@ export const readFound = (pool: Pool, ids: readonly string[], { kinds, state }: 
     [kinds, state, ids],
   );
 
-/** Resolves with the IDs of the first messages that wait in the groups with this key. */
+/** Resolves with the IDs of up to `limit` messages waiting under this group key, in any lane. */
 export async function findInGroups(pool: Pool, key: string, limit: number): Promise<string[]> {
   const text = `
     select e.message_id from ingestion.lanes l cross join lateral (
@@ -46,15 +46,15 @@ export async function findInGroups(pool: Pool, key: string, limit: number): Prom
 }
 
 export interface Search extends Filter {
-  /** A title has to contain all of them. Without words, every message matches. */
+  /** The title must contain all of these words. An empty list matches every message. */
   words: readonly string[];
   group: string | undefined;
-  /** The values of a row's key, and the kinds whose keys may be searched. By default, all kinds are. */
+  /** The row key values to look for, and the kinds whose keys may be searched (default: all). */
   row: { values: readonly string[]; kinds: readonly string[] | undefined };
   except: readonly string[];
 }
 
-/** A position in the table. The search continues before it. */
+/** A search cursor, given as a physical table position (ctid). The scan resumes backward from here. */
 export interface Place {
   page: number;
   item: number;
@@ -62,9 +62,9 @@ export interface Place {
 
 interface Searched {
   found: (Found & { matched: 'title' | 'group' | 'key' })[];
-  /** Undefined at the beginning of the table. */
+  /** Undefined once the scan has reached the start of the table. */
   next: Place | undefined;
-  /** The share of the table that has been read. */
+  /** The fraction of the table scanned so far. */
   share: number;
 }
 
@@ -73,7 +73,7 @@ const PAGES_AT_ONCE = 1_024;
 
 const containing = (text: string): string => `%${text.replace(/[\\%_]/g, '\\$&')}%`;
 
-/** Searches until it has `limit` messages, or for about `time` ms. It always makes progress, unless `limit` is 0. */
+/** Searches until `limit` messages are found or about `time` ms have passed. Always makes progress unless `limit` is 0. */
 export async function searchMessages(
   pool: Pool,
   { kinds, state, words, group, row, except }: Search,

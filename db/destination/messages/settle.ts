@@ -19,8 +19,8 @@ import { noteSuccessors } from './stale-rows.ts';
 type SettleOptions = PlanOptions & { sinks: Sinks };
 
 /**
- * Settles attempts of different messages in one transaction. Resolves with the attempts whose messages it moved. Another process had already
- * moved the others. If it rejects, nothing is settled, unless the connection was lost during the commit.
+ * Settles attempts for distinct messages in one transaction. Resolves with the attempts that took effect, omitting any that lost a race
+ * with another process. On rejection, nothing was settled, unless the connection dropped during the commit.
  */
 export async function settle(
   pool: Pool,
@@ -37,21 +37,21 @@ export async function settle(
     return await settleBy('copy');
   } catch (error) {
     if (!isDatabaseError(error, 'unique_violation')) throw error;
-    // Another process may have inserted one of the new messages, or the table of a copy already has one of their rows.
+    // Fall back to INSERT. Another process may have inserted one of the messages, or a copied row may already exist.
     return settleBy('insert');
   }
 }
 
-/** Like `settle` for attempts that have succeeded, in a transaction that the caller has begun and has to end. No savepoint may be open. */
+/** Like `settle`, but only for successful attempts, and inside a caller-managed transaction. There must be no open savepoint. */
 export const settleSuccesses = (client: PoolClient, attempts: readonly Attempt[], sinks: Sinks): Promise<Attempt[]> =>
   write(client, attempts, { kinds: new Map(), sinks, way: 'insert', began: Date.now(), hasBegun: true });
 
-/** How new messages are written. COPY is faster, but fails with a unique violation if one of them exists. */
+/** How new messages are written. COPY is faster, but fails with a unique violation if any message already exists. */
 type Way = 'copy' | 'insert';
 
 /**
- * Begins a transaction, writes the outcomes of attempts, and resolves with those that took effect. `began` is the time just before. Statements
- * share a round trip where they can, because PostgreSQL is idle until the consumer has time to read an answer.
+ * Begins a transaction, writes the outcomes, and resolves with the attempts that took effect. `began` is a timestamp taken just before the
+ * call. Statements are pipelined where possible, because PostgreSQL would otherwise sit idle until the consumer reads each response.
  */
 async function write(
   client: PoolClient,
@@ -66,7 +66,7 @@ async function write(
   const others = sorted.filter(({ message }) => message.state !== 'new');
   const attempts = [...first, ...newer, ...others];
   const unfinished = unfinishedOf(first);
-  // COPY cannot compute due times, so they need an extra round trip.
+  // COPY cannot compute due times, so fetch the database time first. This costs an extra round trip.
   const now = unfinished.length > 0 ? await beginWithTime(client) : undefined;
   const moves: Statement[] = [];
   if (first.length > 0) {
@@ -101,7 +101,7 @@ const messageOf = ({ message }: Attempt) => message;
 const isNewer = ({ message }: Attempt) => message.replaces !== undefined;
 const isFirst = (attempt: Attempt) => attempt.message.state === 'new' && !isNewer(attempt);
 
-/** Like a new message, a newer version only leaves its body in the destination if its attempt has failed. */
+/** As with new messages, a newer version's body is saved only if the message ends up waiting or dead. */
 async function followWithBodies(client: PoolClient, newer: readonly Attempt[]): Promise<void> {
   const hadBody = ({ message: { replaces } }: Attempt) => (replaces?.largeBytes ?? replaces?.body()) !== undefined;
   const outdated = newer.filter((attempt) => !isUnfinished(attempt) && hadBody(attempt));
@@ -127,10 +127,10 @@ const OUTCOME: Columns<Attempt> = {
 };
 const FIRST_ATTEMPT: Columns<Attempt> = { ...MESSAGE, ...OUTCOME, attempt: ['int4', () => 1] };
 
-/** If an attempt seems to have ended more than this many ms ago, the consumer's clock may have jumped, so its whole delay begins now. */
+/** If an attempt appears to have ended more than this many ms ago, the consumer's clock may have jumped, so apply the full delay from now. */
 const MAX_ELAPSED = 500;
 
-/** Milliseconds from `began` until the next attempt. A delay counts from the end of the attempt, as it does for the ticket. */
+/** Milliseconds from `began` until the next attempt. Like the ticket's delay, the retry delay is measured from the end of the attempt. */
 function dueIn({ outcome, endedAt }: Attempt, began: number): number | undefined {
   if (outcome.state !== 'waiting') return undefined;
   const delay = Math.round(outcome.delay);
@@ -138,7 +138,7 @@ function dueIn({ outcome, endedAt }: Attempt, began: number): number | undefined
   return elapsed > 0 && elapsed < Math.min(delay, MAX_ELAPSED) ? delay - elapsed : delay;
 }
 
-/** The rows of new messages. `now` is the time of the database, which only messages that wait or are dead need. */
+/** Builds the bulk encoder for new messages. `now` is the database time, needed only for waiting and dead messages. */
 function newRowsOf(now: number, began: number) {
   return bulkOf<Attempt>({
     ...FIRST_ATTEMPT,
@@ -154,7 +154,7 @@ function newRowsOf(now: number, began: number) {
 }
 
 const isUnfinished = ({ outcome }: Attempt) => outcome.state === 'waiting' || outcome.state === 'dead';
-/** The next delivery of these messages is a ticket, which does not contain the body. */
+/** Returns the messages whose bodies must be saved, because their next delivery is a ticket with no payload. */
 const unfinishedOf = (attempts: readonly Attempt[]) => attempts.filter(isUnfinished).map(messageOf);
 
 const insertMessages = (rows: ReturnType<typeof newRowsOf>, attempts: readonly Attempt[]): Statement => ({
@@ -173,13 +173,13 @@ const insertMessages = (rows: ReturnType<typeof newRowsOf>, attempts: readonly A
 
 const POSITION: Columns<Attempt> = {
   message_id: ['uuid', ({ message }) => message.messageId],
-  // With a constant instead of this column, the planner may read all waiting messages.
+  // Passed as a column because a constant could make the planner scan all waiting messages.
   was: ['text', () => 'waiting'],
   cycle: ['int4', ({ message }) => message.cycle],
   attempt: ['int4', ({ message }) => message.attempt],
 };
 
-/** Changes a row of `messages m` to the outcome in `i`, which has the columns of `outcomeSince`. */
+/** The SET list that applies outcome `i` to `messages m`. `i` must have the columns from `outcomeSince`. */
 const TAKES_OUTCOME = `state = i.state, deaths = 0, ${setList({ ...REVISED, ...copied(ERROR) })},
              due_at = now() + i.delay * interval '1 ms', died_at = case when i.state = 'dead' then now() end,
              title = case when i.state <> 'deleted' then coalesce(i.title, m.title) end,
@@ -208,7 +208,7 @@ const REPLACED: Columns<Attempt> = {
   known: ['int8', ({ message }) => message.replaces?.version?.number ?? 0],
 };
 
-/** Moves messages from the last attempt of an older version, which succeeded, to the first attempt of a newer one. */
+/** Overwrites each message's successfully processed older version with the newer version's first attempt. */
 function replaceMessages(attempts: readonly Attempt[], began: number): Statement {
   const rows = bulkOf<Attempt>({ ...REPLACED, ...outcomeSince(began) });
   return {
@@ -221,11 +221,11 @@ function replaceMessages(attempts: readonly Attempt[], began: number): Statement
   };
 }
 
-/** The statements nearly always move all messages, so they do not return their IDs. */
+/** Finds which attempts took effect. The writes almost always apply to every message, so they do not return IDs themselves. */
 async function findMoved(client: PoolClient, attempts: readonly Attempt[]): Promise<Attempt[]> {
   const moved = await rowsOf<{ message_id: string }>(
     client,
-    // Finds the rows that this transaction has written. Its ID alone is not enough, because IDs wrap around.
+    // Find the rows written by this transaction. `xmin` alone is not enough, because transaction IDs wrap around.
     `select message_id from ingestion.messages
       where message_id = any ($1::uuid[]) and xmin = pg_current_xact_id()::xid and changed_at = now()`,
     [attempts.map(({ message }) => message.messageId)],

@@ -1,19 +1,19 @@
-// Finds the messages of rows that their source has to publish again, although it has noticed no change.
+// Finds rows that the source must republish even though it has not detected a change.
 import type { Attempt } from '../../../messages/message.ts';
 import { type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 
-/** The message of a row, with the names and values of its key. */
+/** Identifies a source row's message. `key` maps key column names to values. */
 export interface StaleRow {
   message_id: string;
   kind: string;
   key: Record<string, string>;
 }
 
-/** How many messages one statement reads. */
+/** Messages scanned per statement. */
 const PAGE_SIZE = 20_000;
 const FIRST = '00000000-0000-0000-0000-000000000000';
 
-/** Yields the rows of a source whose version is lower than the one that `versions` has for their kind. */
+/** Yields a source's rows that are older than their kind's entry in `versions`. */
 export async function* findOlder(
   pool: Pool,
   source: string,
@@ -35,7 +35,7 @@ export async function* findOlder(
   }
 }
 
-/** Yields the dead letters of rows that were too large for release 1.3.0 or older. */
+/** Yields rows that were dead-lettered as too large by release 1.3.0 or earlier. */
 export async function* findOnceTooLarge(pool: Pool, source: string): AsyncGenerator<StaleRow[]> {
   const text = `
     select message_id, kind, row_key::json as key from ingestion.messages
@@ -50,8 +50,8 @@ export async function* findOnceTooLarge(pool: Pool, source: string): AsyncGenera
 }
 
 /**
- * Records rows that live on under another spelling of a deleted key, to be published again. Call it in the transaction that settles the
- * deletions, because only then can no attempt for the old spelling follow.
+ * Marks a row for republishing if its deleted key still exists under another spelling (such as 1 and 1.00). Call inside the transaction
+ * that settles the deletions, which guarantees that no attempt for the old spelling runs afterward.
  */
 export async function noteSuccessors(client: PoolClient, attempts: readonly Attempt[]): Promise<void> {
   const ids: string[] = [];
@@ -67,7 +67,7 @@ export async function noteSuccessors(client: PoolClient, attempts: readonly Atte
 
 type Successor = StaleRow & { noted_at: string };
 
-/** Reads some of the rows that `noteSuccessors` has noted, and whose messages have been settled. */
+/** Reads a page of rows marked by `noteSuccessors`, skipping any whose message is still waiting. */
 export const findSuccessors = (pool: Pool, source: string, kinds: readonly string[]): Promise<Successor[]> =>
   rowsOf(
     pool,
@@ -78,7 +78,7 @@ export const findSuccessors = (pool: Pool, source: string, kinds: readonly strin
     [source, kinds],
   );
 
-/** Keeps rows that have been recorded again since they were read. */
+/** Skips rows that were marked again after they were read. */
 export async function forgetSuccessors(pool: Pool, rows: readonly Successor[]): Promise<void> {
   await pool.query(
     'delete from ingestion.successors where (message_id, noted_at) in (select * from unnest($1::uuid[], $2::timestamptz[]))',

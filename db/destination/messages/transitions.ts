@@ -1,6 +1,6 @@
-// Every way in which an existing message changes, except for the end of an attempt (`settle.ts`) and the SQL functions of the scheduler.
-// Table `messages` is the only authority on the state of a message. A change that depends on an earlier read compares the row with what was
-// read, so duplicates, repeated statements and late processes change nothing. `change.ts` runs the transitions.
+// Defines every update to an existing message, except settling an attempt (`settle.ts`) and the scheduler's SQL functions. The `messages`
+// table is the source of truth for message state. Any update based on an earlier read is a compare-and-swap, so duplicates, retries and
+// stale writes are no-ops. `change.ts` applies these transitions.
 import { causeKey } from '../../../messages/cause.ts';
 import { FILTERED } from '../../../messages/content.ts';
 import { ERASED_TEXT } from '../../../messages/erased.ts';
@@ -13,7 +13,7 @@ import { failureLineOf, withFailure } from './failures.ts';
 
 const ANY_STATE = ['waiting', 'stored', 'deleted', 'dead', 'discarded'] as const;
 
-/** The position at which a message was read. A new message has been inserted as waiting since. */
+/** The message's position when it was read. `new` maps to `waiting`, because the row has been inserted since then. */
 const POSITION: Columns<Message> = {
   was: ['text', ({ state }) => (state === 'new' ? 'waiting' : state)],
   cycle: ['int4', ({ cycle }) => cycle],
@@ -23,20 +23,20 @@ const AT_POSITION = 'm.state = i.was and m.cycle = i.cycle and m.attempt = i.att
 
 // Attempts
 
-/** The consumer holds the lease, if there is one, and the scheduler reads the row when that is released. */
+/** No need to notify the scheduler: if the message is leased, the scheduler rereads the row when the consumer releases the lease. */
 const IN_FLIGHT = { from: ['waiting'], input: POSITION, where: AT_POSITION, notifies: false } as const;
 
 export const countCrash: Transition<Message> = { ...IN_FLIGHT, set: { deaths: 'm.deaths + 1' } };
 export const uncountCrash: Transition<Message> = { ...IN_FLIGHT, set: { deaths: 'greatest(m.deaths - 1, 0)' } };
 
-/** Makes the next attempt due after `delay` ms. */
+/** Schedules the next attempt for `delay` ms from now. */
 export const postpone = (delay: number): Transition<Message> => ({
   ...IN_FLIGHT,
   input: { ...POSITION, delay: ['int8', () => Math.round(delay)] },
   set: { due_at: `now() + i.delay * interval '1 ms'` },
 });
 
-/** Hides messages from the next sweep, unless an attempt has ended meanwhile and they are no longer `overdue` ms late. */
+/** Hides messages from the next sweep. Skips any that are no longer `overdue` ms late because an attempt finished in the meantime. */
 export const markSwept = (overdue: number): Transition => ({
   from: ['waiting'],
   input: { overdue: ['int8', () => Math.round(overdue)] },
@@ -48,7 +48,7 @@ export const markSwept = (overdue: number): Transition => ({
 /** The caller must have locked the rows. */
 export const beginCycle: Transition = { from: ['waiting', 'dead'], to: 'waiting' };
 
-/** Processes the current content once more, if its body was kept. */
+/** Reruns a message with its current content, if the body was kept. */
 export const repeat: Transition<Message> = {
   from: ['waiting', 'stored', 'deleted'],
   to: 'waiting',
@@ -56,7 +56,7 @@ export const repeat: Transition<Message> = {
   where: `${AT_POSITION} and (select i.was = 'waiting' or kept_cycle = i.cycle from ingestion.message_bodies where message_id = i.message_id)`,
 };
 
-/** Records another death of a dead letter that was sent back to its program. An attempt in flight can then no longer be settled. */
+/** Records that a dead letter died again after being sent back to its program. Any in-flight attempt can no longer be settled. */
 export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = {
   from: ANY_STATE,
   to: 'dead',
@@ -75,7 +75,7 @@ export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = 
         }),
     ],
   },
-  // Erasing a stored message does not change its position.
+  // Check for erasure explicitly, because erasing a stored message does not change its position.
   where: `${AT_POSITION} and m.erased_cycle is distinct from m.cycle`,
   set: {
     ...copied(ERROR),
@@ -88,7 +88,7 @@ export const markDead: Transition<Message & { arrived: Arrived; dead: Dead }> = 
   body: ({ arrived }) => arrived,
 };
 
-/** Links the first message of an idempotency key to the latest one. */
+/** Points an idempotency key's first message at its latest message. */
 export const reuseKey: Transition<Identified & { latest: string }> = {
   from: ANY_STATE,
   input: { latest: ['uuid', ({ latest }) => latest] },
@@ -99,28 +99,28 @@ export const reuseKey: Transition<Identified & { latest: string }> = {
 // Lanes and groups
 
 type Placed = Pick<Arrived, 'messageId' | 'placement'>;
-/** An item without a placement keeps its lane and group. An empty key arrives as null. */
+/** An item with no placement keeps its current lane and group. An empty group key is encoded as null, hence the `coalesce`. */
 const TAKES_PLACEMENT = {
   lane: 'coalesce(i.lane, m.lane)',
   group_key: `case when i.lane is null then m.group_key else coalesce(i.group_key, '') end`,
 };
 const PLACES = { from: ['waiting'], input: PLACEMENT, set: TAKES_PLACEMENT } as const;
 
-/** Hands a message that has used tickets over to the scheduler. */
+/** Moves a ticket-driven message into the scheduler. */
 export const adopt: Transition<Message> = {
   ...PLACES,
   input: { ...POSITION, ...PLACEMENT },
   where: `${AT_POSITION} and m.lane is null`,
 };
 
-/** A redriven message that still has a position in its group keeps it, because later ones rely on that. The caller must notify the scheduler. */
+/** Skips redriven messages that still hold a position in a group, since later messages depend on that order. The caller must notify the scheduler. */
 export const assignGroup: Transition<Placed> = {
   ...PLACES,
   where: `not exists (select from ingestion.line e where e.message_id = i.message_id and e.group_key <> '')`,
   notifies: false,
 };
 
-/** The caller must then run the SQL function `regroup`, which moves the entries of the scheduler. */
+/** The caller must then run the `regroup` SQL function to move the scheduler entries. */
 export const changeGroup: Transition<Placed> = {
   ...PLACES,
   from: ANY_STATE,
@@ -128,9 +128,9 @@ export const changeGroup: Transition<Placed> = {
   notifies: false,
 };
 
-// Versions of source rows
+// Source row versions
 
-/** A message as it was read, and a newer version of it. */
+/** A message as last read, with its newer version in `arrived`. */
 type Superseded = Message & { arrived: Arrived };
 const arrivedOf = ({ arrived }: Superseded) => arrived;
 const VERSION: Columns<Superseded> = {
@@ -141,7 +141,7 @@ const VERSION: Columns<Superseded> = {
 const AT_VERSION = `${AT_POSITION} and coalesce(m.version, 0) = i.known`;
 const TAKES_VERSION = { ...copied(ARRIVED), ...TAKES_PLACEMENT };
 
-/** Records a newer version with the same content, or the first version. The kind or source of its table may have changed, too. */
+/** Records a message's first version, or a newer version with unchanged content. Also updates the kind and source, which may have changed. */
 export const raiseVersion: Transition<Arrived> = {
   from: ANY_STATE,
   input: ARRIVED,
@@ -150,7 +150,7 @@ export const raiseVersion: Transition<Arrived> = {
   notifies: false,
 };
 
-/** Begins a cycle with new content. An erasure only applies to the content that it found, so an erased message continues, too. */
+/** Starts a new cycle with new content. This also revives erased messages, because an erasure covers only the content that existed at the time. */
 export const beginVersion: Transition<Superseded> = {
   from: ANY_STATE,
   to: 'waiting',
@@ -160,7 +160,7 @@ export const beginVersion: Transition<Superseded> = {
   body: arrivedOf,
 };
 
-/** A message that an operator has discarded gets the new content, but stays discarded. */
+/** Updates the content of a message that an operator discarded. The message stays discarded. */
 export const followVersion: Transition<Superseded> = {
   from: ['discarded'],
   to: 'discarded',
@@ -171,9 +171,9 @@ export const followVersion: Transition<Superseded> = {
 };
 
 /**
- * Replaces the digest with one that no row has, so that the next version is processed even if its content has not changed. A deletion that
- * failed keeps its null, which the balance relies on, so it has to be redriven at the desk.
- * A repair uses this instead of a rerun in the source, because its rows are scattered.
+ * Replaces the digest with a sentinel that matches no row, so the next version is processed even if its content is unchanged. Failed
+ * deletions keep their null digest because the balance relies on it, so they must be redriven from the desk. Repairs use this instead of a
+ * rerun at the source, because the affected rows are scattered.
  */
 export const forgetContent: Transition = {
   from: ['stored', 'deleted', 'dead'],
@@ -183,7 +183,7 @@ export const forgetContent: Transition = {
   notifies: false,
 };
 
-/** Takes a message out of the balance. If its source row is published again, it continues with that version. */
+/** Removes a message from the balance. Republishing the source row revives the message with the new version. */
 export const retire: Transition = {
   from: ['stored', 'deleted', 'discarded'],
   to: 'deleted',
@@ -192,14 +192,14 @@ export const retire: Transition = {
   notifies: false,
 };
 
-/** Retires a row of a copy whose key was replaced. Source rows are not ordered, so even a dead one blocks nothing in the scheduler. */
+/** Retires a copied row after its table's key is replaced. Source rows are unordered, so even a dead letter blocks nothing in the scheduler. */
 export const retireReplaced: Transition = {
   ...retire,
   from: [...retire.from, 'dead'],
   where: `m.state <> 'deleted' or m.content is not null`,
 };
 
-// Actions of operators
+// Operator actions
 
 type Selected = Identified & { revision: number; operation: string; newSource?: string | undefined };
 const SELECTED: Columns<Selected> = {
@@ -214,12 +214,12 @@ export const edit: Transition<Selected> = {
   ...redrive,
   set: { ...ACTION.set, source: 'coalesce(i.source, m.source)' },
 };
-/** Sends a dead letter of another program back once more. */
+/** Resends a dead letter that was already sent back to another program. */
 export const sendAgain: Transition<Selected> = { ...redrive, from: ['stored'] };
 export const discard: Transition<Selected> = { ...ACTION, from: ['dead'], to: 'discarded' };
 export const restore: Transition<Selected> = { ...ACTION, from: ['discarded'], to: 'dead' };
 
-/** Gives a redriven message another ID, unless that is taken. The caller must notify the scheduler of the new ID. */
+/** Gives a redriven message a new ID, unless that ID is taken. The caller must notify the scheduler of the new ID. */
 export const rename: Transition<Identified & { newId: string }> = {
   from: ['waiting'],
   input: { new_id: ['uuid', ({ newId }) => newId] },
@@ -233,8 +233,8 @@ export const rename: Transition<Identified & { newId: string }> = {
 const unlessSucceeded = (value: string) => `case when m.state not in ('stored', 'deleted') then ${value} end`;
 
 /**
- * Removes the content, and discards the message unless it has succeeded, so that an attempt in flight can no longer be settled. With
- * `keepsKeys`, the same selection finds it again. The caller must release its group.
+ * Erases a message's content. Unless the message has succeeded, it is also discarded, so an in-flight attempt cannot be settled.
+ * `keepsKeys` preserves the group and row keys, so the same selection still matches. The caller must release the message's group.
  */
 export const erase = (actor: string, keepsKeys: boolean): Transition => ({
   from: ANY_STATE,
@@ -252,14 +252,14 @@ export const erase = (actor: string, keepsKeys: boolean): Transition => ({
     cause_key: unlessSucceeded(`'${causeKey('erased', 'erased', 'erased')}'::uuid`),
     ...(!keepsKeys && {
       group_key: `case when m.lane is not null then '' end`,
-      // The key of an existing row is needed to notice if its source loses it. Otherwise, the balance only needs to know that there was one.
+      // Keep a live row's key, to detect if the row disappears from the source. For a deleted row, the balance only needs a placeholder.
       row_key: `case when m.content is null and m.row_key is not null then '{}' else m.row_key end`,
     }),
   },
   notifies: false,
 });
 
-/** Removes the title and errors of a deleted row's earlier versions. An attempt of the deletion overwrites them itself. */
+/** Clears the title and errors left by a deleted row's earlier versions. Skipped if the deletion's own attempt has already overwritten them. */
 export const eraseEarlierVersions: Transition = {
   from: ['waiting', 'discarded'],
   where: `m.state = 'discarded' or m.attempt = 0`,

@@ -5,7 +5,6 @@ import { escapeMessage, writeOrEscape } from './encoding.ts';
 import { eraseDeletedRows, isFollowedDeletion } from '../erasure/history.ts';
 import { beginVersion, followVersion, raiseVersion } from './transitions.ts';
 
-/** A message, and a newer version of it. */
 interface Newer {
   row: KeptMessage;
   arrived: Message;
@@ -22,7 +21,7 @@ export async function raiseVersions(pool: Pool, newer: readonly Newer[]): Promis
   await writeOrEscape(versions, escapeMessage, (some) => change(pool, raiseVersion, some, { name: 'raise_versions' }));
 }
 
-/** Replaces the content of messages. Skips messages that have changed since they were read. */
+/** Replaces each message's content with the newer version. Skips messages that have changed since they were read. */
 export async function beginVersions(pool: Pool, newer: readonly Newer[]): Promise<void> {
   await writeOrEscape(newer, escapeNewer, (some) =>
     inTransaction(pool, async (client) => {
@@ -41,10 +40,10 @@ export async function beginVersions(pool: Pool, newer: readonly Newer[]): Promis
 
 const staysDiscarded = ({ state, reason }: KeptMessage) => state === 'discarded' && reason !== 'erased';
 
-/** How many updates the history of a dead letter keeps. Without a limit, a row that changes often would fill the table. */
+/** Maximum number of updates kept in a dead letter's history. Without a cap, a frequently changing row would fill the table. */
 const UPDATES_KEPT = 10;
 
-/** Saves the error and the body of a dead letter in its history, because operators may want to know what was wrong with it. */
+/** Saves a dead letter's error and body to its history, so operators can still see what went wrong. */
 const RECORD_UPDATES = `recorded as (
   insert into ingestion.acts (operation, message_id, cycle, attempt, reason, error_kind, error_message, died_at, body_before)
   select md5('update ' || m.cycle % ${UPDATES_KEPT})::uuid, m.message_id, m.cycle, m.attempt, m.reason, m.error_kind,

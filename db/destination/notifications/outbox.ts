@@ -1,22 +1,22 @@
-// Hands out the notifications of a channel one at a time, in order.
+// Leases each channel's notifications one at a time, in order.
 import type pg from 'pg';
 import { type Pool, rowsOf } from '../../pool.ts';
 
 /**
- * Release 1.3.0 knows only these types. It would resolve a tracked problem of any other type, and fail to deliver its notification. So the
- * other types are stored under a second channel name, `EXTENSION`, which that release never reads. Both names share one lease.
+ * The only types that release 1.3.0 knows. That release would mark any other problem type as resolved and fail to deliver the notification.
+ * Newer types are therefore stored under a second channel name, `EXTENSION`, which 1.3.0 never reads. Both names share one lease.
  */
 export const RELEASED_TYPES = [
   ...['dead_letters', 'lane_held', 'groups_blocked', 'table_stopped'],
   ...['column_waiting', 'schema_added', 'source_unavailable', 'differences'],
 ];
-/** The second name of channel `$1`, in SQL. Names in a config cannot contain a slash. */
+/** SQL for the second name of channel `$1`. Cannot collide with configured names, which may not contain a slash. */
 export const EXTENSION = "$1 || '/2'";
 
 export interface Leased<Content> {
   channel: string;
   lease: string;
-  /** The number of consecutive posts to the channel that have failed. */
+  /** Consecutive failed posts to this channel. */
   failures: number;
   id: string;
   createdAt: Date;
@@ -24,14 +24,14 @@ export interface Leased<Content> {
   rejections: number;
 }
 
-/** Leases the oldest notification of these `types` for `duration` milliseconds. Resolves with undefined if none may be posted now. */
+/** Leases the oldest notification matching `types` for `duration` ms. Resolves with undefined if nothing is ready to post. */
 export async function leaseNotification<Content>(
   pool: Pool,
   channel: string,
   duration: number,
   types: readonly string[],
 ): Promise<Leased<Content> | undefined> {
-  // If another process changes the channel meanwhile, the lease differs, so a notification that it has just delivered is not leased again.
+  // Compare-and-swap on `lease`, so we cannot lease a notification that another process has just delivered.
   const [leased] = await rowsOf<Leased<Content>>(
     pool,
     `update ingestion.notification_channels c set lease = gen_random_uuid(), not_before = now() + $2 * interval '1 ms'
@@ -45,16 +45,16 @@ export async function leaseNotification<Content>(
 }
 
 export interface Release {
-  /** Whether the notification leaves the outbox. */
+  /** Whether to remove the notification from the outbox. */
   isDone: boolean;
   isRejected: boolean;
-  /** Why the post failed. Undefined if it has succeeded. */
+  /** Why the post failed, or undefined on success. */
   problem: string | undefined;
   /** Milliseconds until any process may post to the channel again. */
   wait: number;
 }
 
-/** Records the result of a post. If another process has taken over the lease, the channel stays as that process has left it. */
+/** Records the result of a post. Leaves the channel untouched if another process has taken over the lease. */
 export async function releaseNotification(
   pool: Pool,
   { channel, lease, id }: Leased<unknown>,
@@ -75,7 +75,7 @@ interface ChannelState {
   name: string;
   problem: string | null;
   waiting: number;
-  /** The age of the oldest notification that waits, in seconds, or 0. */
+  /** Age of the oldest pending notification in seconds, or 0 if there is none. */
   oldest: number;
 }
 

@@ -1,23 +1,23 @@
-// Reads the dead letters for notifications, and keeps what each channel has been notified of.
+// Reads dead-letter data for notifications, and tracks which problems have been reported to each channel.
 import type { DeadLetterReason } from '../../../messages/message.ts';
 import { type Pool, type PoolClient, rowsOf, takesLock } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { EXTENSION, RELEASED_TYPES } from './outbox.ts';
 
-/** A channel that no web process has had in its config for this long is deleted. */
+/** A channel is deleted once it has been missing from every web process's config for this long. */
 const ABANDONED_AFTER = '7 days';
 
 interface Check {
-  /** The clock of the database, in milliseconds since 1970. */
+  /** The database time, in epoch milliseconds. */
   now: number;
   isFirst: boolean;
-  /** The number of notifications in the outbox whose types this process can deliver. */
+  /** The number of pending notifications, counting only types that this process can deliver. */
   waiting: number;
 }
 
 /**
- * Locks the problems of a channel until the transaction ends. Resolves with undefined if another process holds the lock, or if one has
- * checked within the last `interval` milliseconds. A check by release 1.3.0 does not count, because it skips the newer types.
+ * Locks a channel's problems until the transaction ends. Resolves with undefined if another process holds the lock, or if the channel was
+ * checked within the last `interval` ms. Checks by release 1.3.0 do not count, because they skip the newer types.
  */
 export async function beginCheck(
   client: PoolClient,
@@ -38,7 +38,7 @@ export async function beginCheck(
   return check?.isDue ? check : undefined;
 }
 
-/** The field `problem` of a state is stored under its released name, `trouble`. */
+/** For backward compatibility, the `problem` field is stored as `trouble`. */
 export async function readTracked<State>(client: PoolClient, channel: string): Promise<State[]> {
   const text = `select state - 'trouble' || jsonb_build_object('problem', state -> 'trouble') as state
                   from ingestion.notified_troubles where channel in ($1, ${EXTENSION})`;
@@ -52,7 +52,7 @@ interface CheckResult {
   notifications?: readonly object[];
 }
 
-/** Saves the new states together with the notifications that follow from them. */
+/** Atomically saves the new states and the resulting notifications. */
 export async function endCheck(
   client: PoolClient,
   channel: string,
@@ -85,26 +85,23 @@ export async function deleteAbandonedChannels(pool: Pool, configured: readonly s
 }
 
 export interface CauseCount {
-  /** Null for the sum of all causes that are not tracked individually. */
+  /** Null for the catch-all entry, which sums the causes that are not tracked individually. */
   causeKey: string | null;
-  /** The number of causes in this count. */
+  /** How many causes this entry covers. */
   causes: number;
   reason: DeadLetterReason | null;
   kinds: { kind: string; count: number }[];
-  /** The number of deaths since the channel's last check. It misses deaths that were committed out of order. */
+  /** New dead letters since the channel's last check. May miss any that were committed out of order. */
   recent: number;
 }
 
-/** A channel tracks about this many causes individually, and in any case the `LARGEST` ones. */
+/** Soft limit on individually tracked causes per channel. The top `LARGEST` causes are always tracked. */
 const MAX_CAUSES = 1_000;
 const LARGEST = 20;
-/** Limits how many recent deaths are read. Any further ones still show in the totals. */
+/** Maximum number of recent dead letters to read. The rest are still included in the totals. */
 const MAX_RECENT = 100_000;
 
-/**
- * Counts the dead letters of each cause, in one snapshot. It reads the totals and the letters that have died since the last check, so its
- * cost does not depend on the number of older ones.
- */
+/** Counts dead letters by cause, in a single snapshot. Reads only the totals and the dead letters added since the last check, so older dead letters add no cost. */
 export async function countCauses(
   client: PoolClient,
   channel: string,
@@ -152,10 +149,10 @@ export interface Example {
   errorMessage: string;
 }
 
-/** The index of causes lacks the kind, so only this many of a cause's newest and oldest dead letters are searched. */
+/** The cause index does not include the kind, so limit the search to this many of a cause's newest and oldest dead letters. */
 const MAX_SEARCHED = 10_000;
 
-/** Finds a dead letter with this cause and one of these kinds, the newest if possible. */
+/** Finds a dead letter with this cause and one of these kinds, preferring the newest. */
 export async function findExample(
   pool: Pool,
   causeKey: string,

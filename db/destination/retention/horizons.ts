@@ -1,14 +1,14 @@
-// Retention must not delete a message while a duplicate of it can still be delivered. A round ends when the source and the queues of a lane have
-// passed on all that they had at its start. A duplicate takes at most four rounds: source, intake queue, lane and quarantine.
+// Retention must not delete a message while a duplicate could still arrive. A round ends once the source and the lane's queues have drained
+// everything they held when the round began. A duplicate arrives within four rounds, one per hop: source, intake queue, lane and quarantine.
 import { type Pool, rowsOf } from '../../pool.ts';
 
 const ROUNDS = 4;
-/** SQL for the horizon of a row `h` of table `horizons`. Messages that had finished by this time can no longer be redelivered. */
+/** SQL for the horizon timestamp of `horizons h`. Messages that finished by this time can no longer be redelivered. */
 export const HORIZON = `coalesce(h.rounds[${ROUNDS + 1}], '-infinity')`;
-/** The deliveries of a consumer that has stopped reporting are back in their queue after this time. */
+/** If a consumer has not reported for this long, its deliveries are assumed to have been requeued. */
 const REPORT_LIFETIME = '2 min';
 
-/** Records that the source will not repeat what it had delivered before `at`, in milliseconds since 1970. */
+/** Records that the source will not resend anything it delivered before `at` (epoch milliseconds). */
 export async function noteHeartbeat(pool: Pool, { source, at }: { source: string; at: number }): Promise<void> {
   await pool.query(
     `insert into ingestion.heartbeats as b values ($1, to_timestamp(least($2::float8 / 1000, date_part('epoch', now()))))
@@ -17,27 +17,27 @@ export async function noteHeartbeat(pool: Pool, { source, at }: { source: string
   );
 }
 
-/** The queues of one lane, through which the messages of `lane` may pass. */
+/** A set of queues that messages for `lane` may pass through. The queues may belong to a different lane. */
 export interface Passage {
   lane: string;
   /** The kinds that use these queues. */
   kinds: readonly string[];
-  /** The queue of the lane has ready messages. They were published after those that consumers have received. */
+  /** True if the lane queue has ready messages. These are newer than any that consumers have already received. */
   hasBacklog: boolean;
-  /** The intake queue or the quarantine has messages, whose age is unknown. */
+  /** True if the intake or quarantine queue has messages. Their age is unknown, so the round cannot end. */
   isBlocked: boolean;
 }
 
 interface Horizon {
   lane: string;
   source: string;
-  /** Milliseconds since the horizon. Null until there is one. */
+  /** The horizon's age in milliseconds, or null if there is no horizon yet. */
   age: number | null;
   /** Milliseconds since the current round began. */
   waited: number;
 }
 
-/** Ends the rounds that are complete and have lasted `interval` milliseconds. `sources` are waited for even before their first heartbeat. */
+/** Closes completed rounds that are at least `interval` ms old. Rounds wait for all `sources`, even those with no heartbeat yet. */
 export async function advanceHorizons(
   pool: Pool,
   passages: readonly Passage[],
@@ -68,7 +68,7 @@ export async function advanceHorizons(
   );
 }
 
-/** Lets retention stop waiting for a source that is retired. */
+/** Stops retention from waiting for a retired source. */
 export async function forgetHeartbeats(pool: Pool, source: string): Promise<void> {
   await pool.query(
     'with beats as (delete from ingestion.heartbeats where source = $1) delete from ingestion.horizons where source = $1',

@@ -1,4 +1,4 @@
-// The statements of retention. They read ranges of pages, because an index on the time of a message would slow down every insert.
+// SQL for retention. The statements scan by page range, because an index on the message timestamp would slow down every insert.
 import { PRIMARY_LANE } from '../../../messages/lanes.ts';
 import { type PoolClient, rowsOf } from '../../pool.ts';
 import { IS_EDITED } from '../dead-letters/dead-letters.ts';
@@ -9,18 +9,18 @@ import { deleteOf } from '../messages/change.ts';
 
 /** All times are in milliseconds, and null means forever. */
 export interface Rules {
-  /** One entry for each name and alias of the kinds. `history` applies to the actions on messages that have succeeded. */
+  /** One entry per kind name or alias. `history` is how long actions on successful messages are kept. */
   kinds: ({ kind: string; lane: string } & Record<'stored' | 'deleted' | 'discarded' | 'history', number | null>)[];
   /** For discarded messages of kinds that no consumer knows. */
   unknown: number | null;
   audit: number | null;
 }
 
-/** The tables, in the order of a pass. An operation is deleted after its actions. */
+/** The tables, in the order a pass visits them. Actions must be deleted before their operation. */
 export const PARTS = ['messages', 'acts', 'operations', 'audit', 'commands', 'descriptions'] as const;
 export type Part = (typeof PARTS)[number];
 
-/** Deletes what is too old from the pages `from` to `to`, excluding the latter. Resolves with the number of rows. */
+/** Deletes expired rows in the page range [`from`, `to`). Resolves with the number of rows deleted. */
 export async function forgetPages(
   client: PoolClient,
   part: Part,
@@ -41,14 +41,14 @@ const inPages = (row: string) => `${row}.ctid >= $1::tid and ${row}.ctid < $2::t
 const ago = (milliseconds: string) => `now() - (${milliseconds}) * interval '1 ms'`;
 const AUDIT_BEGINS = ago('select audit from given');
 
-/** Selects the rows that meet a condition. Rows that others have locked are left for the next pass, so retention never waits for them. */
+/** Selects rows matching `condition`. Locked rows are skipped until the next pass, so retention never blocks on them. */
 const unlocked = (table: string, row: string, condition: string, joins = '') => `ctid = any (array(
   select ${row}.ctid from ingestion.${table} ${row} ${joins} where ${inPages(row)} and ${condition} for update of ${row} skip locked))`;
 
 const deleteWhere = (table: Exclude<Part, 'messages'>, row: string, condition: string) =>
   `gone as (delete from ingestion.${table} where ${unlocked(table, row, condition)} returning *)`;
 
-/** Clears the edited bodies that the operations of deleted actions still contain. */
+/** When actions are deleted, also clears the edited bodies stored on their operations. */
 const blankEdits = (acts: string) => `
   edits as (
     update ingestion.operations set body = null where id = any (array(select distinct operation from ${acts})) and body is not null
@@ -60,8 +60,8 @@ const WITH_MESSAGE = ['commands', 'follow_ups', 'sent_letters'].map(
 );
 
 /**
- * A message with a version stays as long as its source has the row, because the next snapshot would process and count it again. That includes
- * the rows outside a filter, whose messages are `deleted` but have a digest.
+ * A versioned message is kept as long as its source row exists, or the next snapshot would process and count it again. This includes
+ * filtered-out rows, whose messages are `deleted` but still have a digest.
  */
 const AGE_OF_MESSAGE = `
   case when m.state = 'deleted' then case when m.content is null then r.deleted end
@@ -81,7 +81,7 @@ const IS_OLD_MESSAGE = `
   and (m.reused_as is null or not exists (select from ingestion.messages n where n.message_id = m.reused_as offset 0))`;
 
 const STATEMENTS: Record<Part, string> = {
-  // A trigger deletes their bodies and subtracts them from the totals. They are added back without a cause, which hides them from the desk.
+  // A trigger deletes the bodies and decrements the totals. We add the counts back without a cause, which hides them from the desk.
   messages: `
     horizons as materialized (select lane, source, ${HORIZON} as at from ingestion.horizons h),
     gone as (${deleteOf(unlocked('messages', 'm', IS_OLD_MESSAGE, 'left join rules r using (kind)'))} returning *),
@@ -98,7 +98,7 @@ const STATEMENTS: Record<Part, string> = {
       on conflict (kind, source, state, attempt, reason) do update set messages = f.messages + excluded.messages
     )`,
 
-  // Without the actions of a current edit, `verify` would report the row as different.
+  // Keep the actions for an edit that is still in effect, or `verify` would report the row as different.
   acts: `
     ${deleteWhere(
       'acts',
@@ -114,10 +114,10 @@ const STATEMENTS: Record<Part, string> = {
     `o.finished_at < ${AUDIT_BEGINS} and not exists (select from ingestion.acts where operation = o.id offset 0)`,
   ),
 
-  // The record of an erasure is the proof that it took place.
+  // Erasure entries are kept forever, as proof that the erasure happened.
   audit: deleteWhere('audit', 'a', `a.at < ${AUDIT_BEGINS} and a.action <> 'erase'`),
 
-  // `issued` is in microseconds. A canceled message needs its command for as long as its key can be used again.
+  // `issued` is in microseconds. Keep a cancel command that frees a key for as long as the canceled message exists, so the key stays reusable.
   commands: deleteWhere(
     'commands',
     'c',
@@ -125,7 +125,7 @@ const STATEMENTS: Record<Part, string> = {
      and not (c.frees_key and exists (select from ingestion.messages where message_id = c.message_id offset 0))`,
   ),
 
-  // A row names the description under which it was read, and cannot be stored without it.
+  // Keep descriptions that may still be needed: a row references the description it was read with, and cannot be stored without it.
   descriptions: deleteWhere(
     'descriptions',
     'd',
@@ -137,7 +137,7 @@ const STATEMENTS: Record<Part, string> = {
   ),
 };
 
-/** Merges the totals of deleted operations into those without an operation. If a message that names one changes later, the next pass merges that, too. */
+/** Moves deleted operations' totals to the null-operation bucket. If one of their messages changes later, the next pass moves that delta too. */
 export async function mergeTotalsOfOperations(client: PoolClient): Promise<void> {
   await client.query(`
     insert into ingestion.totals_changes (kind, source, state, attempt, reason, cause_key, operation, messages)

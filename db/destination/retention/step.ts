@@ -3,14 +3,14 @@ import { forgetPages, mergeTotalsOfOperations, type Part, PARTS, type Rules } fr
 
 /** One step reads a megabyte, or up to about 10,000 messages. */
 const PAGES = 128;
-/** The pause after a step, as a multiple of its duration. Deleting has to keep up with new messages, but mere reading is not urgent. */
+/** The pause after a step, as a multiple of its duration. Deletion must keep up with new messages, but scans that delete nothing can go slower. */
 const RESTS = { deleting: 3, reading: 20 };
 const LONGEST_REST = '5 s';
-/** The cursor of a pass is deleted if no consumer has used its rules for this long. */
+/** A pass's cursor is deleted once no consumer has used its rules for this long. */
 const ABANDONED = '7 days';
 const LOCK = 'order-ingestion retention';
 
-/** Identifies a pass, which all consumers with the same `id` share. `interval` is the time between two passes, in milliseconds. */
+/** A retention pass, shared by all consumers with the same `id`. `interval` is the time between passes, in milliseconds. */
 export interface Pass {
   id: string;
   interval: number;
@@ -29,7 +29,7 @@ export interface Step {
 
 const TIMES = `extract(epoch from due_at - clock_timestamp())::float8 * 1000 as "dueIn", ended_at as "endedAt"`;
 
-/** Takes the next step of retention if it is due, in one short transaction. Resolves with undefined while another consumer takes one. */
+/** Runs the next retention step, if due, in one short transaction. Resolves with undefined if another consumer is running a step. */
 export const takeStep = (pool: Pool, { id, interval, rules }: Pass): Promise<Step | undefined> =>
   inTransaction(pool, async (client) => {
     if (!(await takesLock(client, LOCK))) return undefined;
@@ -61,12 +61,12 @@ export const takeStep = (pool: Pool, { id, interval, rules }: Pass): Promise<Ste
     return times && { ...times, deleted: { part, rows } };
   });
 
-/** Waits for a running step, and prevents others until the end of the transaction. */
+/** Waits for any running step to finish, then blocks retention until the transaction ends. */
 export async function holdRetention(client: PoolClient): Promise<void> {
   await client.query('select pg_advisory_xact_lock_shared(hashtextextended($1, 0))', [LOCK]);
 }
 
-/** Makes the next step due now, even if it begins a new pass. */
+/** Makes the next step due immediately, even if that starts a new pass. */
 export async function resumePass(pool: Pool, { id }: Pass): Promise<void> {
   await pool.query('update ingestion.retention set due_at = now() where rules = $1', [id]);
 }

@@ -5,15 +5,15 @@ import { IS_HELD } from './held.ts';
 export interface Backlog {
   lane: string;
   running: number;
-  /** Messages that are due and have no lease, including dead letters that block groups and the messages behind them. */
+  /** Due messages with no lease. Includes blocking dead letters and the messages queued behind them. */
   queued: number;
-  /** When the oldest message that could start became due. */
+  /** When the oldest runnable message became due. */
   readySince: Date | null;
   heldGroups: number;
   hasBlocked: boolean;
 }
 
-/** `readySince` is taken from the groups that have been ready longest, so that its cost does not grow with their number. */
+/** To bound the query cost, `readySince` considers only this many groups, starting with those ready the longest. */
 const MAX_GROUPS = 1_000;
 
 /** Counts each lane's messages from indexes alone. Pending entries that are not due yet are never read. */

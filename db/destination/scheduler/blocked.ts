@@ -1,17 +1,16 @@
-// Lists and counts the groups that a dead letter blocks. The scheduler marks such a dead letter and its group with the time 'infinity'.
+// Lists and counts groups blocked by a dead letter. The scheduler marks both the dead letter and the group with an 'infinity' timestamp.
 import { type Pool, type PoolClient, rowsOf } from '../../pool.ts';
 import { AFTER, LISTED_COLUMNS, type ListedMessage, microsecondsOf, type TimePlace, valuesOf } from './listed.ts';
 
-/** Whether a lane has a blocked group. */
 export const hasBlocked = (lane: string): string =>
   `exists (select from ingestion.groups g where g.lane = ${lane} and g.ready_at = 'infinity')`;
 
-/** SQL for the queue entries `e` that wait behind entry `h`. */
+/** SQL for the queue entries `e` waiting behind entry `h`. */
 export const BEHIND = `ingestion.line e where e.lane = h.lane and e.group_key = h.group_key and e.lease is null and e.place > h.place`;
 
 /**
- * SQL for the queue entry of the dead letter that blocks group `g`. It checks the message's state, because the scheduler only notices a redrive
- * or a discard at the next poll.
+ * SQL that finds the queue entry blocking group `g`. Verifies that the message is still dead, because the scheduler does not notice a
+ * redrive or discard until the next poll.
  */
 const BLOCKER = `
   select h.*, m.died_at from ingestion.line h
@@ -25,7 +24,7 @@ export interface BlockedGroup {
   since: Date;
   /** `since` in microseconds, for the page cursor. */
   died: string;
-  /** The dead letter. */
+  /** The blocking dead letter's ID. */
   messageId: string;
   kind: string;
   title: string | null;
@@ -53,7 +52,7 @@ export const readBlockedGroups = (pool: Pool, limit: number, after: TimePlace | 
     [...valuesOf(after), limit],
   );
 
-/** Lists the messages behind a dead letter in the order in which they will run. `after` is the `place` of an earlier one. */
+/** Lists the messages queued behind a dead letter, in run order. To paginate, pass the last row's `place` as `after`. */
 export const readBehind = (
   pool: Pool,
   messageId: string,
@@ -72,13 +71,13 @@ export const readBehind = (
 export interface BlockedCount {
   lane: string;
   groups: number;
-  /** When the oldest of their dead letters died. */
+  /** The earliest `died_at` among the blocking dead letters. */
   since: Date;
-  /** The messages behind the dead letters. */
+  /** Blocked message counts by source. */
   sources: { source: string; messages: number }[];
 }
 
-/** Reads every blocked message, which takes a few microseconds each. */
+/** Scans every blocked message, at a few microseconds per message. */
 export const countBlocked = (pool: Pool): Promise<BlockedCount[]> =>
   rowsOf(
     pool,
@@ -96,7 +95,7 @@ export const countBlocked = (pool: Pool): Promise<BlockedCount[]> =>
        from blockers group by lane`,
   );
 
-/** The ID of the dead letter behind which a message waits, or null. */
+/** SQL for the ID of the dead letter blocking a message, or null if the message is not blocked. */
 export const blockerOf = (messageId: string): string => `(
   select h.message_id from ingestion.line w
    cross join lateral (select * from ingestion.groups where lane = w.lane and key = w.group_key limit 1) g
@@ -104,8 +103,8 @@ export const blockerOf = (messageId: string): string => `(
    where w.message_id = ${messageId} and w.lease is null and w.place > h.place)`;
 
 /**
- * Counts how many of the last `sent` messages of an operation wait behind another dead letter. Resolves with undefined unless all of its
- * waiting messages do.
+ * Counts how many of an operation's last `sent` messages are blocked behind another dead letter. Resolves with undefined if the operation
+ * has any waiting message that is not blocked.
  */
 export async function countBlockedOf(client: PoolClient, operation: string, sent: number): Promise<number | undefined> {
   const waitingAmong = (acts: string) => `

@@ -1,18 +1,18 @@
-// Compares the ordering rules in a config with the stored ones, for consumers and for `doctor`.
+// Compares the configured ordering rules with the stored rules. Used by consumers and `doctor`.
 import type pg from 'pg';
 import type { Kinds } from '../../../messages/message-kind.ts';
 import type { Lane, Lanes } from '../../../messages/lanes.ts';
 import type { Pool } from '../../pool.ts';
 import { hasUnfinished, type StoredRules } from './rules.ts';
 
-/** A config, and the rules that the lanes had before it. */
+/** The new config and the previously stored lane rules. */
 interface Change {
   kinds: Kinds;
   lanes: Lanes;
   stored: ReadonlyMap<string, StoredRules>;
 }
 
-/** A lane with a higher number promises more: 0 has no order, 1 lets messages pass a dead letter, and 2 blocks them. */
+/** Ranks a lane's ordering guarantee: 0 is unordered, 1 is ordered but skips dead letters, and 2 is ordered and blocks on dead letters. */
 export const strictnessOf = ({ ordered, deadBlocks }: Pick<Lane, 'ordered' | 'deadBlocks'>): number =>
   ordered ? 1 + Number(deadBlocks) : 0;
 
@@ -41,13 +41,13 @@ export async function warnOfOrderChanges(database: Pool | pg.ClientBase, change:
   return [...warnings, ...warnOfMovedKinds(change)];
 }
 
-/** Warns of ordered kinds that change lanes, because the broker keeps no order across two intake queues. */
+/** Warns when an ordered kind changes lanes, because the broker does not preserve order across intake queues. */
 function warnOfMovedKinds({ kinds, lanes, stored }: Change): string[] {
   return [...stored.values()].flatMap(({ name: from, ordered, kinds: users }) =>
     users.flatMap((kind) => {
       const { name = kind, ordered: isOrdered } = kinds.get(kind) ?? {};
       const to = lanes.of(kind);
-      // An unused lane keeps its list of kinds, so only the new lane shows whether the move has already happened.
+      // An unused lane keeps its stale list of kinds, so check the new lane to see whether the move has already happened.
       const isKnownThere = stored.get(to)?.kinds.includes(name);
       if (!ordered || !isOrdered || to === from || isKnownThere) return [];
       return (

@@ -1,8 +1,8 @@
-// Lists the groups that a handler has held by throwing `Unavailable` or `RetryLater`.
+// Lists groups that are on hold because a handler threw `Unavailable` or `RetryLater`.
 import { type Pool, rowsOf } from '../../pool.ts';
 import { microsecondsOf, timeAt } from './listed.ts';
 
-/** A position in the list: when a group was held, in microseconds since 1970, and the place of one of its messages. */
+/** A pagination cursor. `held` is when the hold began, in epoch microseconds. `place` is the queue position of a message in the group. */
 interface HeldPlace {
   held: string;
   place: string;
@@ -11,19 +11,19 @@ interface HeldPlace {
 export interface HeldGroup extends HeldPlace {
   lane: string;
   group: string;
-  /** One of its messages. It identifies the group even if the key is hidden. */
+  /** The ID of a message in the group. Identifies the group even when its key is hidden. */
   messageId: string;
-  /** Null if the handler has thrown `RetryLater`. */
+  /** Null if the handler threw `RetryLater`. */
   service: string | null;
   since: Date;
-  /** The earliest start of its next message. */
+  /** The earliest time that the group's next message may start. */
   until: Date;
   waiting: number;
 }
 
 const LEASED = 'ingestion.line e where e.lane = g.lane and e.group_key = g.key and e.lease is not null';
 
-/** SQL for the place of a message in group `g`. Page cursors use it instead of the key, which may be hidden. */
+/** SQL for the queue position of a message in group `g`. Cursors use this instead of the group key, which may be hidden. */
 const PLACE = `coalesce(g.head, (select min(e.place) from ${LEASED}))`;
 
 /** Whether group `g` is held and has messages in the scheduler. */

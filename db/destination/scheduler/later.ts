@@ -21,9 +21,9 @@ export interface LaterContext extends RecordContext {
 const CAUSE = causeKey('canceled', 'canceled', 'canceled');
 
 /**
- * Discards a waiting message for good, and writes an audit entry. After `canceled`, no further attempt starts. `too_late` means that an
- * attempt may be running, or that the message has ended. A `table_row` cannot be canceled, because all later changes of the row would be
- * discarded, too. `issued` identifies the command of a publisher: if it is repeated, it only gets its first answer again.
+ * Permanently discards a waiting message and writes an audit entry. `canceled` guarantees that no further attempt starts. `too_late` means
+ * an attempt may be running or the message has finished. A `table_row` cannot be canceled, because that would also discard all later
+ * changes to the row. `issued` makes a publisher's command idempotent: a retry gets the original result.
  */
 export async function cancelMessage(
   messageId: string,
@@ -40,8 +40,8 @@ export async function cancelMessage(
 }
 
 /**
- * Makes a waiting message due, and writes an audit entry if it was not. It does not overtake other messages of its group. `too_late` means
- * that the message has ended. The next poll of its lane finds it.
+ * Makes a waiting message due now, so the lane's next poll picks it up. Group order is preserved. Writes an audit entry unless the message
+ * was already due. `too_late` means the message has already finished.
  */
 export async function runMessageNow(
   messageId: string,
@@ -61,7 +61,7 @@ export async function runMessageNow(
   return outcomeOf(context.pool, 'ingestion.run_message_now($1, $2, $3, $4, $5, $6)', values);
 }
 
-/** Ends the hold on the group of a message, makes its retries due, and writes an audit entry. Resolves with false if there is no hold. */
+/** Lifts the hold on a message's group, makes the group's retries due, and writes an audit entry. Resolves with false if there is no hold. */
 export const releaseGroup = (pool: Pool, messageId: string, actor: string): Promise<boolean> =>
   outcomeOf(pool, 'ingestion.release_group($1, $2)', [messageId, actor]);
 
@@ -75,8 +75,8 @@ async function outcomeOf<Outcome>(pool: Pool, call: string, values: unknown[]): 
 }
 
 /**
- * Records the last attempt before a command overwrites it, because its consumer may have crashed first. Messages in the scheduler do not need
- * this: their lease lasts until the record is written.
+ * Logs the last attempt before a command overwrites it, in case the consumer crashed before logging it. Not needed for messages in the
+ * scheduler, whose lease is held until the record is written.
  */
 async function readAndRecord(messageId: string, context: LaterContext) {
   const message = (await readMessages(context.pool, [messageId])).get(messageId);
@@ -84,7 +84,6 @@ async function readAndRecord(messageId: string, context: LaterContext) {
   return message;
 }
 
-/** Resolves with the IDs that belong to canceled messages. */
 export async function findCanceled(pool: Pool, messageIds: readonly string[]): Promise<Set<string | undefined>> {
   const rows = await rowsOf<{ message_id: string }>(pool, {
     name: 'find_canceled',
@@ -96,8 +95,8 @@ export async function findCanceled(pool: Pool, messageIds: readonly string[]): P
 }
 
 /**
- * Puts a message into the scheduler in place of a canceled one with the same ID. Resolves with false if it was `issued` before the command that
- * canceled it, or if another process has replaced it.
+ * Replaces a canceled message with a new one under the same ID, and schedules it. Resolves with false if the new message was `issued`
+ * before the cancel command, or if another process has already made the replacement.
  */
 export function replaceCanceled(
   pool: Pool,

@@ -1,16 +1,16 @@
-/** A message in a list of the desk. */
+/** A message as listed on the desk. */
 export interface ListedMessage {
   messageId: string;
   kind: string;
   source: string;
-  /** The title in its row. Earlier releases only wrote one for dead letters and requests. */
+  /** The stored title. Earlier releases stored titles only for dead letters and requests. */
   title: string | null;
-  /** Only read if the row has no title, and null if it is large. */
+  /** Loaded only if there is no stored title. Null if the body exceeds `LARGEST_BODY`. */
   body: Buffer | null;
   acceptedAt: Date;
 }
 
-/** In bytes. A page has up to 200 messages, and their bodies are only read for a title. */
+/** In bytes. Kept small because a page has up to 200 messages, and bodies are only needed to derive titles. */
 const LARGEST_BODY = 32 * 1024;
 
 /** The columns of a `ListedMessage`, from `messages m`. */
@@ -18,7 +18,7 @@ export const LISTED_COLUMNS = `m.message_id as "messageId", m.kind, m.source, m.
   (select b.body from ingestion.message_bodies b
     where m.title is null and b.message_id = m.message_id and octet_length(b.body) <= ${LARGEST_BODY}) as body`;
 
-/** A position in a list that is sorted by time. `at` is in microseconds since 1970, as a string because a `Date` would round it. */
+/** A cursor for time-ordered lists. `at` is epoch microseconds, kept as a string because a `Date` would lose precision. */
 export interface TimePlace {
   at: string;
   messageId: string;
@@ -26,11 +26,11 @@ export interface TimePlace {
 
 export const microsecondsOf = (time: string): string => `(extract(epoch from ${time}) * 1000000)::bigint::text`;
 
-/** SQL that converts a parameter in microseconds to a timestamp. Null sorts before every time. */
+/** SQL that converts an epoch-microseconds parameter to a timestamp. Null becomes '-infinity'. */
 export const timeAt = (parameter: string): string =>
   `coalesce(timestamptz 'epoch' + ${parameter}::float8 * interval '1 microsecond', '-infinity')`;
 
-/** SQL for a page cursor, to compare with `(time, id)`. `valuesOf` returns its parameters `$1` and `$2`. */
+/** SQL for a page cursor, to compare with `(time, id)`. `valuesOf` supplies `$1` and `$2`. */
 export const AFTER = `(${timeAt('$1')}, $2::uuid)`;
 
 export const valuesOf = (after: TimePlace | undefined): unknown[] => [

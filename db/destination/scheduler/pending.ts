@@ -1,23 +1,23 @@
-// How messages enter the scheduler. Senders only append to table `arrivals`, so they never wait for the lock of a lane.
+// Enqueues messages in the scheduler. Senders only append to the `arrivals` table, so they never wait on a lane lock.
 import type { Arrived } from '../../../messages/message.ts';
 import { bulkOf, type Columns } from '../../bulk.ts';
 import type { Pool, PoolClient } from '../../pool.ts';
 
 type Placed = Pick<Arrived, 'messageId' | 'placement'>;
 
-/** The columns of a placement in a bulk of messages. They are null for messages that do not use the scheduler. */
+/** Placement columns for bulk statements. Null for messages that do not use the scheduler. */
 export const PLACEMENT: Columns<Pick<Arrived, 'placement'>> = {
   lane: ['text', ({ placement }) => placement?.lane],
   group_key: ['text', ({ placement }) => placement?.group],
   at: ['timestamptz', ({ placement }) => placement?.at?.getTime()],
 };
 
-/** Computes `lane`, `group_key` and `due_at` of a waiting message from the columns of `PLACEMENT`, where an empty key arrives as null. */
+/** Derives a waiting message's `lane`, `group_key` and `due_at` from the `PLACEMENT` columns, which encode an empty key as null. */
 export const PLACED_VALUES = `lane, case when lane is not null then coalesce(group_key, '') end, greatest(at, now())`;
 
 /**
- * Returns SQL that adds a pending entry for each row of `rows` that has a lane, in the order of these rows. They need the columns `message_id`,
- * `lane` and `at`. Run it in the transaction that inserts their messages.
+ * Returns SQL that adds a pending entry for each row with a lane, preserving order. `rows` must have `message_id`, `lane` and `at` columns.
+ * Run the SQL in the same transaction that inserts the messages.
  */
 export const pendingEntriesOf = (rows: string, sentAt = 'null::timestamptz'): string => `
   insert into ingestion.arrivals (lane, at, message_id, sent_at)
@@ -30,7 +30,7 @@ const PENDING_ENTRIES = bulkOf<Placed>({
   sent_at: ['timestamptz', ({ placement }) => placement?.sentAt],
 });
 
-/** Adds the pending entries of messages that this transaction has placed, in the order of the list. It runs no statement if none has a placement. */
+/** Adds pending entries, in list order, for messages placed by this transaction. No-op if no message has a placement. */
 export async function addPendingEntries(client: PoolClient, messages: readonly Placed[]): Promise<void> {
   const placed = messages.filter(({ placement }) => placement);
   if (placed.length === 0) return;
@@ -42,16 +42,16 @@ export async function addPendingEntries(client: PoolClient, messages: readonly P
 }
 
 /**
- * Notifies the scheduler of changed messages. Call it in every transaction that changes their state or due time without holding their lease,
- * after the change. Messages outside the scheduler are skipped.
+ * Notifies the scheduler that messages have changed. Any transaction that changes a message's state or due time without holding the lease
+ * must call this afterward. Messages outside the scheduler are skipped.
  */
 export async function lookAgain(client: Pool | PoolClient, messageIds: readonly string[]): Promise<void> {
   if (messageIds.length > 0) await client.query('select ingestion.look_again($1::uuid[])', [messageIds]);
 }
 
 /**
- * Reports that the intake queue of a lane has only `reached` messages sent at that time. For the next `duration` ms, scheduled messages that
- * became due later stay out of their ordered groups.
+ * Reports that a lane's intake queue is lagging and has only caught up to send time `reached`. For the next `duration` ms, scheduled
+ * messages due after `reached` are kept out of their ordered groups.
  */
 export async function reportIntakeLag(pool: Pool, lane: string, duration: number, reached?: Date): Promise<void> {
   await pool.query(

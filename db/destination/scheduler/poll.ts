@@ -1,4 +1,4 @@
-// A poll does all the scheduling of a lane in one statement. Its steps are in ../functions/poll.sql.
+// A poll does all of a lane's scheduling in one statement. See ../functions/poll.sql for the steps.
 import { escapeUnicode } from '../../../messages/failure.ts';
 import type { GroupHold } from '../../../messages/group-hold.ts';
 import { bulkOf } from '../../bulk.ts';
@@ -8,32 +8,32 @@ import { type Pool, rowsOf } from '../../pool.ts';
 /** The right to run a message. */
 export interface Lease {
   messageId: string;
-  /** Distinguishes it from other leases on the same message. */
+  /** Distinguishes successive leases on the same message. */
   number: number;
 }
 
 export interface GrantedLease extends Lease {
-  /** An earlier lease has ended without a release, so the last attempt may lack a record. */
+  /** True if a previous lease ended without being released, so the last attempt may not have been recorded. */
   redelivered: boolean;
   /** How many leases have expired since the last release. */
   expiries: number;
 }
 
-/** `hold` is what the handler has asked for the group of its message. */
+/** `hold` is the group hold requested by the handler, if any. */
 export type ReleasedLease = Lease & { hold?: GroupHold | undefined };
 
 export interface PollRequest {
   lane: string;
-  /** The maximum number of leases to grant. They count toward the rates at once, so ask only for as many as can start. */
+  /** The maximum number of leases to grant. Leases count against rate limits immediately, so request only as many as can start. */
   room: number;
-  /** In milliseconds, for new and renewed leases. */
+  /** The duration of new and renewed leases, in milliseconds. */
   leaseTime: number;
   renew?: readonly Lease[];
   /** Leases whose work is settled and recorded. The state of each message decides what happens next. */
   release?: readonly ReleasedLease[];
-  /** Unfinished leases. Their messages keep their places and are redelivered, without counting as expired. */
+  /** Leases to return unfinished. The messages keep their queue positions and are redelivered. This does not count as an expiry. */
   giveBack?: readonly Lease[];
-  /** Whether to take back expired leases (default: true). Pass false after an outage, until other consumers have had time to renew theirs. */
+  /** Whether to reclaim expired leases (default: true). Pass false after an outage, until other consumers have had time to renew. */
   takesBack?: boolean;
   /** An expired lease counts against its message only if the poll runs before this time, by the database clock. */
   countsExpiriesUntil?: Date | undefined;
@@ -41,11 +41,11 @@ export interface PollRequest {
 
 interface Poll {
   granted: GrantedLease[];
-  /** The IDs of the messages whose leases were renewed. The other leases of `renew` are lost. */
+  /** IDs of the messages whose leases were renewed. Any other lease in `renew` has been lost. */
   renewed: Set<string>;
-  /** The time of the poll, by the clock of the database. */
+  /** The database time when the poll ran. */
   moment: Date;
-  /** Milliseconds after which another poll will find work. It is undefined if only a wake-up or a release can bring more. */
+  /** Milliseconds until there is more work to poll for. Undefined if only a wake-up or a release can produce more work. */
   wakeIn: number | undefined;
 }
 
@@ -65,13 +65,10 @@ interface PollRow {
   wake_in: number | null;
 }
 
-/** The largest value of type `integer`. */
+/** The maximum PostgreSQL `integer`. */
 const MAX_ROOM = 2 ** 31 - 1;
 
-/**
- * Polls a registered lane. If it rejects, the poll may still have taken effect: repeating its releases is harmless, and any leases that it
- * granted will expire.
- */
+/** Polls a registered lane. A failed poll may still have taken effect, but is safe to retry: releases are idempotent, and any granted leases will expire. */
 export function pollLane(pool: Pool, request: PollRequest): Promise<Poll> {
   return pollWith(pool, request, String).catch((error: unknown) => {
     if (!lacksCharacter(error)) throw error;
@@ -79,7 +76,7 @@ export function pollLane(pool: Pool, request: PollRequest): Promise<Poll> {
   });
 }
 
-/** `textOf` converts the names of services, which handlers choose, so that the database can store them. */
+/** `textOf` escapes handler-supplied service names, if needed, so that the database can store them. */
 async function pollWith(pool: Pool, request: PollRequest, textOf: (service: string) => string): Promise<Poll> {
   const holds = bulkOf<ReleasedLease>({
     service: ['text', ({ hold }) => hold?.service && textOf(hold.service)],
@@ -111,7 +108,7 @@ async function pollWith(pool: Pool, request: PollRequest, textOf: (service: stri
   };
 }
 
-/** SQL that tells whether a poll of lane `l` would find a pending entry that is due, a group that is ready, or a lease that has expired. */
+/** SQL condition: lane `l` has a due pending entry, a ready group or an expired lease. */
 export const HAS_WORK = `(
   (select at <= now() from ingestion.arrivals where lane = l.name collate "C" order by at limit 1)
   or l.paused_at is null and (select ready_at <= now() from ingestion.groups

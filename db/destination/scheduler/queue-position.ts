@@ -4,20 +4,20 @@ import { IS_DEFERRED } from './scheduled.ts';
 
 export const STATUSES = ['scheduled', 'ready', 'running', 'retry', 'behind', 'held', 'blocked', 'blocking'] as const;
 
-/** Why a message in the scheduler waits, or what waits for it. */
+/** Explains why a message is waiting in the scheduler, or what it is blocking. */
 export interface QueuePosition {
   lane: string;
   group: string;
   status: (typeof STATUSES)[number];
-  /** The first message of its ordered group, if that is another one. */
+  /** The ID of the message at the head of the ordered group. Null if this message is first. */
   behind: string | null;
-  /** The number of messages that it blocks. */
+  /** How many messages this one is blocking. */
   waiting: number | null;
-  /** The service for which its group is held. */
+  /** The unavailable service, if the group is on hold. */
   service: string | null;
 }
 
-/** Resolves with undefined unless the message waits in the scheduler, or blocks its group. */
+/** Resolves with undefined if the message is neither waiting in the scheduler nor blocking its group. */
 export async function readQueuePosition(pool: Pool, messageId: string): Promise<QueuePosition | undefined> {
   const [position] = await rowsOf<QueuePosition>(pool, {
     name: 'read_queue_position',

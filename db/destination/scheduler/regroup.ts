@@ -1,6 +1,6 @@
-// A message gets its lane and its group when it is accepted. If the config changes while it waits, it has to move, or it would not be
-// ordered with the messages that come after the change. The source text of `group` says little, because bundlers rewrite it and it may call
-// other code, so the keys of waiting messages are computed again.
+// A message is assigned a lane and group when it is accepted. If the config changes, waiting messages must be moved to stay in order with
+// newer messages. We detect changes by recomputing the waiting messages' keys. Comparing the source of `group` would be unreliable, because
+// bundlers rewrite it and it may call other code.
 import type pg from 'pg';
 import { MAX_BODY_BYTES, MAX_KEPT_BYTES } from '../../../messages/body.ts';
 import { contentOf } from '../../../messages/content.ts';
@@ -18,11 +18,11 @@ import { changeGroup } from '../messages/transitions.ts';
 export interface Placing {
   kinds: Kinds;
   lanes: Lanes;
-  /** The rules of the lanes before this config. */
+  /** The lane rules stored before this config was applied. */
   stored: ReadonlyMap<string, { ordered: boolean }>;
 }
 
-/** A message that the config places elsewhere. */
+/** A message that belongs in a different lane or group under the current config. */
 export interface Move {
   messageId: string;
   kind: string;
@@ -30,25 +30,25 @@ export interface Move {
   placement: Placement;
 }
 
-/** Returns where the config places a message in the scheduler, or undefined if it should stay where it is. */
+/** Recomputes a message's placement under the current config. Returns undefined if the message should not move. */
 export function placeAgain(message: Message, { kinds, lanes, stored }: Placing): Placement | undefined {
   const { placement: current, version } = message;
   if (!current) return undefined;
   const content = contentOf(message, kinds);
   if (!('message' in content)) return undefined;
-  // A message keeps the order under which it was accepted, even if its kind no longer has one.
+  // A message accepted as ordered stays ordered, even if its kind no longer is.
   if (current.group !== NO_GROUP && stored.get(current.lane)?.ordered && !content.kind.ordered) return undefined;
   const { lane, group } = placeInScheduler(content.kind.name, content, lanes);
-  // The group of a source row changes with its content, and has no order. A database that lacks a character has stored an escaped key.
+  // Never regroup source rows: their groups are unordered and change with the content. Also allow for keys escaped to fit the database encoding.
   const isSameGroup = version !== undefined || group === current.group || escapeUnicode(group) === current.group;
   if (isSameGroup) return lane === current.lane ? undefined : { lane, group: current.group };
   return { lane, group };
 }
 
-/** How many messages a sample takes from each of its parts. */
+/** Row limit for each branch of the `SAMPLED` query. */
 const SAMPLE = 300;
 
-/** Samples each lane: the first messages of some groups, the start of the queue, and both ends of the pending entries. Then the latest dead letters. */
+/** Samples each lane's group heads, the front of its queue and both ends of its pending entries, plus the latest dead letters. */
 const SAMPLED = `
   select e.message_id from ingestion.lanes l cross join lateral (
     (select first.message_id from (select * from ingestion.groups where lane = l.name collate "C" order by key limit ${SAMPLE}) g
@@ -63,13 +63,13 @@ const SAMPLED = `
   union select message_id from (select * from ingestion.messages where died_at is not null order by died_at desc limit ${SAMPLE}) d
          where lane is not null`;
 
-/** Returns the moves that a sample of the unfinished messages needs. The sample has all of them unless a lane has more than a few hundred. */
+/** Finds required moves in a sample of unfinished messages. The sample is exhaustive unless a lane has more than a few hundred messages. */
 export async function sampleMoves(database: Pool | pg.ClientBase, placing: Placing): Promise<Move[]> {
   const ids = (await rowsOf<[string]>(database, { rowMode: 'array', text: SAMPLED })).flat();
   return movesAmong(database, ids, placing);
 }
 
-/** Resolves with the moves that all unfinished messages in the scheduler need. Rejects if `stop` is aborted. */
+/** Finds required moves across all unfinished messages in the scheduler. Rejects if `stop` is aborted. */
 export async function findMoves(pool: Pool, placing: Placing, stop: AbortSignal): Promise<Move[]> {
   const text = `select message_id from ingestion.messages where due_at is not null and lane is not null
                 union all select message_id from ingestion.messages where died_at is not null and state = 'dead' and lane is not null`;
@@ -77,7 +77,7 @@ export async function findMoves(pool: Pool, placing: Placing, stop: AbortSignal)
   return movesAmong(pool, ids, placing, stop);
 }
 
-/** Messages that are read together. Their bodies may have up to `MAX_BODY_BYTES` each. */
+/** Read batch size. Each body can be up to `MAX_BODY_BYTES`. */
 const READ_AT_ONCE = 100;
 
 async function movesAmong(
@@ -106,17 +106,17 @@ async function movesAmong(
 }
 
 const MOVED_AT_ONCE = 5_000;
-/** In milliseconds. The last statement takes as long as the lanes are large. */
+/** Timeout for the `regroup` call, in milliseconds. Its run time grows with the size of the lanes. */
 const LONGEST_REGROUPING = 30 * 60_000;
 
 /**
- * Moves messages in one transaction, because a group that was half moved would have no order. The polls of their lanes wait only for its
- * last statement. The rules of the new lanes must be registered.
+ * Moves messages in one transaction, because a partially moved group would lose its ordering. Only the final statement blocks polling on
+ * the affected lanes. The target lanes' rules must already be registered.
  */
 export async function moveMessages(pool: Pool, moves: readonly Move[]): Promise<void> {
   const sorted = (await withStorableKeys(pool, moves)).toSorted(byMessageId);
   const lanes = [...new Set(moves.flatMap(({ fromLane, placement }) => [fromLane, placement.lane]))];
-  // A lane has no row if no consumer has ever had it in its config.
+  // Create rows for any lanes that no consumer has registered yet.
   await pool.query('insert into ingestion.lanes (name) select unnest($1::text[]) order by 1 on conflict do nothing', [
     lanes,
   ]);
@@ -128,7 +128,7 @@ export async function moveMessages(pool: Pool, moves: readonly Move[]): Promise<
   });
 }
 
-/** Escapes the keys that the encoding of the database cannot represent, as accepting their messages would. */
+/** Escapes keys that the database encoding cannot represent, the same way as when messages are accepted. */
 async function withStorableKeys(pool: Pool, moves: readonly Move[]): Promise<Move[]> {
   const unusual = new Set(moves.map(({ placement }) => placement.group).filter((key) => escapeUnicode(key) !== key));
   const refused = await isolateRefused(
@@ -145,7 +145,7 @@ async function withStorableKeys(pool: Pool, moves: readonly Move[]): Promise<Mov
   });
 }
 
-/** Names the kinds of some moves, as in `kinds "a", "b"`. */
+/** Formats the affected kinds for display, as in `kinds "a", "b"`. */
 export function kindsOf(moves: readonly Move[]): string {
   const names = [...new Set(moves.map(({ kind }) => `"${kind}"`))];
   return `${names.length === 1 ? 'kind' : 'kinds'} ${names.join(', ')}`;

@@ -1,23 +1,23 @@
-// The rules of a lane are stored in the destination, because they apply to all consumers together.
+// Lane rules are stored in the destination because they apply across all consumers.
 import type pg from 'pg';
 import type { Lane, Limits, Rate } from '../../../messages/lanes.ts';
 import { hasRow, type Pool, rowsOf } from '../../pool.ts';
 
 export type LaneRules = Pick<Lane, 'name' | 'ordered' | 'deadBlocks' | 'total' | 'perGroup'>;
 
-/** The rules of a lane in the form in which they are stored. Spacings are in microseconds. */
+/** A lane's rules as stored in the database. Spacings are in microseconds. */
 export interface StoredRules extends Pick<Lane, 'name' | 'ordered' | 'deadBlocks'> {
   /** The kinds that last used the lane. */
   kinds: string[];
   limits: ReturnType<typeof limitsOf>;
-  /** When a consumer last confirmed the order and the limits. The strings are only compared for equality. */
+  /** When a consumer last confirmed the ordering (`orderConfirmed`) or limits (`limitsConfirmed`). Only compared for equality. */
   orderConfirmed: string | null;
   limitsConfirmed: string | null;
 }
 
 /**
- * Stores the rules of lanes. They apply from the next poll on, also to the messages that are waiting. Without `mayLoosen`, a lane keeps its
- * order and its blocking dead letters.
+ * Stores lane rules. They take effect on the next poll, including for messages already waiting. Ordering and dead-letter blocking are never
+ * turned off unless `mayLoosen` is set.
  */
 export async function registerRules(pool: Pool, lanes: Iterable<LaneRules>, { mayLoosen = false } = {}): Promise<void> {
   // Each lane is updated separately, so that no transaction locks two lanes.
@@ -46,7 +46,7 @@ export async function readRules(database: Pool | pg.ClientBase): Promise<Map<str
   return new Map(rows.map((row) => [row.name, row]));
 }
 
-/** Records that a running consumer agrees with the stored order of the lanes in `order`, and with the limits of those in `limits`. */
+/** Records that a running consumer's config matches the stored rules. `order` and `limits` each list the lanes to confirm. */
 export async function confirmRules(pool: Pool, { order, limits }: Record<'order' | 'limits', string[]>): Promise<void> {
   await pool.query(
     `update ingestion.lanes
@@ -58,8 +58,8 @@ export async function confirmRules(pool: Pool, { order, limits }: Record<'order'
 }
 
 /**
- * Whether messages that were accepted under the order of a lane still wait in its groups, or block them. These are the messages from before
- * the last confirmation of that order, or from more than `age` ms ago.
+ * Whether any messages accepted while the lane was ordered are still waiting in a group or blocking one. A message qualifies if it predates
+ * the last ordering confirmation or is more than `age` ms old.
  */
 export const hasOrderedMessages = (pool: Pool, lane: string, age: number): Promise<boolean> =>
   hasRow(
@@ -74,7 +74,7 @@ export const hasOrderedMessages = (pool: Pool, lane: string, age: number): Promi
     [lane, age],
   );
 
-/** Whether messages of these kinds are due, wait for a retry or are dead letters. */
+/** Whether any messages of these kinds are due, awaiting a retry, or dead-lettered. */
 export const hasUnfinished = (database: Pool | pg.ClientBase, kinds: readonly string[]): Promise<boolean> =>
   hasRow(
     database,
@@ -83,7 +83,7 @@ export const hasUnfinished = (database: Pool | pg.ClientBase, kinds: readonly st
     [kinds],
   );
 
-/** Returns the limits of a lane as the columns of table `lanes`. */
+/** Maps a lane's limits to `lanes` table columns. */
 export function limitsOf({ total, perGroup }: Pick<Lane, 'total' | 'perGroup'>) {
   const { concurrency, burst, spacing } = columnsOf(perGroup);
   return { ...columnsOf(total), group_concurrency: concurrency, group_burst: burst, group_spacing: spacing };
@@ -94,12 +94,12 @@ const columnsOf = ({ concurrency, rate }: Limits) => ({
   ...(rate ? pacingOf(rate) : { burst: null, spacing: null }),
 });
 
-/** A burst may use this many milliseconds' worth of a rate at once, so that a high rate does not need a poll for each start. */
+/** The burst size, as milliseconds' worth of the rate limit. Bursts let high rates start several messages per poll. */
 const BURST_TIME = 100;
 
-/** The spacing leaves room for the burst, so that no period has more starts than the rate allows. */
+/** Widens the spacing to offset the burst, so that no window exceeds the rate limit. */
 function pacingOf({ starts, milliseconds }: Rate): { burst: number; spacing: number } {
-  // The burst is taken from the steady rate, so it must stay a small part of a short period.
+  // A larger burst lowers the sustained rate, so cap it at a tenth of the window.
   const burst = Math.ceil((starts * Math.min(BURST_TIME, milliseconds / 10)) / milliseconds);
   return { burst, spacing: Math.ceil((milliseconds * 1_000) / (starts - burst + 1)) };
 }

@@ -1,9 +1,9 @@
-// Lists and counts the messages that were sent for later and are not due yet.
+// Lists and counts scheduled messages that are not due yet.
 import { type Pool, rowsOf } from '../../pool.ts';
 import { TOTALS_NOW } from '../totals.ts';
 import { AFTER, LISTED_COLUMNS, type ListedMessage, microsecondsOf, type TimePlace, valuesOf } from './listed.ts';
 
-/** The condition of index `messages_deferred`. */
+/** Matches the predicate of the `messages_deferred` partial index. */
 export const IS_DEFERRED = 'ingestion.is_deferred(m.lane, m.version, m.attempt, m.due_at, m.changed_at)';
 
 const DEFERRED_TOTALS = `
@@ -16,7 +16,7 @@ export interface ScheduledCount {
   messages: number;
 }
 
-/** Takes the numbers from the totals, and reads only the messages that have become due and have not run yet. */
+/** Starts from the totals and subtracts messages that are due but have not run yet, so only those rows are read. */
 export const countScheduled = (pool: Pool): Promise<ScheduledCount[]> =>
   rowsOf(pool, {
     name: 'count_scheduled',
@@ -36,7 +36,7 @@ export interface ScheduledMessage extends ListedMessage {
   due: string;
 }
 
-/** Soonest first. Without `kinds`, it lists messages of all kinds. */
+/** Soonest first. Omit `kinds` to list all kinds. */
 export const readScheduled = (
   pool: Pool,
   { kinds, limit, after }: { kinds: readonly string[] | undefined; limit: number; after: TimePlace | undefined },

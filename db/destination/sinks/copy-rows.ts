@@ -3,7 +3,7 @@ import type { Row } from '../../../messages/message-kind.ts';
 import type { Statement } from '../../together.ts';
 import { type NewRow, textOfScalar, unquoted } from './row-json.ts';
 
-/** For fewer rows, checking the table takes longer than COPY saves. */
+/** Below this many rows, checking the table costs more time than COPY saves. */
 export const FEWEST_COPIED = 50;
 
 /** Rows for a user's table. */
@@ -17,9 +17,9 @@ const namesOf = ({ columns, rows }: NewRows) =>
   (rows[0]?.messageId === undefined ? columns : ['message_id', ...columns]).map(unquoted);
 
 /**
- * Finds one row if COPY has the same result in this table as an insert from JSON. COPY ignores rules, refuses views and row-level security,
- * and overrides identity columns. It also parses every string for a JSON column, while an insert stores most as JSON strings. Do not cache the
- * answer, because the table can change at any time.
+ * Returns a row if COPY is equivalent to an insert from JSON for this table. COPY ignores rules, rejects views and row-level security, and
+ * overrides identity columns. It also parses every string bound for a JSON column, whereas the insert stores most as JSON strings. Do not
+ * cache the result, because the table can change at any time.
  */
 export const findPlainTable = (rows: NewRows): Statement => ({
   name: 'find_plain_table',
@@ -32,7 +32,7 @@ export const findPlainTable = (rows: NewRows): Statement => ({
   values: [rows.table, JSON.stringify(namesOf(rows)), String(namesOf(rows).length)],
 });
 
-/** Inserts rows into a plain table. Undefined if COPY could store one of the values differently than an insert from JSON. */
+/** Builds a COPY for a plain table. Returns undefined if COPY might store any value differently than an insert from JSON would. */
 export function copyRows(rows: NewRows, names: readonly string[] = namesOf(rows)): Statement | undefined {
   const lines = linesOf(rows);
   if (lines === undefined) return undefined;
@@ -53,7 +53,7 @@ function linesOf({ columns, rows }: NewRows): string | undefined {
     }
     text += `${line ?? ''}\n`;
   }
-  // UTF-8 would silently replace half of a surrogate pair.
+  // Encoding to UTF-8 would silently replace lone surrogates.
   return text.isWellFormed() ? text : undefined;
 }
 

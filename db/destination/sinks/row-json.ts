@@ -4,30 +4,29 @@ import type { Row } from '../../../messages/message-kind.ts';
 import { RowLeftOutError } from '../../errors.ts';
 import { rowsOf } from '../../pool.ts';
 
-/** Writes the rows of handlers as the JSON that `json_populate_recordset` reads. The values have passed `checkRow`. */
+/** Serializes handler rows to JSON for `json_populate_recordset`. The values have already been validated by `checkRow`. */
 
-/** A row that a handler returned. `messageId` is undefined if the table has no such column. */
+/** A row returned by a handler. `messageId` is undefined if the table has no `message_id` column. */
 export interface NewRow {
   messageId: string | undefined;
   row: Row;
 }
 
-/** A column that a kind names. */
 export interface Column {
-  /** The name as the kind spells it. */
+  /** The name as written in the kind's definition. */
   given: string;
-  /** The name as the table spells it, without quotes. */
+  /** The actual column name, unquoted. */
   name: string;
-  /** The type of its values or their elements, with domains resolved. Undefined if the type needs no special handling. */
+  /** The column's type (or element type, for arrays), with domains resolved. Undefined if the type needs no special handling. */
   type?: 'json' | 'bytea' | 'composite' | undefined;
   isArray?: boolean;
 }
 
-/** A kind may quote a name as in SQL. */
+/** Strips SQL-style quoting, which kinds may use in column names. */
 export const unquoted = (given: string): string =>
   given.startsWith('"') ? given.slice(1, -1).replaceAll('""', '"') : given;
 
-/** Whether rows can be written without reading the table's column types, which is much faster. */
+/** Whether the rows qualify for the fast path, which skips looking up the table's column types. */
 export const areSimple = (columns: readonly string[], rows: readonly NewRow[]): boolean =>
   !columns.some((given) => /["A-Z]/.test(given)) &&
   rows.every(({ row }) => columns.every((given) => isSimple(row[given])));
@@ -40,12 +39,12 @@ function isSimple(value: unknown): boolean {
 }
 const BEGINS_LIKE_JSON = /^[ \t\r\n]*[[{]/;
 
-/** Writes rows for which `areSimple` is true. */
+/** Serializes rows that pass `areSimple`. */
 export const simpleJsonOf = (rows: readonly NewRow[]): string => listOf(rows, (row) => JSON.stringify(row));
 
 /**
- * Finds the columns of a table. A name without quotes means the column with exactly this spelling, or else the one in lower case, as in SQL.
- * Do not cache the answer, because the table can change at any time.
+ * Resolves column names against a table. An unquoted name is matched exactly first, then folded to lowercase as in SQL. Do not cache the
+ * result, because the table can change at any time.
  */
 export async function describeColumns(
   client: pg.ClientBase,
@@ -71,7 +70,7 @@ export async function describeColumns(
   return columns.map((given) => {
     const name = unquoted(given);
     const folded = given.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
-    // If the column is missing, the statement reports it.
+    // If the column does not exist, keep the name and let the write report the error.
     return { name, ...(find(name) ?? find(folded)), given };
   });
 }
@@ -80,7 +79,7 @@ export async function describeColumns(
 export const jsonOf = (columns: readonly Column[], rows: readonly NewRow[]): string =>
   listOf(rows, (row) => objectOf(columns.map((column) => [column.name, valueOf(row[column.given] ?? null, column)])));
 
-/** Adds the message ID to the text, because copying the row would take longer than writing it. */
+/** Splices the message ID into the JSON string, because copying the row object would cost more than serializing it. */
 function listOf(rows: readonly NewRow[], write: (row: Row) => string): string {
   const texts = rows.map(({ messageId, row }) => {
     const text = write(row);
@@ -99,13 +98,13 @@ function valueOf(value: unknown, column: Column, isElement = false): string {
     if (!isUtf8(value)) throw refusal(column, 'bytes that are not UTF-8: use the type bytea');
     return valueOf(value.toString(), column, isElement);
   }
-  // A string for a whole array is an array literal.
+  // Pass JSON strings through, unless the string is an array column's entire value. In that case it is an array literal.
   if (typeof value === 'string' && type === 'json' && (isElement || !isArray) && containsJson(value)) return value;
   const isDocument = type === 'json' || (type !== 'composite' && isContainer(value));
   return nestedOf(value, (scalar) => (isDocument ? inDocument(scalar, column) : inColumn(scalar)));
 }
 
-/** The text is stored as it is, so its numbers keep all their digits. */
+/** Whether the string is a valid JSON object or array. Such strings are stored verbatim, so numbers keep their full precision. */
 function containsJson(text: string): boolean {
   if (!BEGINS_LIKE_JSON.test(text) || !text.isWellFormed()) return false;
   try {
@@ -132,7 +131,7 @@ function inDocument(value: unknown, column: Column): string {
   return typeof value === 'bigint' ? String(value) : JSON.stringify(value);
 }
 
-/** Serializes a value that PostgreSQL parses as the type of its column. */
+/** Serializes a value for PostgreSQL to parse as the column's type. */
 function inColumn(value: unknown): string {
   if (Buffer.isBuffer(value)) return `"\\\\x${value.toString('hex')}"`;
   const text = textOfScalar(value);
@@ -143,7 +142,7 @@ function inColumn(value: unknown): string {
 export function textOfScalar(value: unknown): string | undefined {
   if (typeof value === 'number' || typeof value === 'boolean' || typeof value === 'bigint') return String(value);
   if (!(value instanceof Date)) return undefined;
-  // Like `pg`, this writes local time. The driver reads `date` and `timestamp` as local time, too, so UTC would shift them.
+  // Write local time, as `pg` does. The driver reads `date` and `timestamp` back as local time, so writing UTC would shift the values.
   const offset = -Math.round(value.getTimezoneOffset());
   const local = new Date(value.getTime() + offset * 60_000).toJSON() as string | null;
   const zone = new Date(Math.abs(offset) * 60_000).toISOString().slice(11, 16);

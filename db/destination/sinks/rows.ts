@@ -12,7 +12,7 @@ import { areSimple, describeColumns, jsonOf, type NewRow, simpleJsonOf } from '.
 import type { How, Plan, Sink } from './sink.ts';
 import { tableOf } from './table.ts';
 
-/** Writes the row that a handler has returned to the table of its kind, and deletes it with its source row if the source asks for that. */
+/** Writes the handler's result to the kind's table. If the source propagates deletes, deleting a source row also deletes the stored row. */
 export const rowSink: Sink<TableKind> = {
   accept: (kind, result) => ({ state: 'stored', kind, row: checkRow(result, kind) }),
   statements: ({ key, hasNoMessageId }, { changes, deletes }) => [
@@ -25,18 +25,18 @@ export const rowSink: Sink<TableKind> = {
   plan: planRows,
 };
 
-/** Rows that one statement writes. */
+/** A batch of rows written by a single statement. */
 interface Write {
   kind: TableKind;
   how: How;
   rows: NewRow[];
-  /** The version of one of the rows. */
+  /** The first row's version, used to order the writes. */
   version: number;
 }
 
 /**
- * The checks of the plan find out which tables allow COPY. Without them, all rows are inserted from JSON. Writing rejects with a
- * `RowLeftOutError` if a rule or trigger suppressed a row, or if a column cannot hold its value.
+ * The plan's checks detect which tables allow COPY. If the checks are skipped, all rows are inserted from JSON. `write` rejects with a
+ * `RowLeftOutError` if a rule or trigger suppresses a row, or if a value does not fit its column.
  */
 function planRows(attempts: readonly Attempt[]): Plan {
   const writes = writesOf(attempts);
@@ -59,11 +59,11 @@ function statementOf({ message: { version, cycle }, outcome }: Attempt): How | u
   if (outcome.state === 'deleted') return outcome.deletion.isFollowed ? 'delete' : undefined;
   if (outcome.state !== 'stored') return undefined;
   const { key, hasNoMessageId } = outcome.kind;
-  // Each new version begins a cycle, and an earlier one may have stored a row.
+  // Each new version starts a new cycle, so after cycle 0 there may already be a row to replace.
   return key || (version && cycle > 0 && !hasNoMessageId) ? 'replace' : 'insert';
 }
 
-/** MERGE does not see the rows of a transaction that is still open, so two consumers would both insert a new key. */
+/** MERGE cannot see uncommitted rows, so without this lock two consumers could both insert the same new key. */
 const lockKeys = (table: string): Statement => ({
   name: 'lock_keys',
   text: `select from pg_advisory_xact_lock(hashtextextended('order-ingestion keys of ' || to_regclass($1)::oid, 0))`,
@@ -73,7 +73,7 @@ const lockKeys = (table: string): Statement => ({
 const newRowsOf = ({ kind, rows }: Write): NewRows => ({ table: tableOf(kind), columns: kind.columns, rows });
 
 const byTurn = (a: Attempt, b: Attempt) => (a.turn ?? 0) - (b.turn ?? 0);
-/** In this order, two transactions take their locks in the same order, and the index on `message_id` grows at its end. */
+/** Sorting by ID gives all transactions the same lock order, and keeps inserts at the end of the `message_id` index. */
 const byId = (a: Attempt, b: Attempt) => byMessageId(a.message, b.message);
 
 function writesOf(attempts: readonly Attempt[]): Write[] {
@@ -90,7 +90,7 @@ function writesOf(attempts: readonly Attempt[]): Write[] {
     if (write) write.rows.push(row);
     else writes.push({ kind, how, rows: [row], version: message.version?.number ?? 0 });
   }
-  // A source publishes each table after those that its foreign keys refer to.
+  // Sources publish tables in foreign key order, so sorting by version writes parent tables first.
   return writes.sort((a, b) => a.version - b.version);
 }
 
@@ -107,7 +107,7 @@ async function writeRows(client: pg.ClientBase, { kind, how, rows }: Omit<Write,
     repeats: kind.key !== undefined,
   };
   const text = STATEMENTS[how](target);
-  // PostgreSQL cuts the name of a statement after 63 bytes, so it cannot consist of the names of a table and its key.
+  // Name the statement by its hash. Table and key names could exceed 63 bytes, and PostgreSQL would truncate them.
   const count = (await client.query({ name: hash('md5', text), text, values })).rowCount ?? 0;
   if (count >= rows.length || how === 'delete' || (how === 'replace' && changedBy(target).length === 0)) return;
   const [last] = await rowsOf<{ rows: number }>(
@@ -123,18 +123,17 @@ function requireAll({ table }: TableKind, count: number, rows: number): void {
     throw new RowLeftOutError(`table ${table} stored only ${count} of ${rows} rows: check its triggers and rules`);
 }
 
-/** A table, with names as in SQL. */
+/** The table to write to. All names are ready to interpolate into SQL. */
 interface Target {
   table: string;
-  /** Columns that the kind does not name get their defaults. */
+  /** The columns to write. All other columns get their defaults. */
   columns: readonly string[];
-  /** The columns that identify a row. */
   key: readonly string[];
-  /** Several rows may have the same key. */
+  /** Whether the batch may contain duplicate keys. */
   repeats: boolean;
 }
 
-/** Each statement gets its rows as a JSON array in `$1`. */
+/** Each statement takes its rows as a JSON array in `$1`. */
 const STATEMENTS: Record<How, (target: Target) => string> = {
   insert: ({ table, columns }) =>
     `insert into ${table} (${columns.join(', ')}) select ${columns.join(', ')} from ${rowsFrom(table)}`,
@@ -142,10 +141,10 @@ const STATEMENTS: Record<How, (target: Target) => string> = {
   delete: ({ table }) => `delete from ${table} t using ${rowsFrom(table)} s where t.message_id = s.message_id`,
 };
 
-/** Starts from a row of nulls. With a null instead, PostgreSQL checks the domains of missing columns, too, and they may forbid nulls. */
+/** The base record is a row of nulls. With a plain null, PostgreSQL would check omitted columns against their domains, which may be NOT NULL. */
 const rowsFrom = (table: string) => `json_populate_recordset(row((null::${table}).*)::${table}, $1)`;
 
-/** The last row for each key. The database compares the keys, because `1` and `1.0` may be the same one. A key with a null equals no other. */
+/** Keeps the last row per key. This is done in SQL because `1` and `1.0` may be the same key. Keys containing a null are always distinct. */
 function lastRowsOf({ table, columns, key, repeats }: Target): string {
   if (!repeats) return rowsFrom(table);
   const same = `${key.join(', ')}, case when num_nulls(${key.join(', ')}) > 0 then "row number" end`;
@@ -155,7 +154,7 @@ function lastRowsOf({ table, columns, key, repeats }: Target): string {
 
 const changedBy = ({ columns, key }: Target) => columns.filter((name) => !key.includes(name));
 
-/** Updates rows that exist and inserts the others. Unlike an upsert, MERGE needs no unique index. */
+/** Updates existing rows and inserts new ones. Unlike ON CONFLICT, MERGE does not require a unique index. */
 function replaceRows(target: Target): string {
   const { table, columns, key } = target;
   const update = changedBy(target)

@@ -4,40 +4,40 @@ import type { AnyKind, Kinds } from '../../../messages/message-kind.ts';
 import type { Attempt, Outcome } from '../../../messages/message.ts';
 import type { Statement } from '../../together.ts';
 
-/** The way in which a statement changes the table of a kind. */
+/** The type of write to perform on a kind's table. */
 export type How = 'insert' | 'replace' | 'delete';
 
 /** Decides what a successful attempt writes to the destination, in the transaction that settles its message. */
 export interface Sink<Kind extends AnyKind = AnyKind> {
-  /** Checks the result of a handler. Throws an `InvalidResultError` if it cannot be written. */
+  /** Validates a handler's result. Throws an `InvalidResultError` if the result cannot be written. */
   accept(kind: Kind, result: unknown): Outcome;
-  /** The statements that a kind needs. Every message needs the first one, and changed or deleted source rows need the others. */
+  /** Lists the statement types a kind uses. The first is always required. The rest apply only to updated or deleted source rows. */
   statements(kind: Kind, source: { changes: boolean; deletes: boolean }): How[];
-  /** The statement that an attempt of one of its kinds needs, if any. */
+  /** Returns the statement type for this attempt, or undefined if there is nothing to write. */
   statementOf(attempt: Attempt): How | undefined;
-  /** Runs a statement without rows, so that PostgreSQL checks its table, its columns and the permissions. */
+  /** Runs a statement with zero rows, so that PostgreSQL validates the table, columns and privileges. */
   probe(client: pg.ClientBase, kind: Kind, how: How): Promise<void>;
-  /** Plans the writes of attempts of its kinds. They are in the order in which their handlers ended. */
+  /** Plans the writes for `attempts`, which are passed in the order their handlers finished. */
   plan(attempts: readonly Attempt[], options: PlanOptions): Plan;
 }
 
 export interface PlanOptions {
-  /** All kinds of the consumer. A write must not cascade through a foreign key into the table of a copy. */
+  /** All of the consumer's kinds. Used to stop a write from cascading through a foreign key into a copied table. */
   kinds: Kinds;
-  /** If true, the writes may fail with a unique violation for a row that exists. The caller then repeats them without this option. */
+  /** Allows COPY, which may fail with a unique violation if a row already exists. The caller then retries without this option. */
   mayCopy?: boolean;
-  /** If set, all copies are written in one statement, so that their foreign keys are checked only at its end. */
+  /** If set, all copied rows are written in one statement, so foreign keys are not checked until every row is in place. */
   together?: { parked: readonly { attempt: Attempt; column: string; mayBeNull: boolean }[] } | undefined;
 }
 
 export interface Plan {
-  /** Statements that share a round trip with the changes of the messages. They may take locks, but change nothing. */
+  /** Statements sent in the same round trip as the message state updates. They may take locks, but must not modify data. */
   checks: Statement[];
-  /** `found` are the row counts of `checks`, or empty if those have not run. */
+  /** `found` holds the row count of each statement in `checks`. It is empty if the checks were skipped. */
   write: (client: pg.PoolClient, found: readonly number[]) => Promise<void>;
 }
 
-/** Stores only the state of a message, and ignores the result of its handler. */
+/** Ignores the handler's result, so only the message state is stored. */
 export const noSink: Sink = {
   accept(kind, result) {
     refuseError(result, 'the handler');

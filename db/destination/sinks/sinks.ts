@@ -4,7 +4,7 @@ import type { Attempt } from '../../../messages/message.ts';
 import { rowSink } from './rows.ts';
 import { type How, noSink, type Plan, type PlanOptions, type Sink } from './sink.ts';
 
-/** The `store` of a kind may fail, so it runs before its attempt is settled, in `store/transaction.ts`. */
+/** Only passes the result along. A kind's `store` may fail, so `store/transaction.ts` runs it before the attempt is settled. */
 const storeSink: Sink = {
   ...noSink,
   accept(kind, result) {
@@ -13,9 +13,9 @@ const storeSink: Sink = {
   },
 };
 
-/** Combines the sinks of this folder with the one for copies, which `tables/` brings. */
+/** Combines the sinks in this folder with the copy sink provided by `tables/`. */
 export function createSinks(copySink?: Sink) {
-  /** In the order in which they write, because the rows of handlers may refer to copies. */
+  /** Listed in write order. Copies come first because rows returned by handlers may reference them. */
   const all: Record<SinkName, Sink | undefined> = { copy: copySink, row: rowSink, store: storeSink, none: noSink };
 
   function of(kind: AnyKind): Sink {
@@ -27,7 +27,7 @@ export function createSinks(copySink?: Sink) {
 
   return {
     of,
-    /** The statement that an attempt needs in the table of its kind. Undefined if it writes nothing there. */
+    /** Returns the statement type for this attempt, or undefined if the attempt writes nothing to its kind's table. */
     statementOf: (attempt: Attempt): How | undefined => ofAttempt(attempt).statementOf(attempt),
     /** Combines the plans of all sinks that the attempts write to. */
     plan(attempts: readonly Attempt[], options: PlanOptions): Plan {

@@ -4,14 +4,14 @@ import { CodedError } from '../../../runtime/logger.ts';
 import type { Step } from '../../migrate.ts';
 import { hasRow, rowsOf } from '../../pool.ts';
 
-/** The table of a message kind with its schema. */
+/** Returns the schema-qualified name of a kind's table. */
 export const tableOf = ({ table }: Pick<TableKind, 'table'>): string =>
   table.includes('.') ? table : `public.${table}`;
 
 export const tableExists = (client: pg.ClientBase, table: string): Promise<boolean> =>
   hasRow(client, 'select where to_regclass($1) is not null', [table]);
 
-/** The step that creates the table of a kind from its `schema`, if the table is missing. */
+/** If the kind's table is missing, returns a step that creates it from the kind's `schema` file. */
 export async function findTableSteps(
   client: pg.Client,
   kind: AnyKind,
@@ -30,14 +30,14 @@ export async function findTableSteps(
     );
   if (!schema) return [];
   const run = async () => {
-    // Several kinds can share a file.
+    // Check again, because several kinds can share a schema file.
     if (!(await tableExists(client, table))) await runFile(schema);
   };
   const grant = `grant create on schema ${table.split('.')[0] ?? ''} to ${pg.escapeIdentifier(client.user ?? '')}`;
   return [{ name: `table ${table} of message kind ${name}`, run, grant }];
 }
 
-/** Rejects if the search path has a table of this name in another schema, because the user probably meant that one. */
+/** Rejects if another schema on the search path has a table with this name, because the user probably meant that table. */
 async function refuseElsewhere(client: pg.Client, { name, table }: TableKind): Promise<void> {
   const text = 'select relnamespace::regnamespace::text as schema from pg_class where oid = to_regclass($1)';
   const [found] = await rowsOf<{ schema: string }>(client, text, [table]);

@@ -1,6 +1,6 @@
 import { defineKind, Type } from 'order-ingestion';
 
-/** Orders for medication, received through HTTP. */
+/** Medication orders, received over HTTP. */
 export const newOrder = defineKind({
   name: 'new-order',
   data: Type.Object({

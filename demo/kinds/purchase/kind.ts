@@ -41,12 +41,12 @@ const Purchase = Type.Object({
   ),
 });
 
-/** A price in cents. Sums of integers are exact. */
+/** Converts a price to integer cents, so that sums are exact. */
 const cents = (price: number | string): number => Math.round(Number(price) * 100);
 
-/** Refuses an order that contradicts itself. The first step compares its prices with the catalog. */
+/** Rejects internally inconsistent orders. The `validate` step checks prices against the catalog. */
 function check({ cliente, itens, valorTotal }: Purchase): void {
-  // Everything that the destination could refuse must be found here, before the payment.
+  // Catch anything the destination might reject now, before the customer is charged.
   if (cliente.includes('\0') || !cliente.isWellFormed()) {
     throw new InvalidMessageError(
       'cliente contains a NUL character or half of a surrogate pair, which cannot be stored',
@@ -61,7 +61,7 @@ function check({ cliente, itens, valorTotal }: Purchase): void {
   }
 }
 
-/** The time at which the shop received an order. The row of an order from the broker is created after its first step. */
+/** Returns when the shop received the order. Falls back to now, because an order from the broker has no row until its first step ends. */
 async function receivedAt({ messageId, query }: AttemptContext): Promise<Date> {
   const text = 'select first_seen_at as at from ingestion.messages where message_id = $1';
   const [message] = await query<{ at: Date }>(text, [messageId]);
@@ -85,7 +85,7 @@ const readProducts = ({ itens }: Purchase, query: Query) =>
     [itens.map(({ id }) => id)],
   );
 
-/** Replaces names and time, because purchases are listed publicly and buyers could choose any text. */
+/** Overwrites the client-supplied item names and timestamp, because purchases are listed publicly and buyers could submit any text. */
 const complete: HttpEntrance['complete'] = async (data, { query, acceptLanguage }) => {
   const order = data as Purchase;
   const names = new Map((await readProducts(order, query)).map(({ id, name }) => [id, name]));
@@ -93,7 +93,7 @@ const complete: HttpEntrance['complete'] = async (data, { query, acceptLanguage 
   return { idioma: languageOf(acceptLanguage), ...order, itens, data: new Date().toISOString() };
 };
 
-/** The language in which the shop's pages appear in the same browser. Portuguese for programs, which send no language or `*`. */
+/** Picks the language the shop's pages would use for this browser. API clients, which send no language or `*`, get Portuguese. */
 function languageOf(acceptLanguage = '*'): (typeof LANGUAGES)[number] {
   const [, language = 'en'] = /(?:^|,)\s*(pt|en|\*)(?![a-z])/i.exec(acceptLanguage) ?? [];
   return language.toLowerCase() === 'en' ? 'en' : 'pt-BR';
@@ -113,7 +113,7 @@ const validate: Step<Purchase> = async (order, context) => {
   return Object.fromEntries(known.map(({ id, name }) => [id, name]));
 };
 
-/** Resolves with the time at which the reservation expires. */
+/** Resolves with the reservation's expiry time. */
 const reserveStock: Step<Purchase> = async (order, context) => {
   const { messageId, query } = context;
   const [reserved] = await query<{ until: Date | null }>('select reserve_stock($1, $2::int[], $3::int[]) as until', [
@@ -126,7 +126,7 @@ const reserveStock: Step<Purchase> = async (order, context) => {
 
 const takePayment: Step<Purchase> = async (order, context) => {
   const { messageId, results, signal, query } = context;
-  // The same key at every attempt, so that the provider charges once.
+  // The idempotency key is the same on every attempt, so the provider charges only once.
   const key = `${messageId}:takePayment`;
   const isLate = Date.now() > Date.parse(results.reserveStock as string);
   const isCancelled = (await query('select from cancellations where message_id = $1', [messageId])).length > 0;
@@ -141,7 +141,7 @@ const takePayment: Step<Purchase> = async (order, context) => {
   return new Ended(await rowOf(order, context, status));
 };
 
-/** Resolves with the invoice number. Repeated runs create only one invoice. */
+/** Resolves with the invoice number. Idempotent: a retry reuses the existing invoice. */
 const printInvoice: Step<Purchase> = async (order, context) => {
   const { messageId, query, results } = context;
   await query(
@@ -196,8 +196,8 @@ async function cancel(messageId: string, query: Query): Promise<boolean> {
 }
 
 /**
- * Resolves with true if the purchase ended unpaid, or is about to be canceled. A purchase that died after its stock was reserved may
- * have been paid, and is delivered if an operator redrives it.
+ * Resolves with true if the purchase ended unpaid or is about to be canceled. A purchase that was dead-lettered after reserving stock does
+ * not count: it may have been paid, and will be fulfilled if an operator redrives it.
  */
 async function hasFailed(messageId: string, query: Query): Promise<boolean> {
   const [found] = await query<{ failed: boolean }>(

@@ -19,7 +19,7 @@ const ORDER_COLUMNS = `o.message_id as "messageId", m.cycle, m.attempt, o.system
                  to_char(o.created_at at time zone 'utc', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') as "createdAt"`;
 
 const NEWEST_FIRST = 'order by o.created_at desc, o.message_id desc';
-/** Selects the orders that follow the one with this ID when sorted newest first, or all orders if the parameter is null. */
+/** The cursor condition for newest-first paging. Matches orders after the given message ID, or all orders if the ID is null. */
 const isAfter = (parameter: string) =>
   `(o.created_at, o.message_id) < (select coalesce(a.created_at, 'infinity'), coalesce(a.message_id, '${LAST_ID}')
                                      from (select) one left join public.orders a on a.message_id = ${parameter})`;
@@ -56,24 +56,24 @@ export async function readOrder(pool: Pool, messageId: string): Promise<OrderRow
 }
 
 /**
- * Orders found by product, newest first. There is no index on the product of an order, because it would more than double the cost of
- * storing one. A search therefore scans the newest orders and then adds the last orders of each matching product.
+ * Results of a search by product, newest first. Orders are not indexed by product, because that would more than double the insert cost.
+ * Instead, the search scans the newest orders and then adds each matching product's most recent orders.
  */
 export interface FoundOrders {
   orders: OrderRow[];
-  /** Number of products whose last orders were read. Undefined if the newest orders filled the page. */
+  /** How many products were checked for recent orders. Undefined if the initial scan filled the page. */
   products: number | undefined;
   leftOut: LeftOut[];
 }
-/** Orders that the result may lack. other_products: more products match than the search reads. */
+/** Why the result may be incomplete. `other_products` means that more than `MAX_PRODUCTS` products matched. */
 type LeftOut = 'older_orders' | 'other_products';
 
-/** Number of newest orders to scan. Comparing words takes longer than comparing names. */
+/** How many recent orders to scan. The limit is lower for word searches, which are slower than exact name matches. */
 const SCAN_LIMIT_FOR_WORDS = 500;
 const SCAN_LIMIT_FOR_NAME = 5_000;
-/** Largest number of products whose last orders are read. */
+/** The maximum number of products to fetch recent orders for. */
 const MAX_PRODUCTS = 200;
-/** Number of last orders that `product_sales` keeps for each product. */
+/** How many recent orders `product_sales` keeps per product. */
 const ORDERS_OF_A_PRODUCT = 10;
 
 export async function findOrders(pool: Pool, search: string, limit: number, after?: string): Promise<FoundOrders> {
@@ -95,7 +95,7 @@ export async function readOrdersOfProduct(
   return { ...found, products: undefined };
 }
 
-/** If the newest orders do not fill the page and there are older ones, adds the last orders of the products of `readProducts`. */
+/** Scans the newest orders. If the page is not full and older orders exist, adds recent orders for each product from `readProducts`. */
 async function lookUp(
   pool: Pool,
   { condition, value, scanLimit }: { condition: string; value: string; scanLimit: number },
@@ -151,7 +151,7 @@ const FIRST: ProductPlace = { orders: Number.MAX_SAFE_INTEGER, key: LAST_ID };
 
 const PRODUCT_COLUMNS = `p.key, p.product, s.orders::float8 as orders, s.revenue::text, s.last_price::text as "lastPrice",
                  s.last_stored_at as "lastStoredAt"`;
-/** Selects products after the position in parameters 1 and 2. */
+/** Matches products after the cursor in `$1` and `$2`. */
 const IS_SOLD_AFTER = '(s.orders, s.key) < ($1, $2::uuid) and s.orders > 0';
 const BEST_SOLD_FIRST = 'order by s.orders desc, s.key desc';
 
@@ -169,14 +169,13 @@ async function readProduct(pool: Pool, key: string): Promise<ProductSales | unde
   return (await rowsOf<ProductSales>(pool, { name: 'read_product', text, values: [key] }))[0];
 }
 
-/** Reads an index of all products, so it takes longer the more products there are. */
+/** Scans a whole index, so the cost grows with the number of products. */
 export const countProducts = async (pool: Pool): Promise<number> =>
   (await rowsOf<{ n: number }>(pool, 'select count(*)::float8 as n from public.products'))[0]?.n ?? 0;
 
 /**
- * Finds products by the beginnings of words in their names, best sellers first. Every word in `search` has to match. If `search` contains neither
- * letters nor digits, it is compared with the beginning of the name. Frequent words are usually found among the 500 best-selling products, others
- * by the index.
+ * Searches product names by word prefix, best sellers first. Every word in `search` must match. A search with no letters or digits is matched against
+ * the start of the name. Tries the 500 best sellers first, which usually suffices for common words, and then falls back to the index.
  */
 export async function findProducts(
   pool: Pool,
@@ -203,7 +202,7 @@ export async function findProducts(
   );
 }
 
-/** Returns a condition that the indexes of `products` support. */
+/** Builds a search condition that can use the indexes on `products`. */
 async function matchOf(pool: Pool, search: string) {
   const text = 'select ingestion.words_query($1)::text as query, lower(left($1, 256)) as prefix';
   const [found] = await rowsOf<{ query: string | null; prefix: string }>(pool, text, [search]);

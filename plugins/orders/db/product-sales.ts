@@ -1,7 +1,7 @@
 import type { PluginTotals } from '../../../db/destination/totals.ts';
 import { hasRow, type PoolClient } from '../../../db/pool.ts';
 
-/** Limits the duration of a statement, because the changes of months may have piled up. */
+/** The batch size. It keeps each statement short, even with months of backlog. */
 const PRODUCTS_AT_ONCE = 10_000;
 
 /** Triggers record each sale in `product_changes`. Folding adds those changes to `products` and `product_sales`. */

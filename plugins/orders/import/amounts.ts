@@ -1,22 +1,22 @@
-/** The decimal separator of a price. `either` means that both are possible: `1.234` can be 1.234 or 1234. */
+/** A price's decimal separator. `either` means ambiguous: `1.234` could be 1.234 or 1234. */
 export type Mark = 'point' | 'comma' | 'either' | 'none';
 
 export interface Amount {
   negative: boolean;
-  /** Sign or code of a currency, as it is written. */
+  /** The currency symbol or code, as written. */
   currency: string;
-  /** The number without signs and spaces. It can still have points and commas. */
+  /** The number with signs and spaces removed. May still contain periods and commas. */
   digits: string;
   exponent: number;
   mark: Mark;
 }
 
-/** A price in the form that is stored. */
+/** Matches a price that is already normalized. */
 const CLEAN = /^(?:0|[1-9]\d*)(?:\.\d\d?)?$/;
 const PLAIN = /^\d{1,15}(?:\.\d\d?)?$/;
 const SIGNS = 'US\\$|R\\$|[ACN]\\$|kr\\.?|zł|Kč|Ft|lei|Fr\\.?|руб\\.?|₽|Rs\\.?|Rp|RM|р\\.?|\\p{Sc}';
 const CURRENCY = `(?:${SIGNS}|${Intl.supportedValuesOf('currency').join('|')})`;
-/** The limit of 100 characters keeps the expression fast. */
+/** The 100-character limit keeps the regex fast. */
 const WRITTEN = new RegExp(
   `^(?<sign>[-+(]?) ?(?<before>${CURRENCY})? ?(?<inner>[-+]?)(?<number>[\\d.,' ]{1,100}?)(?:e(?<exponent>[-+]?\\d{1,2}))? ?(?<after>${CURRENCY})?(?<end>[-)]?)$`,
   'iu',
@@ -52,7 +52,7 @@ export function parseAmount(text: string): Amount | undefined {
   return { negative, currency: before || after, digits, exponent: Number(exponent ?? 0), mark };
 }
 
-/** Returns undefined if it is not a number. With `isDecimal`, a single separator cannot separate thousands. */
+/** Detects the decimal mark, or returns undefined for a non-number. If `isDecimal` is set, a lone separator is always the decimal mark. */
 function markOf(digits: string, isDecimal: boolean): Mark | undefined {
   const single = /^(\d*)([.,]?)(\d*)$/.exec(digits);
   if (single) {
@@ -69,8 +69,8 @@ function markOf(digits: string, isDecimal: boolean): Mark | undefined {
 }
 
 /**
- * The amount as a decimal number such as `1234.5`, without zeros beyond the second decimal: `24.9000` is 24.90. `decimal` decides how
- * `1.234` is read.
+ * Formats the amount as a decimal string such as `1234.5`. Trims trailing zeros past the second decimal place, so `24.9000` becomes
+ * `24.90`. `decimal` resolves ambiguous input such as `1.234`.
  */
 export function toDecimal({ negative, digits, exponent, mark }: Amount, decimal: 'point' | 'comma' = 'point'): string {
   if (CLEAN.test(digits) && !negative && exponent === 0) return digits;

@@ -98,7 +98,7 @@ export const DryRun = Type.Object(
 );
 export type DryRun = Static<typeof DryRun>;
 
-/** The body of a 400: an `ErrorAnswer` that also says what the client has to decide. */
+/** The 400 response body: an `ErrorAnswer` plus the query parameters that the client must supply. */
 export const RefusedFile = Type.Object(
   {
     statusCode: Type.Integer(),

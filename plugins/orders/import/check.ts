@@ -7,14 +7,14 @@ import { createTotalCheck } from './totals.ts';
 import { parseTime, toIsoTime } from './times.ts';
 import type { Understood } from './understand.ts';
 
-/** Spreadsheets translate these words into the user's language. */
+/** Spreadsheets localize booleans, so accept common translations. */
 const TRUE = 'true t yes y 1 wahr ja vrai oui verdadeiro sim verdadero sí vero sì'.split(' ');
 const FALSE = 'false f no n 0 falsch nein faux non falso não'.split(' ');
 const BOOLEANS = new Map([...TRUE, ...FALSE].map((word) => [word, TRUE.includes(word)]));
 
 /**
- * Returns a function that converts a row to an order, or rejects it with a reason, for example if the destination would refuse it.
- * Call it for every row in order: it recognizes totals by the sum of the previous rows.
+ * Returns a function that converts a row to an order or rejects it with a reason, for example if the destination would not accept it. Call
+ * the function on every row in sequence, because it keeps a running sum to detect total rows.
  */
 export function createRowCheck(understood: Understood, options: { importTotals?: boolean } = {}) {
   const { names, columns } = understood.table;
@@ -60,7 +60,7 @@ export function createRowCheck(understood: Understood, options: { importTotals?:
   };
 }
 
-/** A hash in the form of a UUID, which a database stores in 16 bytes. */
+/** Returns a 128-bit hash, which the database can store compactly as a UUID. */
 export const uuidOf = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 32);
 
 function readPrice(
@@ -69,7 +69,7 @@ function readPrice(
 ): { value: string; fault?: never } | { value?: never; fault: string } {
   const text = textOf(given);
   if (text === '') return { fault: 'the price is missing' };
-  // A spreadsheet keeps only 15 digits of a number.
+  // Spreadsheets keep only 15 significant digits.
   if (table.format === 'xlsx' && typeof given === 'number' && text.replace(/\D/g, '').replace(/^0+/, '').length > 15)
     return { fault: `price ${text} has too many digits for a number in a workbook: write it as text` };
   const amount = parseAmount(text);

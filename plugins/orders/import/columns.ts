@@ -1,11 +1,11 @@
 import { shown } from './rows.ts';
 import { UnreadableFileError } from './file.ts';
 
-/** The columns of an order that a file can provide. */
+/** The order fields that can be imported from a file. */
 export const ROLES = ['product', 'price', 'security_check', 'created_at'] as const;
 export type Role = (typeof ROLES)[number];
 
-/** The column names from the query parameters. `key` can have several, separated by commas. */
+/** Column names from the query parameters. `key` may be a comma-separated list. */
 export type WantedColumns = Partial<Record<Role | 'key', string>>;
 
 /** The positions of the columns that were found. */
@@ -14,7 +14,7 @@ export interface Columns {
   key: number[];
 }
 
-/** Removes case, spaces and punctuation, so that `Order No.` equals `order_no`. */
+/** Lowercases a name and strips spaces and punctuation, so that `Order No.` equals `order_no`. */
 const plain = (name: string): string =>
   name
     .normalize('NFKC')
@@ -24,8 +24,8 @@ const plain = (name: string): string =>
 const words = (text: string): Set<string> => new Set(text.split(',').map(plain));
 
 /**
- * Unambiguous names for a product or its price. They are used if the request names no column and the file has no `product` or
- * `price`. Names such as `Name` or `Total` often mean a customer or a sum, so error messages only suggest them.
+ * Unambiguous synonyms for `product` and `price`, used if the request specifies no column and the file has none by that name. Names such as
+ * `Name` or `Total` often mean a customer or a sum, so they go in `POSSIBLE` and are only suggested in error messages.
  */
 const CERTAIN = {
   product: words(
@@ -49,7 +49,7 @@ const POSSIBLE = {
   ),
 };
 
-/** Finds columns by exact name, then ignoring case and punctuation, or by position: `#3` is the third column. */
+/** Finds columns by exact name, then by position (`#3` is the third column), then by name ignoring case and punctuation. */
 function columnsNamed(names: readonly string[], wanted: string): number[] {
   const exact = names.flatMap((name, index) => (name === wanted ? [index] : []));
   if (exact.length > 0) return exact;
@@ -61,10 +61,10 @@ function columnsNamed(names: readonly string[], wanted: string): number[] {
 const columnsIn = (names: readonly string[], wanted: ReadonlySet<string>): number[] =>
   names.flatMap((name, index) => (wanted.has(plain(name)) ? [index] : []));
 
-/** The end of names such as `Price (EUR)` and `Preis in CHF`. */
+/** Matches the currency suffix in names such as `Price (EUR)` and `Preis in CHF`. */
 const IN_CURRENCY = new RegExp(`[\\s([/,-]+(?:in )?(?:${Intl.supportedValuesOf('currency').join('|')})[\\s)\\]]*$`);
 
-/** Finds the wanted columns in a header. A name that matches several columns is ignored. */
+/** Finds the requested columns in a header. Ambiguous names are ignored. */
 export function findColumns(names: readonly string[], wanted: WantedColumns): Columns {
   const positions: Columns['positions'] = {};
   for (const role of ROLES) {
@@ -89,7 +89,7 @@ export function findColumns(names: readonly string[], wanted: WantedColumns): Co
 
 const keyNames = ({ key }: WantedColumns): string[] => key?.split(',').map((name) => name.trim()) ?? [];
 
-/** Throws an `UnreadableFileError` that lists the columns of the file if a wanted one is missing or not unique. */
+/** If a required column is missing or ambiguous, throws an `UnreadableFileError` that lists the candidates. */
 export function requireColumns(names: readonly string[], wanted: WantedColumns, { positions, key }: Columns): void {
   const missing: (Role | 'key')[] = ROLES.filter(
     (role) => positions[role] === undefined && (wanted[role] !== undefined || role === 'product' || role === 'price'),
@@ -127,7 +127,7 @@ export function requireColumns(names: readonly string[], wanted: WantedColumns, 
   );
 }
 
-/** How a request names a column: its name, or its position if the name is missing or not unique. */
+/** Returns the query parameter value that selects a column: its name, or its position if the name is missing or ambiguous. */
 export function parameterOf(names: readonly string[], index: number): string {
   const name = names[index] ?? '';
   const isUnique = plain(name) !== '' && names.filter((other) => plain(other) === plain(name)).length === 1;

@@ -1,13 +1,12 @@
 import type { RejectedRow, Row } from './rows.ts';
 
-/** How a text file separates the cells of a row. */
 export interface Dialect {
   delimiter: string;
-  /** Whether quotes surround cells, as in CSV. If not, they are part of the text. */
+  /** Whether cells use CSV quoting. If false, quotes are literal characters. */
   quotes: boolean;
 }
 
-/** Largest number of characters in a row. Otherwise, an unclosed quote would turn the rest of the file into one row. */
+/** The maximum row length in characters. Stops an unclosed quote from swallowing the rest of the file. */
 const LONGEST_ROW = 1024 * 1024;
 
 /** A line, including its line break. Its number is 1-based. */
@@ -19,7 +18,7 @@ export interface Line {
 /** A line ends with LF, CR LF or CR alone. */
 const LINES = /[^\r\n]*(?:\r\n?|\n)|[^\r\n]+/g;
 
-/** Splits text that arrives in chunks into lines. Lines that are too long are truncated, but stay longer than `LONGEST_ROW`. */
+/** Splits streamed text into lines. Overlong lines are truncated, but still exceed `LONGEST_ROW` so that callers can detect them. */
 export async function* readLines(texts: AsyncIterable<string>): AsyncGenerator<Line[]> {
   let number = 0;
   let rest = '';
@@ -28,7 +27,7 @@ export async function* readLines(texts: AsyncIterable<string>): AsyncGenerator<L
   const toLine = (text: string): Line => ({ number: (number += 1), text });
   for await (const text of texts) {
     const lines: string[] = (rest + text).match(LINES) ?? [];
-    // The last line may be incomplete, even if it ends with CR: a LF can follow.
+    // Hold back the last line. It may be incomplete even if it ends with CR, since an LF can follow.
     rest = lines.pop() ?? '';
     if (isCut && lines.length > 0) {
       lines.shift();
@@ -47,7 +46,7 @@ export async function* readLines(texts: AsyncIterable<string>): AsyncGenerator<L
 const withoutEnd = (text: string): string => text.replace(/\r?\n$|\r$/, '');
 const opensQuote = (text: string): boolean => text.split('"').length % 2 === 0;
 
-/** Splits a row by the rules of CSV (RFC 4180). Spaces around quotes are ignored. Undefined if a quote breaks the rules. */
+/** Splits a CSV row per RFC 4180, ignoring spaces around quotes. Returns undefined if the quoting is malformed. */
 function splitQuoted(text: string, delimiter: string, cell: RegExp): string[] | undefined {
   if (!text.includes('"')) return text.split(delimiter);
   cell.lastIndex = 0;
@@ -63,22 +62,20 @@ function splitQuoted(text: string, delimiter: string, cell: RegExp): string[] | 
 const cellPattern = (delimiter: string) =>
   new RegExp(`(?: *"([^"]*(?:""[^"]*)*)" *|([^"${delimiter}]*))[${delimiter}]`, 'y');
 
-/** Counts rows that show whether quotes surround cells or belong to the text. */
+/** Row counts used to decide whether a file uses CSV quoting or literal quotes. */
 export interface QuoteEvidence {
-  /** Rows that only make sense if quotes surround cells. */
+  /** Rows that only parse with CSV quoting. */
   needed: number;
-  /** Rows with cells in quotes that could also belong to the text. */
+  /** Rows with quotes that parse either way. */
   possible: number;
-  /** Rows that only make sense if quotes belong to the text, such as `5" nail`. */
+  /** Rows that only parse with literal quotes, such as `5" nail`. */
   broken: number;
 }
 
 /**
- * Reads the rows of a delimited file in constant memory. `isComplete` says whether cells are a whole row with a price.
- *
- * A misplaced quote affects only its own line. If a line violates the CSV rules, but is a complete row when its quotes are text, it is
- * read that way. Quotes can only enclose a line break if none of the lines that follow is a complete row. Otherwise, a title such as
- * `"Summer hits` would swallow the next orders.
+ * Reads a delimited file's rows in constant memory. `isComplete` tests whether the cells form a full row with a price. A stray quote affects only its
+ * own line: invalid CSV is reparsed with literal quotes, and accepted if that gives a complete row. A quoted cell may span lines only if no
+ * continuation line is itself a complete row. Otherwise, a title such as `"Summer hits` would swallow the following orders.
  */
 export async function* readDelimited(
   lines: AsyncIterable<Line[]>,
@@ -132,7 +129,7 @@ export async function* readDelimited(
     return rows;
   }
 
-  /** Splits a line in which quotes are escaped with a backslash, as in exports of MySQL. Returns undefined for any other line. */
+  /** Splits a line with backslash-escaped quotes, as in MySQL exports. Returns undefined for any other line. */
   function splitEscaped(text: string): string[] | undefined {
     if (splitQuoted(text, delimiter, pattern) !== undefined) return undefined;
     const cells = splitQuoted(text.replaceAll('\\"', '""'), delimiter, pattern);
@@ -140,8 +137,8 @@ export async function* readDelimited(
   }
 
   /**
-   * Joins the lines of a row that has line breaks inside quotes. Returns undefined if the quote is not closed properly, or if the first
-   * and the last line are complete rows: then each has a quote in its text.
+   * Joins a row that has line breaks inside quotes. Returns undefined if the quote is not closed properly, or if the first and last lines
+   * are both complete rows, which means that their quotes are literal.
    */
   function joinLines(from: number, isWhole: boolean): { text: string; lines: number } | 'unfinished' | undefined {
     let text = unread[from]?.text ?? '';

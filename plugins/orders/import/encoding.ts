@@ -4,9 +4,9 @@ import { readLines } from './delimited.ts';
 import { type StoredFile, UnreadableFileError } from './file.ts';
 
 export interface Encoding {
-  /** A label of the WHATWG Encoding Standard, such as `utf-8`. */
+  /** A WHATWG encoding label, such as `utf-8`. */
   name: string;
-  /** A word from the file with which users can check a guess. Undefined if the encoding is certain. */
+  /** A sample word from the file, so that users can verify a guessed encoding. Undefined if the encoding is certain. */
   example?: string;
 }
 
@@ -23,8 +23,8 @@ export function encodingNamed(label: string): string | undefined {
 }
 
 /**
- * Finds the encoding of a text file. A byte order mark takes precedence, then `requested`, then the content: text in another encoding is hardly
- * ever valid UTF-8. Other files are decoded as `announced` by the client, or as Windows-1252.
+ * Detects a text file's encoding. A byte order mark takes precedence, then `requested`, then content sniffing (other encodings are rarely
+ * valid UTF-8). Falls back to the client's `announced` charset, and finally to Windows-1252.
  */
 export async function detectEncoding(file: StoredFile, requested?: string, announced?: string): Promise<Encoding> {
   const head = file.head.toString('latin1');
@@ -35,13 +35,13 @@ export async function detectEncoding(file: StoredFile, requested?: string, annou
   const zeros = [0, 0];
   for (const [index, byte] of file.head.entries()) if (byte === 0) zeros[index % 2] = (zeros[index % 2] ?? 0) + 1;
   const [even = 0, odd = 0] = zeros;
-  // Half of the bytes are zero in UTF-16 text of Latin letters.
+  // In Latin-script UTF-16 text, every other byte is zero.
   if (odd > file.head.length / 5 && even < odd / 10) return { name: 'utf-16le' };
   if (even > file.head.length / 5 && odd < even / 10) return { name: 'utf-16be' };
 
   if (await isUtf8(file)) return { name: 'utf-8' };
   const { valid, broken, words } = await inspectLines(file);
-  // A few broken lines of a UTF-8 file are rejected one by one.
+  // Treat a mostly valid file as UTF-8. Its invalid lines are rejected individually.
   if (valid > broken) return { name: 'utf-8' };
   if (announced !== undefined && announced !== 'utf-8') return { name: announced };
   if (words.filter((word) => NOT_WESTERN.test(word)).length > words.length / 4) {
@@ -63,7 +63,7 @@ async function isUtf8(file: StoredFile): Promise<boolean> {
   return decoder.end() === '';
 }
 
-/** Counts the non-ASCII lines that are valid and invalid UTF-8, and collects words from the invalid ones as Latin-1. */
+/** Counts how many non-ASCII lines are valid or invalid UTF-8. Also samples words from the invalid lines, decoded as Latin-1. */
 async function inspectLines(file: StoredFile): Promise<{ valid: number; broken: number; words: string[] }> {
   const found = { valid: 0, broken: 0, words: [] as string[] };
   for await (const lines of readLines(decode(file, 'latin1'))) {
@@ -90,9 +90,9 @@ const NOT_WESTERN = new RegExp(
   'i',
 );
 
-/** The text of a file in pieces. Bytes that are not text in this encoding become U+FFFD. */
+/** Streams a file as decoded text. Invalid bytes become U+FFFD. */
 export async function* decode(file: StoredFile, encoding: string): AsyncGenerator<string> {
-  // StringDecoder is several times faster than TextDecoder, which also treats latin1 as Windows-1252.
+  // Prefer StringDecoder. TextDecoder is several times slower and treats latin1 as Windows-1252.
   const decoder = encoding === 'utf-8' || encoding === 'latin1' ? new StringDecoder(encoding) : undefined;
   const other = new TextDecoder(encoding);
   let isFirst = true;

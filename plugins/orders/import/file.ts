@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CodedError } from '../../../runtime/logger.ts';
 
-/** A file that has arrived completely and can be read several times. */
+/** A fully uploaded file that can be read repeatedly. */
 export interface StoredFile {
   bytes: number;
   /** The first 64 KiB. */
@@ -18,7 +18,7 @@ export interface Question {
   choices: string[];
 }
 
-/** The file as a whole cannot be imported. No row was stored. */
+/** Thrown when the whole file is rejected. No rows have been stored. */
 export class UnreadableFileError extends CodedError {
   readonly questions: Question[];
   constructor(message: string, questions: Question[] = [], options?: ErrorOptions) {
@@ -31,8 +31,8 @@ const HEAD_BYTES = 64 * 1024;
 const PIECE_BYTES = 256 * 1024;
 
 /**
- * Writes an upload to a temporary file. The file is already unlinked, so the operating system deletes it when it is closed, even if
- * the process is killed. Rejects with the error of `source` if the upload is interrupted. `arrived` can refuse bytes by throwing.
+ * Spools an upload to a temporary file. The file is unlinked up front, so the OS reclaims it on close, even if the process is killed.
+ * Rejects with the stream's error if the upload is interrupted. The `arrived` callback can throw to abort the upload.
  */
 export async function receive(
   source: AsyncIterable<Buffer>,

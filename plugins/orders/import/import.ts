@@ -26,28 +26,28 @@ export interface ImportRequest {
   importTotals: boolean;
   bytesTotal: number | null;
   idempotencyKey: string | undefined;
-  /** Receives the detected format, even if the file is then refused. */
+  /** Called with the detected format, even if the file is later rejected. */
   describe: (understood: Understood) => void;
 }
 
-/** An import that is being stored. `done` may reject with an `ApiError` that says how far it got. */
+/** A running import. `done` may reject with an `ApiError` that reports how far the import got. */
 interface StartedImport {
   importId: string;
   isReplayed: boolean;
   done: Promise<ImportResult>;
 }
 
-/** Seconds without progress after which an import of another process counts as interrupted. */
+/** Another process's import is considered interrupted after this many seconds without progress. */
 const MAX_IDLE_SECONDS = 5;
 const RECENT = 20;
 
-/** The imports of one process. Short commits keep memory constant, and let a run publish rows while the import continues. */
+/** Manages this process's imports. Committing in small batches keeps memory constant and lets the source publish rows mid-import. */
 export function createImports(options: {
   pool: Pool;
   metrics: OrderMetrics;
-  /** Milliseconds that idempotency keys and results are kept. */
+  /** How long to keep idempotency keys and results, in milliseconds. */
   keepKeys: number;
-  /** The setting `UPLOAD_SPACE`. */
+  /** The `UPLOAD_SPACE` setting. */
   uploadSpace: string;
 }) {
   const { pool, metrics, keepKeys } = options;
@@ -71,7 +71,7 @@ export function createImports(options: {
     bytes_total: bytesTotal,
   });
 
-  /** Receives a file and detects its format. `use` can read it again, and has to close it. */
+  /** Receives a file, detects its format and calls `use`, which may reread the file and is responsible for closing it. */
   async function withFile<T>(
     request: ImportRequest,
     use: (understood: Understood, file: Awaited<ReturnType<typeof receive>>, progress: ImportProgress) => Promise<T>,
@@ -101,7 +101,7 @@ export function createImports(options: {
     }
   }
 
-  /** Without an idempotency key or key columns, a file that is sent twice is imported twice. */
+  /** Warns if the same file was imported before. Without an idempotency key or key columns, its rows will be duplicated. */
   async function warnOfRepetition({ table, warnings }: Understood, fingerprint: string): Promise<void> {
     const before = table.columns.key.length === 0 ? await findSameImport(pool, fingerprint) : undefined;
     if (before)
@@ -118,8 +118,8 @@ export function createImports(options: {
       }),
 
     /**
-     * Resolves as soon as the file has arrived and its format is detected. From then on the import does not need its client. Rejects with an
-     * `UnreadableFileError` if nothing can be imported, and with an `ApiError` if the idempotency key belongs to another request.
+     * Resolves once the file is uploaded and its format detected. After that, the import continues even if the client disconnects. Rejects
+     * with an `UnreadableFileError` if nothing can be imported, or an `ApiError` if the idempotency key belongs to another request.
      */
     start: (request: ImportRequest): Promise<StartedImport> =>
       withFile(request, async (understood, file, progress) => {
@@ -164,26 +164,26 @@ export function createImports(options: {
             await file.close();
           });
         running.set(importId, { progress, done });
-        // If no client is waiting, the error is not reported elsewhere. GET /v0/process shows the import as interrupted.
+        // Avoid an unhandled rejection if no client is waiting. The only sign of the error is then an interrupted import in GET /v0/process.
         done.catch(() => undefined);
         return { importId, isReplayed, done };
       }),
 
-    /** Imports in progress, and the latest of those that ended. */
+    /** Lists running and recently ended imports. */
     async list(): Promise<ImportProgress[]> {
       const own = [...receiving, ...[...running.values()].map(({ progress }) => progress)].map(withSeconds);
       const known = new Set(own.map((one) => one.import_id));
       const others = (await readRecentImports(pool, RECENT)).filter((one) => !known.has(one.import_id));
       return [...own, ...others.map((one) => toProgress(one, one.finished))];
     },
-    /** Undefined if it is unknown or has expired. */
+    /** Resolves with undefined if the import is unknown or has expired. */
     async find(importId: string): Promise<(ImportProgress & { result: ImportResult | null }) | undefined> {
       const own = running.get(importId);
       if (own) return { ...withSeconds(own.progress), result: null };
       const record = (await readImport(pool, importId)) as ImportRecord<ImportResult> | undefined;
       return record && { ...toProgress(record, record.result !== null), result: record.result };
     },
-    /** Ends each import after its next commit. */
+    /** Stops each import after its next commit. */
     async stop(): Promise<void> {
       isStopping = true;
       await Promise.allSettled([...running.values()].map(({ done }) => done));

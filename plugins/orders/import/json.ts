@@ -5,7 +5,7 @@ import { UnreadableFileError } from './file.ts';
 import type { Line } from './delimited.ts';
 import type { RejectedRow } from './rows.ts';
 
-/** Largest number of characters in an object. */
+/** The maximum object length in characters. */
 const LONGEST_OBJECT = 1024 * 1024;
 
 export type JsonObject = Record<string, unknown>;
@@ -14,10 +14,10 @@ export interface ObjectRow {
   object: JsonObject;
 }
 
-/** The values of a JSON file: one for each line, each element of an array, or several objects that follow each other. */
+/** A JSON file's layout: one object per line, an array of objects, or concatenated objects. */
 export type JsonForm = 'lines' | 'array' | 'objects';
 
-/** Recognizes JSON by the beginning of a file. */
+/** Detects the JSON layout from the start of a file. Returns undefined if the file is not JSON. */
 export function jsonFormOf(head: string): JsonForm | undefined {
   const text = head.trimStart();
   if (text.startsWith('[')) return /^\[\s*([[{\]]|$)/.test(text) ? 'array' : undefined;
@@ -29,7 +29,7 @@ export function jsonFormOf(head: string): JsonForm | undefined {
   return hasArray ? 'array' : 'objects';
 }
 
-/** Returns the object, or why there is none. Numbers that JavaScript would round become strings, unless they are long fractions. */
+/** Returns the parsed object or an error message. Numbers that would lose precision become strings, except long fractions, which are rounded. */
 export function parseObject(json: string): JsonObject | string {
   try {
     const value = parseJson(json);
@@ -56,22 +56,21 @@ export async function* readObjectLines(lines: AsyncIterable<Line[]>): AsyncGener
   }
 }
 
-/** The tokens outside and inside of strings. */
+/** `TOKENS` scans outside strings, and `IN_STRING` scans inside them. */
 const TOKENS = /["{}[\],\n]|[^\s:"{}[\],]+/g;
 const IN_STRING = /["\\]/g;
 
 /**
- * Reads the elements of a JSON array in constant memory. The array may be a member of an object, as in `{"count": 2, "orders": [...]}`.
- * With form `objects`, reads objects that follow each other. Throws an `UnreadableFileError` if the file ends early, or has two
- * arrays of objects.
+ * Streams a JSON array's elements in constant memory. The array may be nested in an object, as in `{"count": 2, "orders": [...]}`. If `form` is
+ * `objects`, reads concatenated objects instead. Throws an `UnreadableFileError` if the file is truncated or has more than one array of objects.
  */
 export async function* readObjects(
   texts: AsyncIterable<string>,
   form: 'array' | 'objects',
 ): AsyncGenerator<(ObjectRow | RejectedRow)[]> {
-  /** The brackets that are open. */
+  /** The stack of open brackets. */
   const open: string[] = [];
-  /** How many brackets are open around a row. Undefined outside the array. */
+  /** The nesting depth of the rows. Undefined outside the array. */
   let around = form === 'objects' ? 0 : undefined;
   let hasTable = false;
   let isFirst = false;

@@ -8,7 +8,7 @@ interface Undecided extends Question {
   reason: string;
 }
 
-/** Counts the formats of a column's unambiguous values, to decide how to read the ambiguous ones. */
+/** Tallies which format a column's unambiguous values use, to decide how to parse the ambiguous values. */
 export function createReadings<Reading extends string>(one: Reading, other: Reading) {
   const counts = new Map<string, number>();
   let ambiguous: { line: number; text: string } | undefined;

@@ -2,10 +2,10 @@ import { hasRow, inTransaction, type Pool, type PoolClient, rowsOf } from '../..
 import { askSource, onSource } from '../../../tables/capture/server.ts';
 import { columnsOf, insertOrders, type NewOrder } from '../source/table.ts';
 
-/** The progress of an import. The other counters cover the first `done_rows` rows of the file. */
+/** An import's progress. All counts refer to the file's first `done_rows` rows. */
 export interface ImportCounts {
   done_rows: number;
-  /** Line of the last of these rows. */
+  /** The line number of the last processed row. */
   last_line: number;
   rows: number;
   already_imported: number;
@@ -25,14 +25,14 @@ export interface ImportRecord<Result = unknown> extends ImportCounts {
   result: Result | null;
   /** ISO 8601, UTC. */
   started_at: string;
-  /** Seconds from the start to the last change, and since then. */
+  /** `seconds` is the time from the start to the last update. `idle_seconds` is the time since that update. */
   seconds: number;
   idle_seconds: number;
 }
 
-/** An order to import. In its key, `id` is the UUID that identifies the row, `content` is a hash of its values, and `text` is for error messages. */
+/** An order to import. `key.id` is the row's UUID, `key.content` is a hash of its values, and `key.text` is used in error messages. */
 export interface KeyedOrder extends NewOrder {
-  /** 1-based position among the rows of the file. */
+  /** The 1-based row number in the file. */
   row: number;
   line: number;
   key?: { id: string; content: string; text: string };
@@ -89,7 +89,7 @@ export async function readImport(pool: Pool, importId: string): Promise<ImportRe
   return (await askSource<ImportRecord>(pool, { text, values: [importId] }))[0];
 }
 
-/** The latest imports, newest first. Their results are left out, because they can be large. */
+/** Returns recent imports, newest first. Omits the results, which can be large. */
 export const readRecentImports = (
   pool: Pool,
   limit: number,
@@ -104,7 +104,6 @@ export async function finishImport(pool: Pool, importId: string, result: object)
   await askSource(pool, { text, values: [importId, toJsonb(result)] });
 }
 
-/** The result of saving a batch of orders. */
 interface SavedOrders {
   inserted: number;
   alreadyImported: number;
@@ -113,8 +112,8 @@ interface SavedOrders {
 }
 
 /**
- * Inserts orders and updates the progress of their import in one transaction. `countsAfter` computes the new progress from the result.
- * Resolves with false, and changes nothing, if the import is no longer at row `from` because another process has continued it.
+ * Inserts orders and updates the import's progress in one transaction. `countsAfter` computes the new progress from the result. If another
+ * process has already advanced the import past row `from`, changes nothing and resolves with false.
  */
 export const saveImported = (
   pool: Pool,
@@ -143,7 +142,7 @@ async function insertAll(client: PoolClient, orders: readonly NewOrder[]): Promi
 }
 
 async function insertNewOrders(client: PoolClient, orders: readonly KeyedOrder[]): Promise<SavedOrders> {
-  // Otherwise, two concurrent imports could both insert the same rows.
+  // Take a lock, so that concurrent imports cannot both insert the same rows.
   await client.query(`select pg_advisory_xact_lock(hashtextextended('imported_rows', 0))`);
   const { fresh, ...repeated } = await findRepeated(client, orders);
   if (fresh.length > 0) {
@@ -165,7 +164,7 @@ async function insertNewOrders(client: PoolClient, orders: readonly KeyedOrder[]
   return { inserted: fresh.length, ...repeated };
 }
 
-/** Separates new rows from those that were imported before or are repeated in `orders`. `seen` has the keys of earlier batches. */
+/** Separates new rows from duplicates, whether imported earlier or repeated within `orders`. `seen` holds the keys from earlier batches. */
 export async function findRepeated(
   database: Pool | PoolClient,
   orders: readonly KeyedOrder[],
@@ -189,7 +188,7 @@ export async function findRepeated(
   return result;
 }
 
-/** PostgreSQL stores neither NUL characters nor halves of surrogate pairs, which a file may contain. */
+/** Replaces NUL characters and lone surrogates, which a file may contain but PostgreSQL cannot store. */
 const toJsonb = (value: object): string =>
   JSON.stringify(value, (_name, one: unknown) =>
     typeof one === 'string' ? one.replaceAll('\0', '\ufffd').toWellFormed() : one,

@@ -116,19 +116,19 @@ const schema = {
   },
 };
 
-/** `POST /v0/orders/import`: a file of orders. */
+/** Registers `POST /v0/orders/import`, which imports a file of orders. */
 export function registerImportOrders(
   app: HttpServer,
   { imports, database }: Pick<SourceServices, 'database'> & { imports: Imports },
 ): void {
   app.register((plugin, _options, done) => {
     const scope = plugin.withTypeProvider<TypeBoxTypeProvider>();
-    // The body arrives as a stream for every content type.
+    // Stream the raw body regardless of content type.
     scope.removeAllContentTypeParsers();
     scope.addContentTypeParser('*', (_request, payload, parsed) => parsed(null, payload));
     const options = {
       config: { bodyPause: 10 * 60_000 }, // for slow uploads
-      // The schema of the body only documents it.
+      // Skip body validation. The body schema is only for documentation.
       validatorCompiler: (part: Parameters<typeof compileValidator>[0]) =>
         part.httpPart === 'body' ? () => true : compileValidator(part),
       schema,
@@ -138,7 +138,7 @@ export function registerImportOrders(
       const size = request.headers['content-length'];
       let sofar: Understood | undefined;
       const asked: ImportRequest = {
-        // Leaving the body early must not close the connection, which still has to carry the answer.
+        // Keep the connection open if we stop reading early, because we still need to send the response.
         source: request.raw.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>,
         hints: hintsOf(query, announcedBy(request)),
         importTotals: query.total_rows === 'import',
@@ -200,11 +200,11 @@ function hintsOf(query: Static<typeof Query>, announced: FormatHints['announced'
   return { ...withoutUndefined(hints), columns: withoutUndefined({ product, price, security_check, created_at, key }) };
 }
 
-/** Content types that a table may have. This includes the generic types that `curl --data-binary` sends and that unknown files get. */
+/** Accepted content types. Includes the generic types sent by `curl --data-binary` and used for unrecognized files. */
 const TABLES =
   /^(?:|text\/.*|application\/(?:csv|json|(?:x-)?ndjson|jsonl(?:ines)?|x-jsonlines|octet-stream|x-www-form-urlencoded|binary|vnd\.ms-excel.*|vnd\.openxmlformats.*|zip|gzip|x-gzip|pdf|xml))$/;
 
-/** Reads the encoding and the format of the file from the headers. Throws an `ApiError` (415) if it cannot be a table. */
+/** Reads the file's encoding and format from the headers. Throws an `ApiError` (415) if the content type is unsupported. */
 function announcedBy({ headers }: FastifyRequest): FormatHints['announced'] {
   const [given = '', ...parameters] = (headers['content-type'] ?? '').toLowerCase().split(';');
   const type = given.trim();

@@ -1,13 +1,12 @@
-/** A row of a file, with its cells in the order of the columns. */
+/** A parsed row, with its cells in column order. */
 export interface Row {
-  /** 1-based line of the file on which the row starts. */
+  /** The 1-based line number where the row starts. */
   line: number;
   cells: readonly unknown[];
-  /** True if the price is a JSON number that became a string to keep its digits. */
+  /** True if the price is a JSON number that was converted to a string to preserve precision. */
   hasLongPrice?: boolean;
 }
 
-/** A row that is not imported, and why. */
 export interface RejectedRow {
   line: number;
   reason: string;
@@ -19,11 +18,11 @@ export function shown(value: unknown): string {
   return text.length > 60 ? `${text.slice(0, 60).toWellFormed()}...` : text;
 }
 
-/** Returns a cell as text without leading and trailing white space. */
+/** Returns a cell's value as a trimmed string. */
 export function textOf(cell: unknown): string {
   if (typeof cell === 'string') {
     const text = cell.trim();
-    // Some programs write ="00123" to keep a spreadsheet from reading a number.
+    // Some programs write ="00123" to stop spreadsheets from parsing the value as a number.
     return text.startsWith('="') && text.endsWith('"') && text.length > 2 ? text.slice(2, -1) : text;
   }
   return cell === null || cell === undefined ? '' : JSON.stringify(cell);
@@ -32,10 +31,7 @@ export function textOf(cell: unknown): string {
 export const isEmpty = (row: Row | RejectedRow): boolean =>
   'cells' in row && row.cells.every((cell) => textOf(cell) === '');
 
-/**
- * Fits a row to the header: removes extra empty cells, and accepts missing ones in columns without a name. Returns undefined if the number of
- * columns still differs.
- */
+/** Fits a row to the header by dropping extra empty cells and tolerating missing cells in unnamed columns. Returns undefined if the column count still differs. */
 export function fitCells(cells: readonly unknown[], names: readonly string[]): readonly unknown[] | undefined {
   if (cells.length === names.length) return cells;
   const extra = cells.length > names.length ? cells.slice(names.length) : names.slice(cells.length);

@@ -19,7 +19,7 @@ const SIGNATURES: [RegExp, string][] = [
   [/^(?:\xef\xbb\xbf)?\s*<(?:\?xml|[a-z]+[\s>])/i, 'the file is XML: export the orders as CSV, XLSX or JSON instead'],
 ];
 
-/** Distinguishes workbooks from text. Throws an `UnreadableFileError` for any other format, with a remedy. */
+/** Detects whether a file is XLSX or text. For other formats, throws an `UnreadableFileError` that suggests a fix. */
 export function recognize({ head }: StoredFile): 'xlsx' | 'text' {
   const start = head.toString('latin1');
   if (start.startsWith('PK\x03\x04') && /\[Content_Types\]\.xml|xl\/|_rels\//.test(start) && !start.includes('word/'))

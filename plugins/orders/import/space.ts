@@ -2,16 +2,16 @@ import { parseSize } from '../../../runtime/configuration.ts';
 import { ApiError } from '../../../apis/http/errors.ts';
 
 /**
- * Limits the bytes of all uploads that a process keeps at the same time. The files are unlinked, so Kubernetes does not count them toward the
- * `sizeLimit` of a volume. `setting` is `UPLOAD_SPACE`, and empty if there is no limit.
+ * Caps the total size of a process's concurrent uploads. The files are unlinked, so Kubernetes does not count them toward a volume's
+ * `sizeLimit`. `setting` is the value of `UPLOAD_SPACE`, where '' means unlimited.
  */
 export function createUploadSpace(setting: string) {
   const limit = setting === '' ? Infinity : parseSize(setting);
   let used = 0;
-  /** Returns the share of one upload. */
+  /** Creates a space reservation for one upload. */
   return () => {
     let own = 0;
-    /** Throws an `ApiError` unless there is room for more bytes. */
+    /** Throws an `ApiError` if adding `bytes` would exceed the limit. */
     const requireRoom = (bytes: number): void => {
       const room = `${setting} (UPLOAD_SPACE). Nothing was imported`;
       if (own + bytes > limit)
@@ -25,7 +25,6 @@ export function createUploadSpace(setting: string) {
     };
     return {
       requireRoom,
-      /** Throws like `requireRoom`. */
       take(bytes: number): void {
         requireRoom(bytes);
         own += bytes;

@@ -17,7 +17,7 @@ import { createRowCheck } from './check.ts';
 import type { RejectedRow, Row } from './rows.ts';
 import { readRows, type Understood } from './understand.ts';
 
-/** Largest number of rejected rows in a response. */
+/** The maximum number of rejected rows listed in a response. */
 export const LISTED_REJECTIONS = 1_000;
 const PREVIEWED = 20;
 
@@ -33,8 +33,8 @@ const changedReason = ({ key }: KeyedOrder): string =>
   `${key?.text ?? 'the row'} was imported before with other content. If it is another row, add a column to the parameter key`;
 
 /**
- * Stores the orders of a file. If `record` belongs to an interrupted import, it continues after the last committed row. Resolves with the counts
- * of the whole import. Rejects with an `ApiError` that says how far it got if the database becomes unavailable or `isStopping` returns true.
+ * Stores a file's orders and resolves with the totals for the whole import. An interrupted import resumes after its last committed row. If
+ * the database becomes unavailable or `isStopping` returns true, rejects with an `ApiError` that reports the progress so far.
  */
 export async function storeOrders(
   understood: Understood,
@@ -44,10 +44,10 @@ export async function storeOrders(
   const importId = record.import_id;
   let counts: ImportCounts = record;
   let batch: KeyedOrder[] = [];
-  /** Rejected rows that are not recorded yet, with their positions. */
+  /** Rejected rows that have not been saved yet, with their row numbers. */
   let rejected: (RejectedRow & { row: number })[] = [];
 
-  /** Records everything up to a row, in one transaction with these orders. */
+  /** Inserts the orders and saves the progress up to `row`, in one transaction. */
   async function save(orders: readonly KeyedOrder[], { row, line }: { row: number; line: number }): Promise<void> {
     while (counts.done_rows < row) {
       const from = counts.done_rows;
@@ -72,7 +72,7 @@ export async function storeOrders(
         metrics.rejected.inc(after.rejected_count - counts.rejected_count);
         counts = after;
       } else {
-        // The client repeated the request, and another process has already committed these rows.
+        // The client retried the request, and another process has already committed these rows.
         counts = (await readImport(pool, importId)) ?? counts;
         if (counts.done_rows === from)
           throw new ApiError(503, 'IMPORT_INTERRUPTED', 'The record of this import was deleted.');
@@ -82,7 +82,7 @@ export async function storeOrders(
     rejected = rejected.filter((one) => one.row > counts.done_rows);
   }
 
-  /** Inserts orders. One that the database refuses is recorded as rejected. */
+  /** Inserts orders. If the database refuses a single-order batch, records that order as rejected. */
   async function insert(orders: readonly KeyedOrder[]): Promise<void> {
     const last = orders.at(-1);
     if (last === undefined) return;
@@ -134,7 +134,7 @@ export async function storeOrders(
   return counts;
 }
 
-/** Checks all rows like `storeOrders`, but stores nothing. The result includes the first rows. */
+/** A dry run of `storeOrders`: validates all rows, stores nothing, and returns a preview of the first few. */
 export async function tryOut(pool: Pool, understood: Understood, options: Pick<StoreOptions, 'importTotals'>) {
   const result = { rows: 0, rejected_count: 0, rejected: [] as RejectedRow[], already_imported: 0 };
   const preview: DryRun['preview'] = [];

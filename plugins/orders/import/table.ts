@@ -19,28 +19,28 @@ import { readWorkbook } from './workbook.ts';
 
 export type Format = 'csv' | 'tsv' | 'ndjson' | 'json' | 'xlsx';
 
-/** The request's parameters for reading the file. All are optional and override what is detected. */
+/** Optional request parameters that override format detection. */
 export interface TableHints {
   columns: WantedColumns;
   delimiter?: string;
   quotes?: boolean;
   encoding?: string;
-  /** Hints from the content type. They are often wrong, so they only count if the content is ambiguous. */
+  /** Hints from the Content-Type header. They are often wrong, so they are only used if the content is ambiguous. */
   announced?: { charset?: string; format?: 'tsv' | 'ndjson' };
-  /** Line of the column names, or `none`. */
+  /** The header's line number, or `none`. */
   header?: number | 'none';
 }
 
-/** A file of any format as rows with named columns. */
+/** A format-independent view of a file as rows with named columns. */
 export interface Table {
   format: Format;
   encoding: Encoding | undefined;
   delimiter: string | undefined;
-  /** 1-based line of the column names. Undefined if the file has none. */
+  /** The header's 1-based line number. Undefined if the file has no header. */
   header: number | undefined;
   names: string[];
   columns: Columns;
-  /** `isComplete` says whether cells are a whole row with a price. `quotes` is whether quotes surround cells. */
+  /** `isComplete` tests whether the cells form a full row with a price. `quotes` enables CSV quoting. */
   read: (
     isComplete: (cells: readonly unknown[]) => boolean,
     quotes?: boolean,
@@ -48,14 +48,14 @@ export interface Table {
   ) => AsyncIterable<(Row | RejectedRow)[]>;
 }
 
-/** How many rows to search for the header. Titles, shop names or dates can come first. */
+/** How many rows to search for the header, which may be preceded by titles, shop names or dates. */
 const HEADER_WITHIN = 100;
 /** Limits for a header, so that a binary file is not mistaken for a table. */
 const MAX_COLUMNS = 1_000;
 const LONGEST_NAME = 200;
 const DELIMITERS = [',', ';', '\t', '|'];
 
-/** Recognizes the format of a file and finds its header. Throws an `UnreadableFileError` if it is not a table. */
+/** Detects a file's format and finds its header. Throws an `UnreadableFileError` if the file is not tabular. */
 export async function openTable(file: StoredFile, hints: TableHints): Promise<Table> {
   if (recognize(file) === 'xlsx') return openWorkbook(file, hints);
   const encoding = await detectEncoding(file, hints.encoding, hints.announced?.charset);
@@ -69,14 +69,13 @@ export async function openTable(file: StoredFile, hints: TableHints): Promise<Ta
   return openJson(texts, form === 'array' && isOrder(start, hints) ? 'objects' : form, encoding, hints);
 }
 
-/** Whether the file is a single order. Its arrays are then not the list of orders. */
+/** Whether the file is a single order object. If so, an array inside it must not be mistaken for the order list. */
 function isOrder(json: string, { columns }: TableHints): boolean {
   const object = parseObject(json);
   const { positions } = findColumns(typeof object === 'string' ? [] : Object.keys(object), columns);
   return positions.product !== undefined && positions.price !== undefined;
 }
 
-/** The first lines of a file. */
 async function readHead(texts: AsyncIterable<string>): Promise<Line[]> {
   const head: Line[] = [];
   let length = 0;
@@ -139,21 +138,21 @@ async function* from(lines: AsyncIterable<Line[]>, first: number): AsyncGenerato
     yield (some[0]?.number ?? first) >= first ? some : some.filter((one) => one.number >= first);
 }
 
-/** How many rows have the most frequent number of columns. */
+/** Counts the rows that have the most common column count. */
 function regularity(rows: readonly Row[]): number {
   const counts = new Map<number, number>();
   for (const { cells } of rows) if (cells.length > 1) counts.set(cells.length, (counts.get(cells.length) ?? 0) + 1);
   return Math.max(0, ...counts.values());
 }
 
-/** Finds the row with the column names: the first one with all wanted columns, else the one with the most. `found` counts them. */
+/** Picks the first row that matches the most wanted columns as the header. `found` is the number of matches. */
 function findHeader(all: readonly Row[], { header, columns: wanted }: TableHints) {
   const rows = all.filter(({ cells }) => cells.length <= MAX_COLUMNS);
   const describe = (row: Row | undefined) => {
     const names = row?.cells.map((cell) => textOf(cell).slice(0, LONGEST_NAME)) ?? [];
     const columns = findColumns(names, wanted);
     const found = Object.keys(columns.positions).length + columns.key.length;
-    // The names may have line breaks, so that the header has several lines.
+    // Column names may contain line breaks, so the header can span several lines.
     const firstLine = row && (rows[rows.indexOf(row) + 1]?.line ?? row.line + 1);
     return { header: row?.line, firstLine, names, columns, found };
   };
@@ -168,7 +167,7 @@ function findHeader(all: readonly Row[], { header, columns: wanted }: TableHints
     .map(describe)
     .reduce((one, other) => (other.found > one.found ? other : one), describe(undefined));
   if (best.found > 0) return best;
-  // The column names are unknown. The first row with several cells is the header, because titles have only one.
+  // No column name matched. Use the first row with several filled cells, because title rows have only one.
   const widthOf = ({ cells }: Row) => cells.filter((cell) => textOf(cell) !== '').length;
   const widest = Math.max(0, ...filled.map(widthOf));
   return describe(filled.find((row) => widthOf(row) >= Math.min(widest, 2)));
@@ -184,7 +183,7 @@ async function openWorkbook(file: StoredFile, hints: TableHints): Promise<Table>
       break;
   }
   const { header, names, columns } = findHeader(head, hints);
-  /** A date that has lost its format is a number of days. */
+  /** An unformatted date cell is a serial day number, so adjust it for the workbook's epoch. */
   const withDay = ({ line, cells }: Row): Row => ({
     line,
     cells: cells.map((cell, at) =>
@@ -241,7 +240,7 @@ async function openJson(
   };
 }
 
-/** Members of nested objects are columns too: `price.amount`. */
+/** Flattens nested objects into dotted column names, such as `price.amount`. */
 function collectFields(object: JsonObject, path: string[], fields: Map<string, string[]>): void {
   for (const [name, value] of Object.entries(object)) {
     const own = [...path, name];

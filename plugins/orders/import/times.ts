@@ -1,8 +1,8 @@
-/** Order of day and month in a date such as `16/01/2024`. `either` fits both, `none` does not depend on it. */
+/** The day/month order in a date such as `16/01/2024`. `either` means ambiguous, and `none` means not applicable. */
 type DateOrder = 'dmy' | 'mdy' | 'either' | 'none';
 
 interface WrittenTime {
-  /** If the order is `either` or `mdy`, `month` is the first number. */
+  /** If `order` is `either` or `mdy`, `month` holds the number that was written first. */
   year: number;
   month: number;
   day: number;
@@ -67,20 +67,20 @@ function withClock(
   };
 }
 
-/** A number is a Unix time in seconds or milliseconds, or the day number of a spreadsheet: 45307.5 is noon of 2024-01-16. */
+/** Parses a Unix timestamp in seconds or milliseconds, or a spreadsheet serial date (45307.5 is noon on 2024-01-16). */
 function parseNumber(text: string): WrittenTime | undefined {
   if (!/^\d{5}(?:\.\d+)?$|^\d{10}(?:\.\d+)?$|^\d{13}$/.test(text)) return undefined;
   const digits = text.split('.', 1).join().length;
   const seconds = digits === 5 ? Math.round((Number(text) - 25_569) * 86_400) : Number(text);
   const milliseconds = digits === 13 ? Number(text) : seconds * 1_000;
-  // Only day numbers from 1954 to 2119 are plausible.
+  // Only accept serial dates in the years 1954 to 2119.
   if (digits === 5 && (Number(text) < 20_000 || Number(text) >= 80_000)) return undefined;
   const [date = '', clock = ''] = new Date(milliseconds).toISOString().slice(0, -1).split('T');
   const [year = 0, month = 0, day = 0] = date.split('-').map(Number);
   return { year, month, day, clock: clock.replace('.000', ''), zone: 'Z', order: 'none' };
 }
 
-/** ISO 8601, or undefined if this time does not exist. `order` decides how `01/02/2024` is read. */
+/** Returns an ISO 8601 string, or undefined if the date or time is invalid. `order` resolves ambiguous dates such as `01/02/2024`. */
 export function toIsoTime(time: WrittenTime, order: 'dmy' | 'mdy' = 'dmy'): string | undefined {
   const isSwapped = time.order === 'either' && order === 'dmy';
   const [month, day] = isSwapped ? [time.day, time.month] : [time.month, time.day];
@@ -90,6 +90,6 @@ export function toIsoTime(time: WrittenTime, order: 'dmy' | 'mdy' = 'dmy'): stri
   const zoneExists = Number(time.zone.slice(1, 3)) <= 15 && Number(time.zone.slice(4)) <= 59;
   return exists && zoneExists && parsed > EARLIEST && parsed < LATEST ? local + time.zone : undefined;
 }
-// One day inside the years 1 to 9999, so that a time zone cannot move a time out of them.
+// Years 1 to 9999, with a one-day margin so that a time zone offset cannot push a date out of range.
 const EARLIEST = new Date('0001-01-01T00:00:00Z').getTime() + DAY;
 const LATEST = new Date('9999-12-31T00:00:00Z').getTime();

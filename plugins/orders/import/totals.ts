@@ -7,25 +7,25 @@ const LABELS =
   'razem|ogółem|celkem|spolu|összesen|toplam|genel toplam|yhteensä|totalt|i alt|summa|σύνολο|合計|総計|小計|合计|总计|小计|總計|합계|총계|소계|' +
   'المجموع|סה"כ|कुल|average|avg|mean|durchschnitt|mittelwert|moyenne|média|promedio|gemiddelde|среднее';
 
-/** Matches a cell that only has a word for a total or an average, such as `Total (EUR):`. `Total War` is a product. */
+/** Matches a cell that is just a total or average label: `Total (EUR):`, but not `Total War`. */
 const LABEL = new RegExp(`^(?:${LABELS})\\s*(?:\\([^)]*\\))?[\\s:=*.\\d]*$`, 'iu');
-/** Matches any text with such a word, such as `Net total`. */
+/** Matches any text that contains one of the labels, such as `Net total`. */
 const MENTION = new RegExp(`(?<!\\p{L})(?:${LABELS})(?!\\p{L})`, 'iu');
 
 const firstText = (cells: readonly unknown[], except: number): string =>
   textOf(cells.find((cell, index) => index !== except && textOf(cell) !== ''));
 
 /**
- * Returns a function that recognizes totals and returns the reason to reject them. A row that is labeled as a total is one if it is the
- * last row, contains the sum of the previous rows, or has at most half as many filled cells as the first row. Without a label, the last
- * row has to meet both of the other conditions. If the name only mentions a total, the row has to contain the sum of several rows.
+ * Returns a function that detects total rows and returns a rejection reason. It uses three signals: the row is last, its amount equals the
+ * running sum, or it has at most half as many filled cells as the first row. A row labeled as a total needs any one signal, and an
+ * unlabeled row needs all three. If the name merely mentions a total, the amount must be the sum of several rows.
  */
 export function createTotalCheck({ table, rows }: Understood) {
   const { product = 0, price = 0 } = table.columns.positions;
   let sum = 0;
   let sumSinceTotal = 0;
   let orders = 0;
-  /** The number of filled cells in the first row, without product and price. */
+  /** The number of filled cells in the first row, excluding product and price. */
   let usual = 0;
   const countOthers = (cells: readonly unknown[]) =>
     cells.filter((cell, index) => index !== product && index !== price && textOf(cell) !== '').length;

@@ -7,18 +7,18 @@ import { fitCells, isEmpty, type RejectedRow, type Row, shown, textOf } from './
 import { openTable, type Table, type TableHints } from './table.ts';
 import { parseTime, toIsoTime } from './times.ts';
 
-/** How a file is read. Query parameters override what was detected. */
+/** A file's detected format, with any query parameter overrides applied. */
 export interface Understood {
   table: Table;
   /** Undefined for formats without quotes. */
   quotes: boolean | undefined;
-  /** Undefined if no price depends on it. */
+  /** Undefined if the decimal mark makes no difference to any price. */
   decimal: 'point' | 'comma' | undefined;
-  /** Undefined if no time depends on it. */
+  /** Undefined if the day/month order makes no difference to any date. */
   dates: 'dmy' | 'mdy' | undefined;
-  /** Values of the first rows, by column. */
+  /** Sample values from the first rows, by column. */
   examples: string[][];
-  /** Rows below the header that are not empty, and the line of the last one. */
+  /** `rows` counts the non-empty data rows. `lastLine` is the last row's line number. */
   rows: number;
   lastLine: number;
   warnings: string[];
@@ -33,8 +33,8 @@ const EXAMPLES = 3;
 const EXAMPLES_WITHIN = 100; // rows
 
 /**
- * Reads the whole file once to detect its format. Throws an `UnreadableFileError` if it is not a table of orders, if it is ambiguous,
- * or if hardly any row can be read. `describe` receives the result before it is complete, so that an error response can include it.
+ * Reads the whole file once to detect its format. Throws an `UnreadableFileError` if the file is not a table of orders, is ambiguous, or
+ * has almost no readable rows. `describe` is called with the partial result, so that an error response can include it.
  */
 export async function understand(
   file: StoredFile,
@@ -68,7 +68,7 @@ export async function understand(
     }
   }
 
-  /** Collects evidence from a row. If the row cannot be imported, returns the reason, without values so that equal reasons can be counted. */
+  /** Collects format evidence from a row and returns the rejection reason, if any. Reasons omit cell values so that they can be tallied. */
   function inspectRow(row: Row): string | undefined {
     const cells = fitCells(row.cells, table.names);
     if (cells === undefined)
@@ -76,7 +76,7 @@ export async function understand(
     if (understood.rows <= EXAMPLES_WITHIN) collectExamples(cells);
     if (positions.price === undefined || positions.product === undefined) return undefined;
     const price = cells[positions.price];
-    // A number always has a decimal point, so it says nothing about the prices that are written as text.
+    // Numeric cells always use a decimal point, so they say nothing about the decimal mark in text cells.
     const isNumber = typeof price === 'number' || row.hasLongPrice;
     const amount = isNumber ? undefined : parseAmount(textOf(price));
     if (amount) {
@@ -139,8 +139,8 @@ export async function understand(
 }
 
 /**
- * Finds out whether `1,200` may have been misread as 1.2, because a single `3,5` decided that the comma is the decimal mark: prices
- * with three decimals are rare, unless others show that the file has them.
+ * Guards against misreading `1,200` as 1.2 just because a single `3,5` made the comma the decimal mark. Three-decimal prices are rare, so
+ * they are suspect unless the file has an unambiguous example.
  */
 function createThousandthsCheck() {
   const counts = { either: { point: 0, comma: 0 }, decided: { point: 0, comma: 0 } };
@@ -188,7 +188,7 @@ const isCompleteIn =
     fitCells(cells, names) !== undefined &&
     (positions.price === undefined || parseAmount(textOf(cells[positions.price])) !== undefined);
 
-/** The rows below the header that are not empty. */
+/** Yields the non-empty data rows in batches. */
 export async function* readRows({ table, quotes }: Understood): AsyncGenerator<(Row | RejectedRow)[]> {
   for await (const rows of table.read(isCompleteIn(table), quotes)) yield rows.filter((row) => !isEmpty(row));
 }

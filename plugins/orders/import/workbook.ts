@@ -7,28 +7,28 @@ import type { Row } from './rows.ts';
 
 /** The first sheet of an Excel workbook (.xlsx). */
 interface Sheet {
-  /** Days to add to a day number of this workbook, so that it counts from 1900. Cells that are shown as dates do not need them. */
+  /** Days to add to convert this workbook's serial dates to the 1900 date system. Not needed for date-formatted cells. */
   dayOffset: number;
   /** The rows, up to 1,000 at a time. */
   read: () => Iterable<Row[]>;
 }
 
 const MEBIBYTE = 2 ** 20;
-/** Workbooks are read into memory, where they take 40 to 100 times as much as the compressed file. In bytes. */
+/** The maximum file size in bytes. Workbooks are loaded into memory, where they take 40 to 100 times their compressed size. */
 const LARGEST = 5_000_000;
 const MAX_MEMORY = 1_024 * MEBIBYTE;
-/** The share of a container's memory that the process may use. The rest covers what is allocated between two checks. */
+/** The fraction of container memory that the process may use. The rest is headroom for allocations between checks. */
 const SAFE_SHARE = 0.85;
-/** Milliseconds between two checks of the memory. */
+/** Milliseconds between memory checks. */
 const CHECK_INTERVAL = 10;
-/** The library copies the XML of a workbook in steps that cannot be interrupted, and needs this multiple of its size for them. */
+/** The library needs this multiple of the XML size for copies. The copying cannot be interrupted, so check up front. */
 const COPIES = 4;
 const DAYS_FROM_1900_TO_1904 = 1_462;
 
-/** Memory belongs to the whole process, so all its imports take turns. */
+/** Memory is measured per process, so only one workbook is read at a time. */
 const oneAtATime = pLimit(1);
 
-/** Rejects with an `UnreadableFileError` before a workbook makes the process exceed the memory limit of its container. */
+/** Rejects with an `UnreadableFileError` if reading the workbook would exceed the container's memory limit. */
 export async function readWorkbook(file: StoredFile): Promise<Sheet> {
   if (file.bytes > LARGEST) {
     const message = `the workbook has more than ${LARGEST / 1_000_000} MB: save it as CSV, which may be larger`;
@@ -79,7 +79,7 @@ async function readSheet(file: StoredFile): Promise<Sheet> {
 const SETTINGS = 'xl/workbook.xml';
 const FROM_1904 = /(<(?:\w+:)?workbookPr\s[^>]*?)\bdate1904\s*=\s*["']\s*(?:1|true)\s*["']/i;
 
-/** Returns how many bytes a workbook may use now, the size of the process at which they are used up, and the error for that case. */
+/** Returns the bytes available for a workbook, the corresponding RSS ceiling, and the error to throw if it is exceeded. */
 function measureMemory() {
   const used = process.memoryUsage.rss();
   // Without a limit, this is 0, undefined or a huge number, depending on the version of Node.
@@ -92,7 +92,7 @@ function measureMemory() {
   return { available, ceiling: used + available, refusal };
 }
 
-/** The worker's code. It returns the rows as pieces of JSON, which are much smaller than their objects. A date becomes a list with its time. */
+/** The worker's source. It returns rows as JSON chunks, which are much smaller than objects. Dates are encoded as `[timestamp]`. */
 const READER = `
   const { parentPort, workerData: { libraries, content, corrected } } = require('node:worker_threads');
   const { unzipSync, zipSync } = require(libraries.zip);
@@ -109,10 +109,7 @@ const READER = `
     parentPort.postMessage(pieces, pieces.map(({ buffer }) => buffer));
   });`;
 
-/**
- * Reads in a separate thread, which does not block the process and can be ended. A limit on its heap would not do, because that
- * leaves out buffers.
- */
+/** Parses in a worker thread, which keeps the event loop free and can be terminated. Polls RSS, because a heap limit alone would not cover buffers. */
 async function inWorker(
   content: Buffer,
   corrected: string | undefined,
@@ -139,6 +136,6 @@ function toValue(cell: unknown): unknown {
   if (typeof cell === 'number') return Number(cell.toPrecision(15));
   if (!Array.isArray(cell)) return cell;
   const time = new Date(Math.round(Number(cell[0] ?? Number.NaN) / 1_000) * 1_000);
-  // A cell that is formatted as a date can hold a number outside the range of dates.
+  // A date-formatted cell can hold a number outside the valid date range.
   return Number.isNaN(time.getTime()) ? '#####' : time.toISOString().replace('.000', '');
 }

@@ -1,4 +1,4 @@
-// The servers and links that `order-ingestion start` runs and shows for orders and the shop.
+// Servers to run and links to show in `order-ingestion start`, for orders and the shop.
 import { type Database, databaseOf, type LauncherPart, type Server } from '../../../local/service.ts';
 import { RELEASED_SERVICES } from '../../../runtime/released-names.ts';
 import { redisUrlOf } from './redis-url.ts';
@@ -24,7 +24,7 @@ const redis: Server = {
 
 function sourceDatabaseOf(source: string, index: number): Database {
   const number = index + 1;
-  // The first two sources also have shorter settings and fixed ports.
+  // The first two sources also get shorter setting names and fixed ports.
   const short = ['SOURCE_DATABASE_URL', 'SECOND_SOURCE_DATABASE_URL'].slice(index, number);
   const settings = [...short, `SOURCE_DATABASE_URL_${source.toUpperCase()}`];
   const database = databaseOf(`db${number}`, `db_postgres_${number}`, `DB${number}_PORT`, settings);

@@ -1,3 +1,2 @@
-/** Redis has a password, but no user name. */
 export const redisUrlOf = (port: number, password: string): string =>
   `redis://:${encodeURIComponent(password)}@127.0.0.1:${port}`;

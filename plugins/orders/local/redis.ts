@@ -5,12 +5,12 @@ import { startProcess, untilReady } from '../../../local/services/process.ts';
 import type { ServerOptions } from '../../../local/service.ts';
 import { redisUrlOf } from './redis-url.ts';
 
-/** Starts redis-server on 127.0.0.1. With `persistent`, data survives a restart. Resolves when the server answers. */
+/** Starts redis-server on 127.0.0.1 and resolves once it is ready. If `persistent` is set, data survives a restart. */
 export async function startRedis(options: ServerOptions & { persistent: boolean }) {
   const { port, password, env, onLine } = options;
   const folder = resolve(options.folder);
   await mkdir(folder, { recursive: true });
-  // The password goes in a file, because every user of the machine can read the arguments of a process.
+  // Put the password in a file, because command-line arguments are visible to all local users.
   await writeFile(join(folder, 'password.conf'), `requirepass ${password}\n`, { mode: 0o600 });
   const args = [
     ...['password.conf', '--port', String(port), '--bind', '127.0.0.1', '--dir', folder, '--daemonize', 'no'],
@@ -22,7 +22,7 @@ export async function startRedis(options: ServerOptions & { persistent: boolean 
   return { ...service, port, url: redisUrlOf(port, password) };
 }
 
-/** Whether the Redis server with this process ID has loaded its data. Another server on the port answers with another ID. */
+/** Whether Redis has finished loading its data. Also checks the PID, in case a different server is listening on the port. */
 async function hasLoaded(port: number, password: string, pid: number): Promise<boolean> {
   const socket = connect({ port, host: '127.0.0.1', timeout: 2_000 });
   socket.once('timeout', () => socket.destroy(new Error('no answer to PING')));

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 
-/** The path at which the scripts and styles in `browser/` are served. */
+/** The URL prefix for the scripts and styles in `browser/`. */
 export const FILES = '/plugins/orders/';
 
 export const FOLDERS = { [FILES]: fileURLToPath(new URL('browser', import.meta.url)) };

@@ -2,7 +2,7 @@ import { BLOCK, pageOf, type Pages } from '../../../apis/pages/markup.ts';
 import { importTexts } from './browser/text/import-texts.js';
 import { FILES, FOLDERS } from './files.ts';
 
-/** The page of a source of orders that imports a file. */
+/** The file import page, served by order sources. */
 export const IMPORT_PAGES: Pages = {
   html: {
     '/import': pageOf({

@@ -15,7 +15,7 @@ const shopPage = (path: string) =>
     main: BLOCK,
   });
 
-/** The page `/shop` sends its orders to `path`. Without a path, the other pages only get the shop's texts. */
+/** Adds the `/shop` page, which posts orders to `path`. If `path` is undefined, only adds the shop's translations to the other pages. */
 export function shopPages(path: string | undefined): PageAdditions {
   const scripts = [`${FILES}shop/extension.js`];
   return {

@@ -45,7 +45,7 @@ const FOUND_ORDERS = html`
   </div>
 `;
 
-/** Adds products and a search for orders to the live page, and makes all pages say "order" instead of "message". */
+/** Adds products and order search to the live page, and makes all pages say "order" instead of "message". */
 export const STOREFRONT: PageAdditions = {
   html: {},
   folders: FOLDERS,

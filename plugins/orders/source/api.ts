@@ -26,7 +26,7 @@ interface Parts {
   metrics: OrderMetrics;
 }
 
-/** The routes and the page that only a source of orders has. */
+/** The routes and import page specific to order sources. */
 export const ordersApi = ({ imports, redis, metrics }: Parts): OwnApi => ({
   description:
     'Owns a table of orders and publishes its rows to RabbitMQ, whenever they are inserted, changed or deleted. ' +
@@ -34,7 +34,7 @@ export const ordersApi = ({ imports, redis, metrics }: Parts): OwnApi => ({
   tags: [{ name: 'orders', description: 'The rows of the source.' }],
   revealsColumns: true,
   async routes(app, services) {
-    // In a separate scope, because only the page is compressed.
+    // Use a separate scope, so that compression applies only to the page.
     await app.register((scope) => registerPages(scope, IMPORT_PAGES));
     registerInsertData(app, services, metrics);
     registerImportOrders(app, { ...services, imports });
@@ -47,7 +47,7 @@ export const ordersApi = ({ imports, redis, metrics }: Parts): OwnApi => ({
       return {
         state: stateOf(document, leased),
         cursor: document ?? null,
-        // Clients of release 0.1.0 wait until this is empty.
+        // Exclude finished imports, because 0.1.0 clients wait for this list to be empty.
         imports: listed.filter(({ state }) => state !== 'finished'),
         finished_imports: listed.filter(({ state }) => state === 'finished'),
       };
@@ -58,6 +58,6 @@ export const ordersApi = ({ imports, redis, metrics }: Parts): OwnApi => ({
 function stateOf(document: CursorDocument | undefined, leased: boolean) {
   if (leased) return 'running';
   if (document === undefined) return 'idle';
-  // The lease expired, so the run ended without recording its result.
+  // A `running` status without a lease means that the run ended without recording its result.
   return document.status_process === 'running' ? 'interrupted' : document.status_process;
 }

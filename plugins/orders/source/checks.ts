@@ -9,7 +9,7 @@ import { orderSourceSettings } from '../../../config/order-settings.ts';
 import { connectToRedis, createRunLease } from './lease.ts';
 import { SOURCE_STORE } from './store.ts';
 
-/** A source of orders needs its own database and Redis. */
+/** An order source needs its own database and Redis. */
 export const checksOfSource: SourceChecks = (env, database, logger) => {
   const settings = readConfiguration({ ...sourceSettings, ...orderSourceSettings }, env);
   const own = { ...database, setting: 'SOURCE_DATABASE_URL', url: settings.SOURCE_DATABASE_URL, store: SOURCE_STORE };
@@ -19,7 +19,7 @@ export const checksOfSource: SourceChecks = (env, database, logger) => {
   ];
 };
 
-/** Checks the Redis server of a source. Writes one key, which expires at once, as the source does for its health check. */
+/** Checks a source's Redis server. Like the source's health check, it writes a key that expires immediately. */
 async function checkRedis(
   report: Report,
   env: NodeJS.ProcessEnv,
@@ -43,7 +43,7 @@ async function checkRedis(
       );
   } catch (error) {
     const target = targetOf(env, 'REDIS_URL', url, 6379);
-    // Prefer the connection's error, because a command's error only says that there is no connection.
+    // Prefer the connection error. The command error only says that there is no connection.
     report.problem('connection', failure ? explainConnectionError(failure, target) : reasonOf(error));
   } finally {
     redis.disconnect();

@@ -4,7 +4,7 @@ import type { Pool } from '../../../db/pool.ts';
 import { type CursorDocument, LeaseLostError, RedisUnavailableError, type RunLease } from './lease.ts';
 import { readSourceIdentity } from './table.ts';
 
-/** Keeps the lease in Redis while a run is in progress, and writes the cursor after each page. */
+/** Holds the Redis lease during a run, and saves the cursor after each page. */
 export const leaseWithCursor = (redis: RunLease, pool: Pool, duration: number): Lease => ({
   duration,
   unblock: redis.unblock,
@@ -48,7 +48,7 @@ export const leaseWithCursor = (redis: RunLease, pool: Pool, duration: number): 
         return write('running');
       },
       async release(result) {
-        // If Redis is unavailable, the lease expires, and the run is shown as interrupted until the next one.
+        // If Redis is unavailable, let the lease expire. The status then shows as interrupted until the next run.
         if (result) await write(result).catch(() => undefined);
         await release();
       },

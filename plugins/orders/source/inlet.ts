@@ -17,12 +17,12 @@ import type { RunLease } from './lease.ts';
 import { messageIdOf, messageOfOrder, type OrderStamp } from './outgoing.ts';
 import { describeOrders, ORDER_TEXT, orderOf, readSourceIdentity } from './table.ts';
 
-/** The table of orders is published like an attached table. In addition, deleting its cursor in Redis publishes all rows again. */
+/** Publishes the orders table like any attached table, except that deleting the cursor in Redis republishes all rows. */
 export function ordersInlet(context: SourceContext, watch: TableWatch, redis: RunLease): SourceInlet {
   const { system, pool } = context;
   const inlet = tablesInlet(context, watch);
 
-  /** Requests a snapshot if the cursor is missing, or is ahead of a database that was restored. */
+  /** Requests a snapshot if the cursor is missing or ahead of the database, as happens after a restore. */
   async function checkCursor(): Promise<void> {
     const { tables } = await watch.open();
     const { document } = await redis.read();
@@ -52,7 +52,7 @@ export function ordersInlet(context: SourceContext, watch: TableWatch, redis: Ru
   };
 }
 
-/** Opens the table of orders. Rejects only if the database is unavailable, or is a standby. */
+/** Opens the orders table. Rejects only if the database is unavailable or is a standby. */
 export async function openOrders(pool: Pool, given: Omit<OrderStamp, 'identity'>): Promise<OpenedTables> {
   await refuseStandby(pool);
   const check = async (shape: TableShape) => {

@@ -7,7 +7,7 @@ import { CodedError, type Logger, reasonOf } from '../../../runtime/logger.ts';
 import { responseTimeout } from '../../../runtime/response-timeout.ts';
 import { parsedOf } from '../../../messages/body.ts';
 
-/** Stored in Redis under the name of the source: its cursor and the last run that moved it. */
+/** A source's cursor and last run status, stored in Redis under the source's name. */
 export const CursorDocument = Type.Object({
   database_resource: Type.String(),
   schema_resource: Type.String(),
@@ -51,8 +51,8 @@ export class LeaseLostError extends CodedError {
 }
 
 /**
- * Renews the lease and writes the document. A lease that expired during a Redis outage, or was wiped, is taken again unless it
- * was released or another run holds it.
+ * Renews the lease and writes the cursor document. If the lease was wiped or expired during a Redis outage, reacquires it, unless it was
+ * explicitly released or another run now holds it.
  */
 const HOLD = `
   local holder = redis.call('get', KEYS[1])
@@ -61,7 +61,7 @@ const HOLD = `
   redis.call('set', KEYS[1], ARGV[1], 'px', ARGV[2])
   if ARGV[3] ~= '' then redis.call('set', KEYS[3], ARGV[3]) end
   return 1`;
-/** Ends the lease of this token, or any lease if no token is given. A late renewal cannot take it back for a day. */
+/** Releases this token's lease, or any lease if no token is given. A one-day tombstone stops a late renewal from reacquiring it. */
 const RELEASE = `
   local holder = redis.call('get', KEYS[1])
   if not holder or (ARGV[1] and holder ~= ARGV[1]) then return 0 end
@@ -73,12 +73,12 @@ const FORGET = `
   redis.call('del', KEYS[3])
   return 1`;
 
-/** After a failover, a connection may still lead to the former primary, which is a read-only replica now. */
+/** After a failover, the client may still be connected to the old primary, which is now a read-only replica. */
 const isReplica = (error: unknown): boolean => error instanceof Error && /READONLY|MASTERDOWN/.test(error.message);
 
-/** Opens a connection that is restored when it breaks, and when it leads to a replica. */
+/** Creates a client that reconnects if the connection drops or the server turns out to be a replica. */
 export function connectToRedis(url: string, system: string, logger: Logger): Redis {
-  // Few retries and short pauses, so that clients soon learn about a Redis outage.
+  // Fail fast, so that clients find out quickly about a Redis outage.
   const redis = new Redis(url, {
     connectionName: system,
     maxRetriesPerRequest: 2,
@@ -91,7 +91,7 @@ export function connectToRedis(url: string, system: string, logger: Logger): Red
   return redis;
 }
 
-/** Cursor and lease of one source in Redis. Every function rejects with a `RedisUnavailableError` if Redis does not answer. */
+/** Manages a source's cursor and lease in Redis. All methods reject with a `RedisUnavailableError` if Redis does not respond. */
 export function createRunLease(redis: Redis, system: string, leaseMilliseconds: number) {
   const keys = [`${system}:lease`, `${system}:released`, system] as const;
   const run = async (script: string, ...values: (string | number)[]): Promise<boolean> =>
@@ -108,11 +108,11 @@ export function createRunLease(redis: Redis, system: string, leaseMilliseconds: 
       const [document, lease] = await onRedis(() => redis.mget(keys[2], keys[0]));
       return { document: parseCursorDocument(document ?? null), leased: typeof lease === 'string' };
     },
-    /** Deletes the cursor. Resolves with false, and changes nothing, while a run holds the lease. */
+    /** Deletes the cursor. If a run holds the lease, does nothing and resolves with false. */
     forget: () => run(FORGET),
-    /** Releases the lease of any run. Resolves with false if there was none. */
+    /** Force-releases the lease. Resolves with false if no run held it. */
     unblock: () => run(RELEASE),
-    /** Rejects if Redis does not accept writes. A replica, or a server without memory, still answers a PING. */
+    /** Rejects if Redis does not accept writes. PING is not enough, because replicas and out-of-memory servers still answer it. */
     async probe(): Promise<void> {
       await onRedis(() => redis.set(`${system}:probe`, '', 'PX', 1));
     },
@@ -124,7 +124,7 @@ export function createRunLease(redis: Redis, system: string, leaseMilliseconds: 
     };
     return {
       renew: () => hold(''),
-      /** Also renews the lease. If it rejects with a `LeaseLostError`, like `renew`, nothing was written. */
+      /** Also renews the lease. If the lease was lost, writes nothing and rejects with a `LeaseLostError`. */
       write: (document: CursorDocument) => hold(JSON.stringify(document)),
       release: () => run(RELEASE, token),
     };
@@ -136,7 +136,7 @@ async function onRedis<T>(work: () => Promise<T>): Promise<T> {
   try {
     return await work().catch((error: unknown) => {
       if (!isReplica(error)) throw error;
-      // The client has reconnected, and the new connection may lead to the primary.
+      // Retry once. The client has reconnected and may now reach the primary.
       return work();
     });
   } catch (error) {
@@ -144,7 +144,7 @@ async function onRedis<T>(work: () => Promise<T>): Promise<T> {
       const message = 'this Redis server is a read-only replica: set REDIS_URL to the primary';
       throw new RedisUnavailableError(message, { cause: error });
     }
-    // The message of ioredis only mentions its retry option, which does not help the user.
+    // Replace the ioredis message, which only mentions a retry option and does not help the user.
     const isUnconnected = error instanceof Error && error.name === 'MaxRetriesPerRequestError';
     const reason = isUnconnected ? 'there is no connection' : reasonOf(error);
     throw new RedisUnavailableError(`Redis does not answer: ${reason}`, { cause: error });

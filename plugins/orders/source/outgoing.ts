@@ -1,4 +1,4 @@
-// Builds the messages of orders. Their format predates the common envelope, and stays as it is.
+// Builds order messages. Their format predates the common envelope and must not change.
 import type { Outgoing } from '../../../messages/outgoing.ts';
 import { rememberingLast } from '../../../runtime/remembering.ts';
 import { ORDER_TYPE, orderMessageId, type Origin } from '../message.ts';
@@ -15,7 +15,7 @@ export const messageIdOf = (
   { system, identity }: Pick<OrderStamp, 'system' | 'identity'>,
 ): string => orderMessageId(identity.namespace, { id, system, table: identity.table_resource, createdAt: created_at });
 
-/** The same order always produces the same text. Only the product can contain characters that JSON has to escape. */
+/** The output is deterministic. Only the product name needs JSON escaping. */
 export function messageOfOrder(order: SourceOrder, stamp: OrderStamp): Outgoing & { body: string } {
   const { id, product, price, created_at, security_check } = order;
   const json = `{"id":${id},"product":${JSON.stringify(product)},"price":"${price}","created_at":"${created_at}","security_check":${String(security_check)}}`;
@@ -30,7 +30,7 @@ const originOf = rememberingLast(({ system, identity }: OrderStamp): string => {
   return JSON.stringify({ system, database_resource, schema_resource, table_resource } satisfies Origin);
 });
 
-/** Simulated failures: the attempt at which a row succeeds. Derived from the message ID, so it stays the same. */
+/** Returns the attempt number that succeeds when failures are simulated. Derived from the message ID, so it is deterministic. */
 export function processingTimes(
   row: { messageId: string; securityCheck: boolean },
   { enabled, maxAttempts }: OrderStamp['simulation'],

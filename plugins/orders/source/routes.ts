@@ -6,11 +6,11 @@ import { messageIdOf } from './outgoing.ts';
 import type { SourceServices } from '../../../apis/source/source.ts';
 import type { OrderMetrics } from './metrics.ts';
 
-/** Maximum rows of one request. */
+/** The maximum number of rows per request. */
 const MAX_ROWS = 1_000_000;
 const Rows = (description: string) => Type.Integer({ minimum: 0, maximum: MAX_ROWS, description });
 
-/** `POST /v0/insert-data`: generated orders for demonstrations. */
+/** `POST /v0/insert-data`: inserts generated demo orders. */
 export function registerInsertData(app: HttpServer, { pool, database }: SourceServices, metrics: OrderMetrics): void {
   const schema = {
     tags: ['orders'],
@@ -72,7 +72,7 @@ const Order = Type.Object(
   },
 );
 
-/** `GET /v0/orders`: the rows of the source, a page at a time. */
+/** `GET /v0/orders`: lists the source's rows, paginated. */
 export function registerListOrders(app: HttpServer, { system, pool, database }: SourceServices): void {
   const schema = {
     tags: ['orders'],

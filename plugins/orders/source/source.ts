@@ -11,7 +11,7 @@ import { connectToRedis, createRunLease } from './lease.ts';
 import { createOrderMetrics } from './metrics.ts';
 import { migrateSource } from './store.ts';
 
-/** A source that owns a table of orders, imports files into it, and keeps its cursor and its lease in Redis. */
+/** A source that owns an orders table, supports file imports, and keeps its cursor and lease in Redis. */
 export const ordersSource: OpenSource = (context) => {
   const { system, pool, lanes, migrates, registry, closers, logger } = context;
   const settings = { ...context.settings, ...readConfiguration(orderSourceSettings, context.env) };

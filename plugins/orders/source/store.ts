@@ -9,10 +9,10 @@ import { describeOrders } from './table.ts';
 
 const MIGRATIONS = fileURLToPath(new URL('migrations', import.meta.url));
 
-/** The migration after which rows are published from a list of changes, like those of any attached table. */
+/** The migration that switches orders to publishing from a change list, like any attached table. */
 const ATTACHES = 'migration 0004_changes';
 
-/** The database of a source system, whose tables are in the schema that is configured for the user. */
+/** An order source's database. Its tables live in the database user's default schema. */
 export const SOURCE_STORE: Store = {
   schemaFile: fileURLToPath(new URL('schema.sql', import.meta.url)),
   findSteps: async (client) => {
@@ -43,7 +43,7 @@ const attachingOrders = (client: pg.Client): Step => ({
     await client.query(`select set_config('lock_timeout', $1, true)`, [settings?.lock_timeout]);
     const table = await describeOrders(client);
     const changes = changesOf(table);
-    // Earlier releases published rows up to a position, in the order of their transactions.
+    // Earlier releases published in transaction order using a cursor. Add the rows past that cursor to the change list.
     await client.query(`
       insert into ${changes} (k1, k2, rows)
       select o.id, o.created_at, 1 from orders o, publish_position p where (o.xid, o.id) > (p.xid, p.id)`);

@@ -24,7 +24,7 @@ export interface SourceOrder {
   created_at: string;
 }
 
-/** Large inserts are committed in parts, so that publishing can start before they finish. */
+/** Large inserts are committed in batches, so that publishing can start before the whole insert is done. */
 export const ROWS_PER_COMMIT = 5_000;
 
 export interface SourceIdentity {
@@ -46,19 +46,16 @@ export async function readSourceIdentity(pool: pg.Pool): Promise<SourceIdentity>
   throw new Error('table source_identity is empty, but its migration inserts a row: restore the table from a backup');
 }
 
-/** The table of orders. Its message IDs are derived from the id and the time, so both of them are the key. */
+/** Describes the orders table. The key is (`id`, `created_at`), because message IDs are derived from both. */
 export async function describeOrders(client: pg.Pool | pg.ClientBase): Promise<TableShape> {
   const table = await describeTable(client, 'orders');
   return { ...table, key: table.columns.filter(({ plainName }) => ['id', 'created_at'].includes(plainName)) };
 }
 
-/**
- * An order's values as one string, without `id` and `created_at`, which are in the key. Writing and parsing JSON instead would add a third to the
- * cost of publishing an order.
- */
+/** Packs an order's non-key columns into one string. Using JSON instead would make publishing a third more expensive. */
 export const ORDER_TEXT = `concat(t.security_check, t.price, ' ', t.product)`;
 
-/** Converts a row that was read as `ORDER_TEXT`. For a deleted one, only `id` and `created_at` are meaningful. */
+/** Parses a row selected with `ORDER_TEXT`. For a deleted row, only `id` and `created_at` are meaningful. */
 export function orderOf({ key, text = '' }: PublishableRow): SourceOrder {
   const space = text.indexOf(' ');
   return {
@@ -70,7 +67,7 @@ export function orderOf({ key, text = '' }: PublishableRow): SourceOrder {
   };
 }
 
-/** Converts `2026-01-16 17:51:41.88+00` to the format in messages, which always has microseconds. */
+/** Converts a timestamp such as `2026-01-16 17:51:41.88+00` to the message format: ISO 8601, always with microseconds. */
 const isoTime = rememberingLast(
   (text: string) => `${text.slice(0, 10)}T${text.slice(11, 19)}.${text.slice(20, -3).padEnd(6, '0')}Z`,
 );
@@ -83,7 +80,6 @@ export const columnsOf = (rows: readonly NewOrder[]): unknown[][] => [
   rows.map((row) => row.createdAt ?? null),
 ];
 
-/** Inserts all rows in one statement. */
 export async function insertOrders(database: Pool | PoolClient, rows: readonly NewOrder[]): Promise<void> {
   await askSource(database, {
     name: 'insert_orders',
@@ -97,7 +93,7 @@ export async function insertOrders(database: Pool | PoolClient, rows: readonly N
   });
 }
 
-/** Commits in parts. If it rejects, parts that were committed remain. */
+/** Commits in batches. If one fails, earlier batches stay committed. */
 export async function insertMadeUpOrders(
   pool: Pool,
   order: { count: number; securityCheck: boolean },

@@ -5,9 +5,9 @@ import { rowsOf } from '../../../db/pool.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import { handleOrder } from '../handler.ts';
 
-/** An order has the key of its source row, `id` and `created_at`, in its row in the destination or else in its body. */
+/** An order's source key (`id`, `created_at`) is read from its destination row, falling back to the message body. */
 export const ORDER_FORMAT: OwnFormat = {
-  // Columns can only be compared with the standard handler, because a user-defined one may store anything.
+  // Only compare columns if the kind uses the default handler. A custom handler may store anything.
   storesColumns: (kind) => kind.handle === handleOrder,
   rowIn: (body) => fieldsOf(body).order,
   async readKeys(pool, kind, messageIds) {

@@ -52,12 +52,12 @@ export type MyOrderDetails = Static<typeof MyOrderDetails>;
 const tags = ['customers'];
 const UNKNOWN = { 404: 'You have no such order.' };
 
-/** `/v0/my-orders`: customers read and cancel their orders. */
+/** `/v0/my-orders`: lets customers view and cancel their orders. */
 export function registerMyOrders(app: HttpServer, context: RouteContext): void {
   const { kinds, pool, guard, attemptLog, logger, query } = context;
   const onRequest = guard.requireRole('customer');
 
-  /** Reads the order in the URL. Rejects with an `ApiError` (404) if it does not belong to this customer. */
+  /** Loads the order identified by the URL. Rejects with an `ApiError` (404) if it does not belong to this customer. */
   async function ownOrder(request: FastifyRequest<{ Params: { message_id: string } }>): Promise<OwnMessage> {
     const messageId = request.params.message_id.toLowerCase();
     const own = await onDestination(() => readOwnMessage(pool, guard.actorOf(request).name, messageId));

@@ -23,7 +23,7 @@ const SourceOrders = Type.Object({
   next: Type.Union([Type.Integer(), Type.Null()]),
 });
 
-/** Turns the web process into a storefront, which shows products and their sales, and searches orders. */
+/** Turns the web process into a storefront, with product sales and order search. */
 export const ordersPart: WebPart = {
   api: {
     title: 'Storefront',
@@ -48,7 +48,7 @@ export const ordersPart: WebPart = {
   sourceListing: {
     kind: ORDER_TYPE,
     async read(api, query) {
-      // The source only accepts the ID of an order as a position.
+      // Validate the cursor first, because the source only accepts an order ID.
       readCursor(query.get('after') ?? undefined, ['number'], (id) => id);
       const { orders, next } = await ask(api, `/v0/orders?${query.toString()}`, SourceOrders);
       const rows = orders.map((order) => ({ ...order, position: String(order.id) }));

@@ -90,7 +90,7 @@ export function registerOrders(app: HttpServer, { pool }: RouteContext): void {
   });
 }
 
-/** Finds one order more than fits on a page, to show whether there is a next page. */
+/** Fetches one extra order to detect whether there is a next page. */
 async function find(pool: Pool, query: Static<typeof OrderQuery>): Promise<FoundOrders> {
   const { search, product, source, source_id } = query;
   const after = readCursor(query.after, ['id'], (id) => id);

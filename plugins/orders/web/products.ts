@@ -56,12 +56,11 @@ export function registerProducts(app: HttpServer, { pool }: RouteContext): void 
   });
 }
 
-/** Number of products in the feed. */
 const FEED_PRODUCTS = 48;
-/** The pause after counting all products, as a multiple of the time it took. It limits the database load. */
+/** Throttles product counts to limit database load: after each count, wait this many times as long as the query took. */
 const REST_OF_COUNT = 20;
 
-/** Returns a function that reads the feed's list `products`: the best sellers, and the number of all products ever sold. */
+/** Returns a reader for the feed's `products` list: the best sellers and the number of distinct products ever sold. */
 export function followBestSellers(pool: Pool) {
   const count = shareReading(
     () => countProducts(pool),
@@ -73,7 +72,7 @@ export function followBestSellers(pool: Pool) {
   };
 }
 
-/** The feed truncates long names, and says so in `truncated`. The API returns them in full. */
+/** Shortens long names for the feed and sets `truncated`. The API returns names in full. */
 export function bestSellers(products: readonly Product[], count: number) {
   const items = products.map((product) => {
     const name = shortened(product.product);

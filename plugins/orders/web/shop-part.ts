@@ -9,7 +9,7 @@ import { USER_NAME } from '../../../db/destination/access/users.ts';
 import { shopPages } from '../pages/shop.ts';
 import { registerMyOrders } from './my-orders.ts';
 
-/** Adds what customers need: accounts, offers, their own orders, and the page `/shop`. */
+/** Adds the customer-facing features: accounts, offers, order history and the `/shop` page. */
 export const shopPart: WebPart = {
   api: { tags: [{ name: 'customers', description: 'The orders of the customer who is logged in.' }] },
   routes(app, context) {
@@ -43,7 +43,7 @@ export function registerSignUp(app: HttpServer, { signUp }: Pick<RouteContext, '
   );
 }
 
-/** `GET` on the path of a kind lists what it offers. */
+/** A `GET` on a kind's path lists the items on offer. */
 function registerOffers(app: HttpServer, { kinds, query }: RouteContext): void {
   for (const { name, http } of kinds.values()) {
     if (!http?.offer) continue;

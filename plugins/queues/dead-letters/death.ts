@@ -9,18 +9,18 @@ type Headers = Readonly<Record<string, unknown>>;
 export interface Death extends Omit<Route, 'queue'> {
   message: string;
   stack?: string | undefined;
-  /** The queue whose consumer gave up. */
+  /** The queue where processing failed. */
   queue?: string | undefined;
-  /** The property that the broker removed when it dead-lettered the message. */
+  /** The original `expiration` property, which the broker removes when it dead-letters a message. */
   expiration?: string | undefined;
-  /** True if the headers have a timestamp, which distinguishes them from those of any other death of the same message. */
+  /** True if the headers include a timestamp, so that repeated failures of the same message can be told apart. */
   hasTime: boolean;
 }
 
 interface DeathOptions {
-  /** The queue from which the dead letter was read. */
+  /** The queue the dead letter was read from. */
   deadLetterQueue: string;
-  /** The header with the error text, if the user has named one. */
+  /** The header that holds the error message, if configured. */
   errorHeader?: string | undefined;
   body?: Buffer;
 }
@@ -35,11 +35,11 @@ const textOf = (value: unknown): string | undefined =>
 const joined = (...parts: unknown[]): string | undefined =>
   parts.flatMap((part) => textOf(part) ?? []).join(': ') || undefined;
 
-/** `RepublishMessageRecoverer` does not name the queue, unless the message had come through the default exchange. */
+/** Spring's `RepublishMessageRecoverer` does not record the queue. We can only infer it if the message came through the default exchange. */
 function spring(headers: Headers): Report {
   const stack = textOf(headers['x-exception-stacktrace']);
   const [routingKey] = textsOf([headers['x-original-routingKey']]);
-  // The stack begins with Spring's own wrapper, so the last cause says more.
+  // Use the root cause, because the outermost exception is just Spring's wrapper.
   const root = stack && ([...stack.matchAll(/^Caused by: (.+)/gm)].at(-1)?.[1] ?? stack.split('\n', 1)[0]);
   const queue = headers['x-original-exchange'] === '' ? textOf(routingKey) : undefined;
   const exchange = textOf(headers['x-original-exchange']);
@@ -47,7 +47,7 @@ function spring(headers: Headers): Report {
   return { message, stack, queue, basis: 'routingKey', exchange, routingKey };
 }
 
-/** MassTransit moves a message from `name` to `name_error`, or to `name_skipped` if no consumer wants its type. */
+/** MassTransit moves a failed message from `name` to `name_error`, or to `name_skipped` if no consumer handles its type. */
 function massTransit(headers: Headers, deadLetterQueue: string): Report {
   const reason = textOf(headers['MT-Reason']);
   const address = textOf(headers['MT-Fault-InputAddress']);
@@ -99,11 +99,11 @@ function reportOf(headers: Headers, { deadLetterQueue, errorHeader, body }: Deat
   if (named === undefined) return report;
   const lines = named.split(/\r?\n/);
   if (lines.length === 1) return { ...report, message: named };
-  // Python writes the error after its stack trace, and other languages before.
+  // Python prints the error message after the stack trace. Other languages print it first.
   return { ...report, message: named.startsWith('Traceback') ? lines.at(-1) : lines[0], stack: named };
 }
 
-/** The entries of `x-death`, newest first. There is one for each pair of a queue and a reason. */
+/** Returns the `x-death` entries, newest first. There is one per (queue, reason) pair. */
 function entriesOf(headers: Headers): Record<string, unknown>[] {
   const entries = headers['x-death'];
   return Array.isArray(entries) ? entries.map(fieldsOf).filter(({ queue }) => textOf(queue)) : [];
@@ -127,7 +127,7 @@ const textsOf = (list: unknown): string[] => (Array.isArray(list) ? list.filter(
 export function deathOf(headers: Headers, options: DeathOptions): Death {
   const entries = entriesOf(headers);
   const report = reportOf(headers, options);
-  // A message that waits for a retry expires in a queue without consumers. That queue is not where it died.
+  // Retry delays work by letting a message expire in a queue with no consumers. Don't mistake that queue for the one where it failed.
   const candidates = entries.filter(({ queue }) => report.queue === undefined || queue === report.queue);
   const entry = candidates.find(isGivenUp) ?? (report.message === undefined ? candidates[0] : undefined);
   const [key, ...moreKeys] = textsOf(entry?.['routing-keys']);
@@ -139,7 +139,7 @@ export function deathOf(headers: Headers, options: DeathOptions): Death {
     basis: hasExpired ? 'expiry' : entry ? 'named' : (report.basis ?? 'named'),
     routingKey: report.routingKey ?? key,
     exchange: report.routingKey === undefined ? textOf(entry?.exchange) : report.exchange,
-    // Release 1.3.0 renamed the header when it sent a dead letter back.
+    // Release 1.3.0 renamed `CC` to `x-original-CC` when sending a dead letter back.
     cc: [...new Set([...moreKeys, ...textsOf(headers.CC ?? headers['x-original-CC'])])],
     // If the message died by expiring, drop its expiration: the operator who redrives it wants it processed anyway.
     expiration: hasExpired ? undefined : textOf(entry?.['original-expiration']),
@@ -147,7 +147,7 @@ export function deathOf(headers: Headers, options: DeathOptions): Death {
   };
 }
 
-/** Returns the route of a dead letter that died again after we sent it along `sent`. The known route wins over a guess from the headers. */
+/** Returns the route for a dead letter that failed again after a redrive via `sent`. Prefers that known route to a guess from the headers. */
 export function routeAfter(sent: Route, { queue, basis, routingKey, exchange, cc }: Death): Route {
   const known = { ...sent, basis: sent.basis ?? 'named' };
   if (queue === undefined || basis !== 'named') return known;

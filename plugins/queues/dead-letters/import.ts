@@ -1,4 +1,4 @@
-// Moves the messages of a queue to the destination, once. A delivery is acknowledged only after it is stored, so stopping loses nothing.
+// A one-time import of a queue into the destination. Deliveries are acknowledged only after they are stored, so it is safe to interrupt.
 import { userInfo } from 'node:os';
 import type { ConsumeMessage } from 'amqplib';
 import { createDeskBroker } from '../../../apis/web/dead-letters/worker.ts';
@@ -29,11 +29,11 @@ import type { ImportOptions, ImportReport } from './options.ts';
 import { storeLetters } from './store.ts';
 
 const BATCH = { batchSize: 200, batchWait: 50 };
-/** Milliseconds without a delivery after which the queue is checked, and after which the import fails. */
+/** Idle timeouts in milliseconds. After `QUIET`, check whether the queue is empty. After `STUCK`, fail the import. */
 const QUIET = 1_000;
 const STUCK = 30_000;
 
-/** Moves the messages that are in the queue now. If it rejects, those that it has not stored are still there. */
+/** Imports the messages currently in the queue. If the import fails, any messages not yet stored remain in the queue. */
 export function importQueue(env: NodeJS.ProcessEnv, kinds: Kinds, options: ImportOptions): Promise<ImportReport> {
   const settings = readConfiguration({ ...databaseSettings, ...destinationSettings, ...attemptLogSettings }, env);
   const logger = createLogger('import-queue', { LOG_LEVEL: 'warn', LOG_FORMAT: 'auto' });
@@ -79,12 +79,12 @@ function actorOf(): string {
   try {
     return `import-queue (${userInfo().username})`;
   } catch {
-    // The user of a container may have no name.
+    // In a container, the current user may have no name.
     return 'import-queue';
   }
 }
 
-/** Ends after `count` deliveries and those that the broker has sent ahead, or earlier if another consumer has emptied the queue. */
+/** Reads `count` deliveries, plus any that were prefetched. Stops early if another consumer empties the queue. */
 async function readUntil(
   connection: BrokerConnection,
   queue: string,
@@ -164,7 +164,7 @@ async function store(
   };
 }
 
-/** Undefined if the body has been deleted, because the message was stored long ago. */
+/** Returns undefined if retention has already deleted the body. */
 function payloadOf({ messageId, body }: Arrived): string | undefined {
   const bytes = body();
   const parsed = bytes && parsedOfKept(messageId, bytes);

@@ -1,11 +1,11 @@
-// The envelope keeps these parts of another program's dead letter, so that it can be sent back.
+// The parts of another program's dead letter that we save in the envelope in order to send it back later.
 import type { LetterHashes, Route } from '../../../db/destination/dead-letters/sent-back.ts';
 import { fieldsOf } from '../../../messages/body.ts';
 import { type Metadata, receivedOf } from '../../../messages/received.ts';
 
-/** The field `received` of the envelope. */
+/** The envelope's `received` field. */
 export interface KeptLetter extends Metadata {
-  /** The body and the AMQP properties as they were on the wire, in Base64. */
+  /** `bytes` (the body) and `rawProperties` (the AMQP properties) hold the original wire bytes, Base64-encoded. */
   bytes: string;
   rawProperties: string;
   death: Omit<Route, 'queue'> & { queue?: string | undefined; expiration?: string | undefined; hashes: LetterHashes };

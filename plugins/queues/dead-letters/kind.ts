@@ -1,4 +1,4 @@
-// The kind for the dead letters of another program. Files that define kinds load this module, so it must not import a driver.
+// The kind for another program's dead letters. Kind definitions import this module, so it must not import a driver.
 import { BodyError, fieldsOf } from '../../../messages/body.ts';
 import { LONGEST_DELAY } from '../../../messages/failure.ts';
 import type { AnyKind, Kind } from '../../../messages/message-kind.ts';
@@ -16,12 +16,12 @@ const OPTIONS = optionsOf<DeadLettersOptions>({
   ...{ errorHeader: 1, returnTo: 1, watch: 1, keep: 1, hide: 1 },
 });
 
-/** How many dead letters a consumer sends back at once. Each of them needs its own channel. */
+/** How many dead letters a consumer sends back concurrently. Each send needs its own channel. */
 const CONCURRENCY = 50;
 
 /**
- * Creates a kind that moves the messages of another program's dead-letter queue to the desk. A redrive sends a message back to the queue in
- * which it died. Throws a `TypeError` for invalid options.
+ * Creates a kind that moves messages from another program's dead-letter queue to the desk. A redrive sends a message back to its original
+ * queue. Throws a `TypeError` for invalid options.
  */
 export function deadLettersOf(queue: string, options: DeadLettersOptions = {}): Kind<unknown, unknown> {
   const fault = faultOf(queue, options);

@@ -9,7 +9,7 @@ import type { Death } from './death.ts';
 import { taskOf } from './dramatiq.ts';
 import { withoutStamps } from './symfony.ts';
 
-/** The header that marks a redriven dead letter with our message ID and the cycle in which it was sent. */
+/** The header we add to a redriven dead letter. It contains our message ID and the redrive's cycle. */
 export const LETTER_HEADER = 'x-ingestion-letter';
 
 const MARK = new RegExp(`^(${UUID_TEXT}):(\\d{1,9})$`);
@@ -42,7 +42,7 @@ export function hashesOf(delivery: ConsumeMessage): LetterHashes {
   };
 }
 
-/** The broker and the consumer have given up on the message, so it counts as having used up its attempts. */
+/** The broker or the original consumer has already given up on the message, so treat its attempts as exhausted. */
 export const deadOf = ({ message, stack }: Death): NonNullable<Incoming['dead']> => ({
   reason: 'attempts_exhausted',
   error: { kind: 'transient', message, ...(stack !== undefined && { stack }) },

@@ -1,4 +1,4 @@
-// Read-only queries to the broker about the queues to which dead letters return.
+// Read-only broker lookups for a redrive's target queues.
 import { fieldsOf } from '../../../messages/body.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import type { BrokerSettings } from '../../../rabbitmq/declare.ts';
@@ -20,21 +20,21 @@ export interface QueueRouting {
   deadLettering?: {
     exchange: string;
     routingKey?: string;
-    /** Only set if the routing keys of a message decide whether the exchange drops it. */
+    /** Set only if the exchange may drop a message based on its routing keys. */
     bindings?: Binding[];
   };
 }
 
 export interface Lookups {
-  /** Undefined if the broker does not say. Since RabbitMQ 4.2.6, it needs a permission on the queue. */
+  /** Undefined if the broker does not report the count. Since RabbitMQ 4.2.6, this lookup requires a permission on the queue. */
   consumersOf: (queue: string) => Promise<number | 'missing' | undefined>;
-  /** Undefined without the management API. */
+  /** Undefined if the management API is unavailable. */
   routingOf: (queue: string) => Promise<QueueRouting | undefined>;
-  /** Without an argument, it checks the default exchange. */
+  /** If `through` is undefined, checks the default exchange. */
   missingPermissions: (through: RedriveExchange | undefined) => Promise<string[]>;
 }
 
-/** Returns the management API for a queue. On another broker than ours, it is expected at its usual port. */
+/** Returns the management API client for a queue. If the queue is on a different broker, assumes the default management port. */
 export function managementOfQueue({ url }: ForeignQueue, rabbitmq: BrokerSettings): Management {
   const { management } = rabbitmq.replication;
   if (url === undefined) return management;
@@ -43,14 +43,14 @@ export function managementOfQueue({ url }: ForeignQueue, rabbitmq: BrokerSetting
   return managementOf(url, isOurBroker ? management.addresses.join(',') : '');
 }
 
-/** Each answer is cached. `timeout` is for the management API, in milliseconds. */
+/** All lookups are cached. `timeout` applies to the management API, in milliseconds. */
 export const createLookups = (connection: BrokerConnection, management: Management, timeout: number): Lookups => ({
   consumersOf: cached((queue) =>
     readQueue(connection, queue).then(
       ({ consumers }) => consumers,
       (error: unknown) => {
         if (replyCodeOf(error) === undefined) throw error;
-        // A queue whose node is down has the same code, but another text.
+        // The broker also returns 404 when the queue's node is down, so check the error text.
         return replyCodeOf(error) === 404 && String(error).includes('no queue') ? 'missing' : undefined;
       },
     ),

@@ -1,4 +1,4 @@
-// Finds the kind and the queue of an import.
+// Resolves an import's kind and queue.
 import type { AnyKind, Kinds } from '../../../messages/message-kind.ts';
 import { type BrokerConnection, replyCodeOf } from '../../../rabbitmq/connection.ts';
 import { brokerOf } from '../../../rabbitmq/declare.ts';
@@ -19,7 +19,7 @@ export interface OpenedQueue {
   found: number;
 }
 
-/** Rejects with a `ConfigurationError` if the options do not fit the config, or if the queue does not exist. */
+/** Rejects with a `ConfigurationError` if the options conflict with the config or the queue does not exist. */
 export async function withQueue<T>(
   env: NodeJS.ProcessEnv,
   kinds: Kinds,

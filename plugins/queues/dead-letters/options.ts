@@ -1,51 +1,51 @@
-// The public types of `deadLettersOf` and of imports.
+// Public types for `deadLettersOf` and queue imports.
 import type { ReturnTo } from '../../../messages/from.ts';
 import type { AnyKind } from '../../../messages/message-kind.ts';
 
 export interface DeadLettersOptions {
-  /** The name of the kind and of its lane. By default, the name of the queue. */
+  /** The name of the kind and its lane. Defaults to the queue name. */
   name?: string;
   aliases?: readonly string[];
-  /** The broker and virtual host of the queue, and of the queues to which its dead letters return. By default, `RABBITMQ_URL`. */
+  /** The broker and virtual host for both the dead-letter queue and the original queues. Defaults to `RABBITMQ_URL`. */
   url?: string | undefined;
-  /** The source name in the balance. By default, the name of the queue. */
+  /** The source name shown in the balance. Defaults to the queue name. */
   source?: string;
-  /** The header in which the other program writes its error. */
+  /** The header that contains the other program's error message. */
   errorHeader?: string;
   /**
-   * The queue to which a dead letter returns if its original queue is uncertain. A function decides for every letter: `diedIn` is the queue that the
-   * headers name, which is also used if it returns undefined.
+   * The fallback queue for dead letters whose original queue is uncertain. If this is a function, it is called for every dead letter and
+   * receives `diedIn`, the queue named in the headers. Return undefined to use `diedIn`.
    */
   returnTo?: ReturnTo;
-  /** How long to watch a redriven dead letter. If it does not die again in that time, it counts as stored. By default `10s`. */
+  /** How long to watch a redriven dead letter. If it does not fail again in that time, it counts as stored. Defaults to `10s`. */
   watch?: string;
-  /** How long dead letters stay after they were sent back or discarded. `stored` is also how long they can be sent again, by default 7 days. */
+  /** How long to keep dead letters after they are sent back or discarded. `stored` also sets the resend window, which defaults to 7 days. */
   keep?: AnyKind['keep'];
-  /** Names of fields and headers whose values are not shown. A redrive still sends the real values. */
+  /** The fields and headers to redact, by name. A redrive still sends the real values. */
   hide?: readonly string[];
 }
 
 export interface ImportOptions {
   queue: string;
-  /** The name of the kind that gets the messages. */
+  /** The name of the kind to import the messages into. */
   kind: string;
   as: 'dead' | 'waiting';
-  /** By default, the broker from which the kind reads, or else ours. */
+  /** Defaults to the kind's own broker if it has one, and to `RABBITMQ_URL` otherwise. */
   url?: string | undefined;
   source?: string | undefined;
   errorHeader?: string | undefined;
-  /** Lets a preview read a quorum queue, although that counts toward its delivery limit. */
+  /** Allows a preview to read a quorum queue, even though each read counts toward the queue's delivery limit. */
   readQuorum?: boolean | undefined;
-  /** Ends the import after the deliveries that the broker has already sent. */
+  /** Aborts the import. Prefetched deliveries are still processed. */
   signal?: AbortSignal;
   onProgress?: (report: ImportReport) => void;
 }
 
 export interface ImportReport {
   source: string;
-  /** The messages that were ready at the start. */
+  /** The number of ready messages when the import started. */
   found: number;
-  /** The messages that have left the queue. Each of them is also counted in one of the following fields. */
+  /** The number of messages removed from the queue. This is the sum of the four fields below. */
   taken: number;
   received: number;
   duplicates: number;
@@ -55,11 +55,11 @@ export interface ImportReport {
 
 export interface ImportPreview {
   found: number;
-  /** How many of them were read. The other fields describe only these. */
+  /** The number of messages read. `undecodable` and `causes` cover only these messages. */
   read: number;
-  /** True if no message was read, because that could drop messages at the delivery limit of a quorum queue. */
+  /** True if reading was skipped because a quorum queue might drop messages that reach its delivery limit. */
   hasDeliveryLimit: boolean;
   undecodable: number;
-  /** Largest first. */
+  /** Sorted by count, descending. */
   causes: { cause: string; queue: string | undefined; count: number }[];
 }

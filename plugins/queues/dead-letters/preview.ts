@@ -1,4 +1,4 @@
-// The dry run of an import. AMQP cannot look at a message without taking it, so the messages are read and then returned.
+// The dry run of an import. AMQP cannot peek at messages, so they are consumed and then requeued.
 import type { ConsumeMessage } from 'amqplib';
 import { fieldsOf } from '../../../messages/body.ts';
 import { causeOf } from '../../../messages/cause.ts';
@@ -15,12 +15,12 @@ import { managementOfQueue } from './lookups.ts';
 import { type OpenedQueue, withQueue } from './open.ts';
 import type { ImportOptions, ImportPreview } from './options.ts';
 
-/** The maximum number of messages in a preview. They all stay unacknowledged until it ends. */
+/** The maximum number of messages to read. They all stay unacknowledged until the preview ends. */
 const MAX_READ = 50_000;
-/** Milliseconds between checks of whether another consumer has taken the rest. */
+/** How often to check whether another consumer has drained the queue, in milliseconds. */
 const QUIET = 1_000;
 
-/** Counts the messages and their causes, and leaves them in the queue. */
+/** Counts the messages by cause without removing them from the queue. */
 export const previewImport = (env: NodeJS.ProcessEnv, kinds: Kinds, options: ImportOptions): Promise<ImportPreview> =>
   withQueue(env, kinds, options, (opened) => previewQueue(opened, options));
 
@@ -45,7 +45,7 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
     if ('error' in payload && !kind.sendsBack) preview.undecodable += 1;
     preview.read += 1;
   };
-  // Closing the channel returns the messages to their places.
+  // Closing the channel requeues the messages in their original positions.
   await onChannel(connection, async (channel) => {
     const wanted = Math.min(found, MAX_READ);
     const done = new AbortController();
@@ -65,7 +65,7 @@ async function previewQueue(opened: OpenedQueue, options: ImportOptions): Promis
   return { ...preview, causes: [...groups.values()].sort((a, b) => b.count - a.count) };
 }
 
-/** False only if it is certain that the queue does not drop a message that was returned too often. */
+/** Returns true unless the queue is known to have no delivery limit. */
 async function mayLimitDeliveries(
   connection: BrokerConnection,
   queue: string,
@@ -76,10 +76,10 @@ async function mayLimitDeliveries(
   const described = fieldsOf(await management.get(path).catch(() => undefined));
   const { type, arguments: declared, effective_policy_definition: policy } = described;
   if (type === 'classic') return false;
-  // The policy is missing while the broker has no statistics of the queue.
+  // The policy is not reported until the broker has collected statistics for the queue.
   if (type !== 'quorum' || policy === undefined) return true;
   const limits = [fieldsOf(declared)['x-delivery-limit'], fieldsOf(policy)['delivery-limit']];
   const given = limits.filter((limit) => limit !== undefined);
-  // RabbitMQ 4 has a limit by default, which -1 turns off.
+  // RabbitMQ 4 applies a limit by default. A value of -1 disables it.
   return connection.major < 4 ? given.length > 0 : given.length === 0 || given.some((limit) => limit !== -1);
 }

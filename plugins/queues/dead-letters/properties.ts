@@ -1,12 +1,12 @@
-// Builds the properties of a redriven dead letter. All traces of its failures are removed, because brokers and consumers act on those: a broker
-// drops a message whose `x-death` looks like a cycle, and a consumer gives up on one whose retries are used up.
+// Builds a redriven dead letter's properties. The failure history is stripped, because brokers and consumers act on it: a broker drops a
+// message whose `x-death` looks like a cycle, and a consumer gives up on a message with no retries left.
 import { filterTable, headerValueOf, type SplitProperties } from '../../../rabbitmq/raw-properties.ts';
 import { isDeliveryCount, LETTER_HEADER } from './letter.ts';
 
 export interface Changes {
-  /** The value of our header. */
+  /** The value for `LETTER_HEADER`. */
   mark: string;
-  /** The further routing keys and the expiration that the broker removed when it dead-lettered the message. */
+  /** `cc` (the additional routing keys) and `expiration` restore values that the broker stripped when it dead-lettered the message. */
   cc: readonly string[] | undefined;
   expiration: string | undefined;
   errorHeader: string | undefined;
@@ -20,7 +20,7 @@ const FAILURES = [
   /^NServiceBus\.(ExceptionInfo\.|Retries|FailedQ$|TimeOfFailure$)/,
   /^X-Message-Stamp-Symfony\\.*\\(Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp$/,
 ];
-/** A consumer may rely on finding its counter, so it is set to zero instead of being removed. */
+/** Retry counters are reset to zero rather than removed, because a consumer may expect the header to exist. */
 const RETRY_COUNTER = /^((x-)?(retries|(retry|retries|redelivery|redelivered)[-_]?count)|x-attempts?)$/i;
 
 export function propertiesFor(given: SplitProperties, changes: Changes): SplitProperties {

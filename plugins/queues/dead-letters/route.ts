@@ -1,4 +1,4 @@
-// Decides how a dead letter returns to its queue, or why it cannot. A redrive and its dry run both use this module.
+// Plans a dead letter's route back to its queue, or explains why there is none. Used by both redrives and dry runs.
 import type { Route } from '../../../db/destination/dead-letters/sent-back.ts';
 import type { SendingBack } from '../../../messages/from.ts';
 import { metadataOf } from '../../../messages/received.ts';
@@ -59,7 +59,7 @@ const isShortText = (value: unknown): value is string => typeof value === 'strin
 
 function isExpiredTask({ headers: { task, expires } = {} }: KeptLetter): boolean {
   if (typeof task !== 'string' || typeof expires !== 'string') return false;
-  // Celery reads a time without an offset as UTC.
+  // Celery treats a timestamp without an offset as UTC.
   return Date.parse(/T[\d:.]+$/.test(expires) ? `${expires}Z` : expires) < Date.now();
 }
 
@@ -76,7 +76,7 @@ async function targetOf(letter: KeptLetter, options: SendingBack, broker: Lookup
   if (!isShortText(queue) || queue === '') return refuse('the name of its queue is not a text of 1 to 255 bytes');
   if (queue === letter.queue) return refuse(`it would return to the dead-letter queue ${queue}`);
   if (queue === diedIn) return { queue, basis, routingKey, exchange, cc };
-  // A routing key that merely names the original queue is dropped, because the message goes to a different one.
+  // The message is going to a different queue, so drop the routing key if it is just the original queue's name.
   const isOtherAddress = routingKey === diedIn && basis !== 'routingKey';
   return isOtherAddress ? { queue, basis: 'guess' } : { queue, basis: 'guess', routingKey, exchange, cc };
 }
@@ -89,25 +89,25 @@ function originOf({ death, headers = {}, queue = '' }: KeptLetter, { errorHeader
 }
 
 /**
- * Whether the original queue is certain enough to override `returnTo`, which cannot be right for all if several queues share a dead-letter queue.
- * A guess needs the broker's confirmation.
+ * Whether the original queue is known reliably enough to override `returnTo`. If several queues share a dead-letter queue, a fixed
+ * `returnTo` cannot be right for every message. A guessed queue must be confirmed with the broker.
  */
 async function isCertain(queue: string, basis: Route['basis'], letter: KeptLetter, broker: Lookups): Promise<boolean> {
   if (basis === 'routingKey') return (await broker.consumersOf(queue)) !== 'missing';
   if (basis !== 'expiry') return basis === 'named';
-  // A queue in which messages wait for a retry has no consumers, and does not lead to the dead-letter queue.
+  // Rule out retry delay queues, which have no consumers and do not route to the dead-letter queue.
   if (Number(await broker.consumersOf(queue)) > 0) return true;
   const { exchange, routingKey = letter.death.routingKey } = (await broker.routingOf(queue))?.deadLettering ?? {};
   return exchange === letter.exchange && routingKey === letter.routingKey;
 }
 
-/** Chooses the routing key for a dead letter whose headers name none. */
+/** Infers a dead letter's routing key when it is missing from the headers. */
 function inferKey(
   { exchange, routingKey = '', queue: deadLetterQueue }: KeptLetter,
   queue: string,
   routing: QueueRouting | undefined,
 ): Pick<Route, 'exchange' | 'routingKey'> {
-  // A consumer that publishes its failures to an exchange often passes on the key, and then needs it for the next failure.
+  // Consumers often republish a failed message with its routing key. Keep that key, so that a second failure is routed correctly.
   if (exchange !== '' && routingKey !== '' && routingKey !== deadLetterQueue) {
     const binding = routing?.bindings.find((one) => matches(one, routingKey));
     if (binding || !routing) return { exchange: binding?.exchange, routingKey };
@@ -118,16 +118,16 @@ function inferKey(
     : { exchange: undefined, routingKey: undefined };
 }
 
-/** An exchange without bindings drops every message, so the keys make no difference. */
+/** Whether the dead-letter exchange would drop a message because of its keys. False if there are no bindings, since no key would help. */
 function wouldDrop(routing: QueueRouting | undefined, keys: readonly string[]): boolean {
   const bindings = routing?.deadLettering?.bindings ?? [];
   return bindings.length > 0 && !bindings.some((binding) => keys.some((key) => matches(binding, key)));
 }
 
-/** Compares as a topic exchange does. */
+/** Matches the key using topic exchange rules. */
 function matches({ pattern }: Binding, key: string): boolean {
   const words = key === '' ? [] : key.split('.');
-  // The numbers of words that the pattern can have matched so far, in ascending order.
+  // All possible counts of words matched so far, in ascending order.
   let counts = [0];
   for (const part of pattern === '' ? [] : pattern.split('.')) {
     const [fewest = Infinity] = counts;

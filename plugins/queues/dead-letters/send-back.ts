@@ -1,4 +1,4 @@
-// The handler of `deadLettersOf`. Its first step sends the dead letter back. The second runs after `watch`, unless the message has died again.
+// The `deadLettersOf` handler. The first step sends the dead letter back. The second runs after `watch`, unless the message failed again.
 import type { ConsumerConfiguration } from '../../../consumer/configuration.ts';
 import { noteSending } from '../../../db/destination/dead-letters/sent-back.ts';
 import { InvalidMessageError, TransientError } from '../../../messages/failure.ts';
@@ -12,9 +12,9 @@ import { planReturn } from './route.ts';
 import { createSender } from './sender.ts';
 import { resetStamps } from './symfony.ts';
 
-/** The share of `HANDLER_TIMEOUT` after which the broker counts as unavailable. The timeout itself would cost an attempt. */
+/** The broker is considered unavailable after this fraction of `HANDLER_TIMEOUT`. Hitting the full timeout would use up an attempt. */
 const SHARE_OF_TIMEOUT = 2 / 3;
-/** How long a dead letter can be sent again unless its kind has `keep.stored`, in milliseconds. */
+/** How long a dead letter can be resent, in milliseconds. The kind's `keep.stored` overrides this. */
 const DEFAULT_KEEP = 7 * 24 * 3_600_000;
 
 export function createSendBack(kind: AnyKind, { rabbitmq, handlerTimeout }: ConsumerConfiguration): AnyKind['handle'] {
@@ -37,7 +37,7 @@ export function createSendBack(kind: AnyKind, { rabbitmq, handlerTimeout }: Cons
     if ('refusal' in plan) throw refuse(plan.refusal);
     const { route } = plan;
     const { expiration, hashes } = letter.death;
-    // Record the send before publishing, because the dead letter can die again before the broker has confirmed it.
+    // Record the send before publishing, because the message can be dead-lettered again before the publisher confirm arrives.
     const cycle = await noteSending(query, { messageId, hashes, route }, keepFor);
     if (cycle === undefined) throw new InvalidMessageError('only a redrive sends a dead letter back');
     const mark = writeMark(messageId, cycle);

@@ -1,4 +1,4 @@
-// Publishes dead letters to the queues in which they died.
+// Publishes dead letters back to their original queues.
 import type { ConfirmChannel } from 'amqplib';
 import { Unavailable } from '../../../messages/failure.ts';
 import { type BrokerConnection, onChannel, replyCodeOf } from '../../../rabbitmq/connection.ts';
@@ -20,16 +20,16 @@ interface Return extends Plan {
 }
 
 interface Sent {
-  /** The reason if the message did not reach the queue. */
+  /** Why the message did not reach the queue. Undefined on success. */
   refusal: string | undefined;
-  /** Describes a part of the message that had to be changed. */
+  /** Describes any change that had to be made to the message. */
   warning?: string;
 }
 
 interface Sender {
   /**
-   * Returns the broker operations for one dead letter. They reject with `Unavailable` if they take longer than the timeout together. The letter may
-   * have arrived in that case.
+   * Returns the broker operations for one dead letter. They share a single deadline and reject with `Unavailable` once it passes. A send
+   * that times out may still have been delivered.
    */
   begin(): Lookups & { send(letter: Return): Promise<Sent> };
   clearCache(): void;
@@ -37,20 +37,20 @@ interface Sender {
 
 interface Session {
   connection: BrokerConnection;
-  /** Channels without a message in flight. */
+  /** Idle channels, available for reuse. */
   channels: Set<ConfirmChannel>;
   /** Resolves when the broker accepts messages. */
   isOpen: Promise<unknown>;
 }
 
 interface Cache extends Lookups {
-  /** Resolves with the reason if the broker refuses. */
+  /** If the broker refuses the binding, resolves with the reason. */
   bind: (exchange: RedriveExchange, pattern: string) => Promise<string | undefined>;
-  /** The values of `user_id` that the broker has refused. */
+  /** The `user_id` values that the broker has rejected. */
   refusedUsers: Set<string>;
 }
 
-/** Milliseconds after which an unused connection is closed. Redrives are rare, and a handler is not notified when its process stops. */
+/** The connection's idle timeout, in milliseconds. Redrives are rare, and handlers have no shutdown hook to close the connection. */
 const LINGER = 2_000;
 
 /** `timeout` is in milliseconds. */
@@ -66,7 +66,7 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, time
     sessions = open();
   };
   const cacheOf = ({ connection }: Session): Cache => ({
-    // Lookups get a quarter of the timeout, because a redrive may need two from the management API, and can proceed without them.
+    // Each management API lookup gets a quarter of the timeout. A redrive may make two lookups, and can proceed even if both time out.
     ...createLookups(connection, managementOfQueue(queue, rabbitmq), timeout / 4),
     bind: cached((exchange, pattern) => bind(connection, exchange, pattern)),
     refusedUsers: new Set(),
@@ -112,8 +112,8 @@ export function createSender(queue: ForeignQueue, rabbitmq: BrokerSettings, time
 
 function sessionOf(connection: BrokerConnection): Session {
   const channels = new Set<ConfirmChannel>();
-  // During an alarm, the broker takes the first message of a connection without confirming it. Send an empty probe first, so that this cannot
-  // duplicate a dead letter.
+  // During a resource alarm, the broker accepts a connection's first message but does not confirm it. Send an empty probe first, so that
+  // this cannot duplicate a dead letter.
   const empty = { exchange: '', routingKey: '', properties: joinProperties({}), body: Buffer.alloc(0) };
   return { connection, channels, isOpen: publish({ connection, channels }, '', empty) };
 }
@@ -154,8 +154,8 @@ const refusalOf = ({ message }: Error): string =>
   `the broker refused it: ${/with message "(.*)"$/s.exec(message)?.[1] ?? message}`;
 
 /**
- * Resolves with the reason if the broker refuses the message, and rejects if the connection fails. A channel carries one message at a time,
- * because some refusals close it without saying which message was meant.
+ * If the broker refuses the message, resolves with the reason. Rejects if the connection fails. Each channel carries one message at a time,
+ * because some refusals close the channel without identifying the offending message.
  */
 async function publish(
   { connection, channels }: Pick<Session, 'connection' | 'channels'>,
@@ -184,7 +184,7 @@ async function publish(
       channels.add(channel);
       resolve(refusal);
     };
-    // Our close listener goes first, because that of amqplib would report a closed channel as if the queue had rejected the message.
+    // Our close listener must run before amqplib's, which would make a closed channel look like a nack from the queue.
     channel.on('return', onReturn).on('error', onError).prependListener('close', onClose);
     try {
       publishRaw(channel, message, (error) => {

@@ -1,4 +1,4 @@
-// Stores the deliveries of a dead-letter queue: as new dead letters, or as the next death of a letter that we have sent back.
+// Stores each delivery from a dead-letter queue, either as a new dead letter or as another failure of a redriven message.
 import type { ConsumeMessage } from 'amqplib';
 import { readMessages } from '../../../db/destination/messages/messages.ts';
 import {
@@ -35,7 +35,7 @@ export async function storeLetters(
 ): Promise<Stored & { received: number; deadAgain: number }> {
   const letters = deliveries.map((delivery) => letterOf(delivery, options));
   const toStore: ReceivedMessage[] = [];
-  // A dead letter is left for the next round if its row has changed in the meantime, or if another one of this batch changes it.
+  // A dead letter is deferred to the next round if its row was modified concurrently or by another delivery in this batch.
   for (let open = letters; open.length > 0;) {
     const round = await options.retry(() => classify(open, options));
     toStore.push(...round.toStore);
@@ -59,8 +59,8 @@ function letterOf(delivery: ConsumeMessage, options: StoreOptions): Letter {
     errorHeader: options.kind.sendsBack?.errorHeader,
   });
   const hashes = hashesOf(delivery);
-  // The key hashes the whole delivery, because a message ID alone could merge different dead letters. Without an ID there is no key, because two
-  // identical deliveries may be two messages.
+  // The key is a hash of the whole delivery, because different dead letters can share a message ID. Deliveries without an ID get no key,
+  // because two identical deliveries may be separate messages.
   const key = hashes.id === undefined ? undefined : hashes.death;
   const received = receivedMessageOf({ ...deadIncoming(delivery, incoming, death, hashes), key });
   return { delivery, incoming, received, hashes, death, mark: readMark(headers) };
@@ -73,12 +73,12 @@ function deadIncoming(delivery: ConsumeMessage, incoming: Incoming, death: Death
     death: { queue, basis, exchange, routingKey, cc, expiration, hashes },
     rawProperties: rawPropertiesOf(delivery).toString('base64'),
   };
-  // The data is only there to be shown at the desk, so a body that is not JSON is not an error.
+  // The data is only used for display at the desk, so a non-JSON body is not an error.
   const payload = 'error' in incoming.payload ? { data: undefined } : incoming.payload;
   return { ...incoming, metadata, payload, keepsBytes: true, redelivered: false, dead: deadOf(death) };
 }
 
-/** Settles the dead letters that have died again. Resolves with the new ones and the duplicates in `toStore`, and those to retry in `open`. */
+/** Settles redriven messages that failed again. Returns new dead letters and duplicates in `toStore`, and deliveries to retry in `open`. */
 async function classify(
   letters: readonly Letter[],
   options: StoreOptions,
@@ -108,8 +108,8 @@ async function classify(
       continue;
     }
     const { messageId, row } = verdict.letter;
-    // Record the last attempt before the next death overwrites it. This includes duplicates, which may come from a process that crashed before it
-    // recorded the death.
+    // Record the last attempt before the new failure overwrites it. Do this for duplicates too, since the previous process may have crashed
+    // before recording the failure.
     if (!row.isErased) unrecorded.push(row);
     if (verdict.is === 'duplicate' || row.isErased) toStore.push({ ...letter.received, messageId, formerIds: [] });
     else if (deaths.has(messageId)) open.push(letter);

@@ -1,5 +1,5 @@
-// The default serializer of Symfony Messenger writes its stamps into the body, where other frameworks use headers. A worker drops a failed
-// message whose stamps say that it has been in a failure transport before.
+// Symfony Messenger's default serializer stores its stamps in the body rather than in headers. A worker drops a failed message if the
+// stamps show that it has already been through a failure transport.
 import { hash } from 'node:crypto';
 import { fieldsOf } from '../../../messages/body.ts';
 import { jsonIn } from '../../../messages/hide.ts';
@@ -9,7 +9,7 @@ const MESSAGE = String.raw`Envelope\0message`;
 const FAILURE_KEY =
   /Symfony(?=\\\\Component\\\\Messenger\\\\Stamp\\\\(?:Redelivery|Delay|ErrorDetails|SentToFailureTransport)Stamp\\";a:)/g;
 
-/** The body is PHP's `serialize` with `addslashes`, in Base64 unless it is UTF-8. The returned strings have one character for each byte. */
+/** The body is PHP's `addslashes(serialize(...))`, Base64-encoded if it is not valid UTF-8. The returned strings have one character per byte. */
 function splitEnvelope(body: Buffer): { stamps: string; message: string; isBase64: boolean } | undefined {
   const head = body.toString('latin1', 0, 2 * START.length);
   const isBase64 = Buffer.from(head, 'base64').toString().startsWith(START);
@@ -19,15 +19,15 @@ function splitEnvelope(body: Buffer): { stamps: string; message: string; isBase6
   return end < 0 ? undefined : { stamps: text.slice(0, end), message: text.slice(end), isBase64 };
 }
 
-/** The part of a body that stays the same when it fails. Other programs' bodies are returned as they are. */
+/** Strips the stamps, leaving the part of the body that is stable across failures. Non-Symfony bodies are returned unchanged. */
 export function withoutStamps(body: Buffer): Buffer {
   const envelope = splitEnvelope(body);
   return envelope ? Buffer.from(envelope.message, 'latin1') : body;
 }
 
 /**
- * Moves the stamps of failures to keys that no worker reads. Removing them would break PHP's references, which count positions.
- * `mark` makes the keys differ from those of earlier redrives.
+ * Renames the failure stamps' keys so that workers ignore them. Removing the stamps would break PHP's positional references. `mark` keeps
+ * the new keys unique across redrives.
  */
 export function resetStamps(body: Buffer, mark: string): Buffer {
   const envelope = splitEnvelope(body);
@@ -36,7 +36,7 @@ export function resetStamps(body: Buffer, mark: string): Buffer {
   return Buffer.from(envelope.isBase64 ? btoa(text) : text, 'latin1');
 }
 
-/** The class and the text of the last exception, from either serializer. */
+/** Returns the last exception's class and message. Supports both Symfony serializers. */
 export function exceptionOf(headers: Readonly<Record<string, unknown>>, body: Buffer | undefined): unknown[] {
   const fields = ['exceptionClass', 'exceptionMessage'];
   const header = headers[String.raw`X-Message-Stamp-Symfony\Component\Messenger\Stamp\ErrorDetailsStamp`];

@@ -1,4 +1,4 @@
-// Decides whether a table may be published, given where its data may come from.
+// Decides whether a table is safe to publish, based on where its data may have come from.
 import distance from 'leven';
 import type { ColumnOrigin, Inventory, KnownColumn, KnownTable, TableOrigin } from '../../capture/inventory.ts';
 import { baseNameOf } from '../../../messages/secret-names.ts';
@@ -8,13 +8,13 @@ import { TableProblem } from '../problems.ts';
 import { hasOwnName } from './lineage.ts';
 import { restricts, type Rules, type View, viewsOf } from './rules.ts';
 
-/** The restrictions on the columns that one kind gets of a published table. */
+/** One kind's column restrictions for a published table. */
 export interface Clearance {
   /** The columns that are withheld until an operator allows or hides them, and why. */
   waiting: { name: string; reason: string }[];
-  /** The columns that must not have the values of hidden ones. */
+  /** Columns to watch for values copied from hidden columns. */
   watched: { column: KnownColumn; hidden: KnownColumn[] }[];
-  /** The columns whose first values have to be sampled before they are published. */
+  /** Columns whose first values must be sampled before publishing. */
   awaited: KnownColumn[];
 }
 
@@ -31,11 +31,11 @@ const OF_TABLES: Record<TableOrigin['how'], (from: string, to: string) => string
 export const waitsAsSecret = ({ name, isSecret = false }: KnownTable, rules: Rules): boolean =>
   isSecret && rules.holdsSecrets && !rules.of(name).isExact && !rules.allows(name);
 
-/** Returns why a whole table is withheld until an operator decides, or undefined if it is not. */
+/** If the whole table is withheld pending an operator's decision, returns the reason. */
 export function doubtOfTable(table: KnownTable, rules: Rules): string | undefined {
   const { name, origins = [] } = table;
   const { isExact } = rules.of(name);
-  // One decision covers all tables that a pattern leaves out, such as those that become partitions each month.
+  // Key the decision by pattern, so that it covers every table the pattern excludes, e.g. monthly tables that later become partitions.
   const textOf = (origin: TableOrigin) => {
     const { isLeftOut, pattern = origin.name } = rules.of(origin.name);
     return `${name} from ${isLeftOut ? pattern : origin.name}`;
@@ -64,7 +64,7 @@ const OF_COLUMNS: Record<Exclude<ColumnOrigin['how'], 'key' | 'filter'>, string>
   copied: 'has been copied to',
 };
 
-/** Returns the clearance of each kind by its name, or the problem with a column that stops the table. */
+/** Returns the clearances by kind name, or a `TableProblem` if a column blocks the whole table. */
 export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<string, Clearance> | TableProblem {
   const clearances = new Map<string, Clearance>();
   const doubts = new Set<string>();
@@ -90,8 +90,8 @@ export function clear(table: KnownTable, rules: Rules, canKeep: boolean): Map<st
             );
         }
       }
-      // The whole table stops if the column is in the key, which every message contains. It also stops without a stored inventory, because the next
-      // start would assume that the column has been published.
+      // A key column cannot be withheld, since every message contains the key, so stop the whole table. Also stop if the inventory cannot
+      // be stored: after a restart, the source would assume that the column had already been published.
       if (reason !== undefined && (column.isKey || !canKeep)) doubts.add(reason);
       else if (reason !== undefined) clearance.waiting.push({ name: column.name, reason });
       else if (column.isWatched) {
@@ -131,7 +131,7 @@ function doubtOfColumn({ table, column, view, rules }: Place, { name: from, how 
         )
       : undefined;
   if (how === 'key')
-    // A key column in `except` is already refused when the table is opened.
+    // Key columns listed in `except` are already rejected when the table is opened.
     return column.isKey && view.hides(name) && !view.target.except?.includes(name)
       ? unlessAllowed(
           'as key',
@@ -140,7 +140,7 @@ function doubtOfColumn({ table, column, view, rules }: Place, { name: from, how 
       : undefined;
 
   if (view.omits(name) && !column.isKey) return undefined;
-  // An option that names the column counts as the operator's decision, unless it was written for an earlier column of that name.
+  // Listing the column in an option counts as an operator decision, unless the option was written for an earlier column with the same name.
   const isMeant = hasOwnName(column) || (baseNameOf(from) === baseNameOf(name) && !view.conceals(from));
   if ((listed || view.masks(name)) && isMeant) return undefined;
   if (listed && how === 'replaced' && !view.conceals(from)) return undefined;
@@ -164,7 +164,7 @@ function whyWaiting({ table, column, view, rules }: Place): string | undefined {
   const what = `${table.name}.${name}`;
   if (hiddenIn === undefined && !(isSecret && rules.holdsSecrets)) return undefined;
   if (view.target.columns || view.hides(name) || rules.allows(what)) return undefined;
-  // If an operator has allowed the origin of the column's values, its suspicious name needs no second decision.
+  // If an operator has already allowed the column's origin, do not ask again because of a suspicious name.
   if (origins?.some((from) => rules.allows(`${what} from ${from.name}`))) return undefined;
   const whose = secretOf === name ? 'its' : `it may have the values of ${secretOf}, whose`;
   const why =
@@ -184,10 +184,10 @@ export function findUnknownEntries(
   return hiding.filter((name) => !known.has(rules.resolve(name)) && !known.has(identityOf(name)));
 }
 
-/** Whether an unknown entry may have been written for this table. */
+/** Whether an unmatched config entry may have been intended for this table. */
 export function mayBeMeant(entry: string, table: KnownTable, rules: Rules): boolean {
   const [one, other] = [baseNameOf(plainNameOf(entry)), baseNameOf(plainNameOf(table.name))];
-  // An entry that excludes a table can only mean a manually attached or newer table if their names are similar.
+  // For tables attached manually or created later, an exclusion entry only counts if the names are similar.
   return (
     !rules.of(entry).isLeftOut || (!table.isLater && !table.stem) || distance(one, other) <= 2 || other.includes(one)
   );

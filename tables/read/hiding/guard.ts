@@ -22,22 +22,22 @@ import { createRules } from './rules.ts';
 import { compareSamples, type FirstValues, markEmptyColumns } from './samples.ts';
 import type { Database } from '../../../db/pool.ts';
 
-/** The permission to publish a table as the guard has seen it. */
+/** Permission to publish a table, valid for the schema that the guard inspected. */
 export interface Permit {
-  /** An SQL condition. Once it is false, the permit is void. */
+  /** An SQL condition that holds while the permit is valid. */
   isCurrent: string;
-  /** The clearances by kind name. */
+  /** Keyed by kind name. */
   clearances: ReadonlyMap<string, Clearance>;
 }
 
 export interface Guard {
-  /** Throws if a table must not even be attached. */
+  /** Throws if a table must not be attached. */
   admit: (table: string) => void;
   /** Throws if a table must not be published. */
   permitOf: (table: string) => Permit;
-  /** Records that a hidden value was found in another column. The table stops when it is opened again. */
+  /** Records that a hidden value was found in another column. The table is stopped the next time it is opened. */
   noteCopy: (table: string, columns: { to: number; from: number }) => void;
-  /** Throws if a page has the first values of a new column. They are sampled when the table is opened again. */
+  /** Throws if the page contains a new column's first values. Those values are sampled when the table is reopened. */
   checkPage: (shape: TableShape, page: Page) => void;
   added: Addition[];
 }
@@ -47,9 +47,9 @@ interface Guarding extends ConfiguredTables {
   claims?: boolean;
 }
 
-/** The state that a running source has not stored in its database. */
+/** A running source's unpersisted state. */
 interface Memory {
-  /** Only set while the database has no table for the inventory. */
+  /** In-memory fallback, used only if the database has no inventory table. */
   inventory?: Inventory | undefined;
   copies: { id: number; to: number; from: string }[];
   firstValues: FirstValues[];
@@ -59,7 +59,7 @@ const memories = new WeakMap<Database, Memory>();
 export const hasChanged = (table: string): TableProblem =>
   new TableProblem('locked', `A migration is changing ${table}. Wait until it has ended`);
 
-/** If the inventory cannot be read, no table is known to be safe, and each of them gets the error. */
+/** Fails closed: if the inventory cannot be read, the returned guard throws that error for every table. */
 export const guardHidden = (client: Database, config: Guarding): Promise<Guard> =>
   createGuard(client, config).catch((error: unknown) => {
     if (!concernsTable(error)) throw error;
@@ -69,7 +69,7 @@ export const guardHidden = (client: Database, config: Guarding): Promise<Guard> 
     return { admit: refuse, permitOf: refuse, noteCopy: refuse, checkPage: refuse, added: [] };
   });
 
-/** Brings the inventory up to date, and judges each table by it. Only a source that `claims` its tables stores the inventory. */
+/** Updates the inventory and checks each table against it. The inventory is only saved if `claims` is set. */
 async function createGuard(client: Database, config: Guarding): Promise<Guard> {
   const { system, claims } = config;
   const memory = memories.get(client) ?? { copies: [], firstValues: [] };
@@ -89,7 +89,7 @@ async function createGuard(client: Database, config: Guarding): Promise<Guard> {
   }
   const firstValues = [...memory.firstValues];
   const failures = await compareSamples(client, traced, rules, firstValues);
-  // The round trip drops undefined fields, so that the result can be compared with the stored inventory.
+  // The JSON round trip drops undefined fields, so that the result can be compared with the stored inventory.
   const inventory = JSON.parse(JSON.stringify(traced)) as Inventory;
   if (claims) {
     if (canKeep && !isDeepStrictEqual(own, inventory) && !(await saveInventory(client, system, own, inventory)))
@@ -113,7 +113,7 @@ async function createGuard(client: Database, config: Guarding): Promise<Guard> {
     const doubt = doubtOfTable(table, rules);
     if (doubt !== undefined) throw new TableProblem('unusable', doubt);
     if (rules.of(name).isExact || (table.stem && published?.has(name))) return found;
-    // Without a stored inventory, the table of an entry may have been renamed while no source was running.
+    // Without a stored inventory, any unmatched entry is suspect: its table may have been renamed while no source was running.
     const entry = unknown.find((one) => !canKeep || mayBeMeant(one, table, rules));
     if (entry === undefined) return found;
     throw new TableProblem(
@@ -153,7 +153,7 @@ async function createGuard(client: Database, config: Guarding): Promise<Guard> {
   };
 }
 
-/** The columns of a row whose values are long enough to be compared. */
+/** Returns the columns whose values in this row are long enough to compare. */
 const filledIn = (text: unknown): string[] =>
   Object.entries(typeof text === 'string' ? (JSON.parse(text) as object) : {}).flatMap(([name, value]) =>
     (typeof value === 'string' ? value : JSON.stringify(value)).length >= SHORTEST.contained ? name : [],

@@ -1,4 +1,4 @@
-// Compares the catalog with the previous inventory, and notes where the data of each table and column may come from.
+// Diffs the catalog against the previous inventory and records the possible origins of each table's and column's data.
 import type {
   Catalog,
   CatalogTable,
@@ -15,17 +15,17 @@ import { hidesData, isCovered, type Rules, viewsOf } from './rules.ts';
 interface Tracing {
   rules: Rules;
   before: Inventory;
-  /** The inventory from `attach`. It may have the earlier columns of a table that was attached while no source was running. */
+  /** The inventory taken by `attach`. It may contain the original columns of a table that was attached while no source was running. */
   attached: Inventory | undefined;
-  /** The timestamp for new tables and columns. Undefined at the first start, when nothing is reported as new. */
+  /** The timestamp for new tables and columns. Undefined on first startup, when nothing is reported as new. */
   now: string | undefined;
 }
 
-/** A table, and its entry in the previous inventory. */
+/** A table paired with its previous inventory entry. */
 interface Traced {
   found: CatalogTable;
   old: KnownTable | undefined;
-  /** False if `old` only has the same name or triggers, because the table was restored or created again. */
+  /** False if `old` matched only by name or triggers, because the table was restored or recreated. */
   isSame: boolean;
   table: KnownTable;
 }
@@ -45,7 +45,7 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
       before.tables.find((one) => one.name === name);
     const earlier =
       !old && attached?.epoch === catalog.epoch ? attached.tables.find((one) => one.id === id) : undefined;
-    // The inventory has no columns for a partition. Once it is detached, it is compared with its former parent, whose numbers may differ.
+    // The inventory stores no columns for partitions, so compare a detached partition with its former parent. Column numbers may differ.
     const parent = found.isPartition
       ? undefined
       : old?.ancestors?.map((one) => byId.get(one)).find((one) => one?.columns.length);
@@ -86,7 +86,7 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
       const model = columns.find(({ name }) => name === column.name);
       column.origins = distinct([...(column.origins ?? []), ...(model?.origins ?? [])]);
       column.isWatched ||= model?.isWatched;
-      // A new partition repeats the names of its parent, which are not new.
+      // A new partition just repeats its parent's column names, so do not flag those names as new.
       if (how === 'attached') continue;
       column.isSecret ||= model?.isSecret;
       column.secretOf ??= model?.secretOf;
@@ -94,7 +94,7 @@ export function trace(catalog: Catalog, tracing: Tracing): Inventory {
     }
   };
 
-  // The tables with hidden data that a new table may be a copy of. They include dropped tables and other new ones.
+  // Tables with hidden data that a new table could have been copied from, including dropped tables and other new tables.
   const models = [
     ...before.tables,
     ...all.flatMap(({ isSame, old, table }) => (isSame && old?.columns.length ? [] : table)),
@@ -127,7 +127,7 @@ function isNewTable({ stem, columns }: KnownTable, old: KnownTable | undefined, 
   return old.columns.length > 0 && columns.some(({ name }) => !old.columns.some((one) => one.name === name));
 }
 
-/** Keeps the first origin with each name. */
+/** Deduplicates by name, keeping the first origin. */
 const distinct = <Origin extends { name: string }>(all: readonly Origin[]): Origin[] =>
   all.filter(({ name }, n) => all.findIndex((one) => one.name === name) === n);
 
@@ -200,7 +200,7 @@ function traceColumns(
       'computed',
       pairs.flatMap((one) => (inputs.includes(one.column.name) ? [one.column, ...(one.was ? [one.was] : [])] : [])),
     );
-    // A dump keeps the order of the columns, and new ones come last. So a column that comes earlier than expected may have been renamed.
+    // Dumps preserve column order and new columns come last, so a column that appears earlier than expected may have been renamed.
     const isAhead = pairs.slice(place + 1).some((one) => one.was && one.was.number < (was?.number ?? Infinity));
     const isOvertaken = was && before.indexOf(was) < place && pairs.slice(0, place).every((one) => one.was);
     if (!hasSameNumbers && (isAhead || isOvertaken))
@@ -212,7 +212,7 @@ function traceColumns(
     if (was?.name !== name && !hasOwnName(column)) column.origins.push({ name, how: 'filter' });
     if (hadKey && column.isKey && !before.some((one) => one.isKey && (one === was || one.name === name)))
       column.origins.push({ name, how: 'key' });
-    // A table has no key between the two statements that replace it, so we remember the old one.
+    // A table briefly has no key while the key is being replaced, so remember the old key.
     if (was?.isKey && !found.columns.some(({ isKey }) => isKey)) column.isKey = true;
     return column;
   });
@@ -222,10 +222,10 @@ function traceColumns(
   };
 }
 
-/** The minimum number of shared columns, not counting keys and timestamps, that suggests a copy. Fewer often match by chance. */
+/** How many shared columns (excluding keys and timestamps) suggest a copy. Smaller overlaps are often coincidental. */
 const DISTINCTIVE = 3;
 
-/** Whether a new table looks like a copy of one that hides something, or of some of its columns. */
+/** Whether a new table looks like a full or partial copy of `model`, a table with hidden data. */
 function resembles(table: KnownTable, model: KnownTable, rules: Rules): boolean {
   const twinOf = (column: KnownColumn) =>
     model.columns.find((one) => one.name === column.name && (!one.category || canHold(column, one)));
@@ -246,7 +246,7 @@ function resembles(table: KnownTable, model: KnownTable, rules: Rules): boolean 
   );
 }
 
-/** A migration may move a hidden column to another table, where it usually keeps its name. */
+/** Flags new columns named like another table's hidden column. A migration that moves a column usually keeps its name. */
 function noteHiddenNames(all: readonly Traced[], models: readonly KnownTable[], rules: Rules): void {
   const hidden = models.flatMap((model) => {
     const views = viewsOf(rules, model);
@@ -268,12 +268,12 @@ function noteHiddenNames(all: readonly Traced[], models: readonly KnownTable[], 
   }
 }
 
-/** Forgets the origins that hide nothing, so that an option that is added later does not cast doubt on earlier migrations. */
+/** Drops origins that involve no hidden data, so that adding an option later does not retroactively flag old migrations. */
 function pruned(table: KnownTable, rules: Rules): KnownTable {
   const origins = table.origins?.filter((origin) => !isCovered(rules, table, origin)) ?? [];
   const views = viewsOf(rules, table);
   const hides = hidesData(rules, table);
-  // If we do not know yet which options will apply to the table, all origins are kept.
+  // Keep all origins until we know which options apply to the table.
   const isOpen = origins.length > 0 || views.length === 0;
   const matters = ({ name, how }: ColumnOrigin) =>
     isOpen ||

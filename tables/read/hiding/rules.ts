@@ -1,4 +1,4 @@
-// Says what the config hides of a table with a given name.
+// Looks up the config's hiding rules by table name.
 import { columnsIn } from '../../capture/filter.ts';
 import type { Catalog, KnownTable, TableOrigin } from '../../capture/inventory.ts';
 import { fieldsOf } from '../../../messages/body.ts';
@@ -9,7 +9,7 @@ import { asText } from '../map.ts';
 import { rememberingAll } from '../../../runtime/remembering.ts';
 
 interface Rule {
-  /** Empty if the table is left out, or if the config does not cover it. */
+  /** Empty if the table is excluded or not covered by the config. */
   targets: readonly AttachedTable[];
   isLeftOut: boolean;
   isExact: boolean;
@@ -64,7 +64,7 @@ function viewOf(target: AttachedTable, { columns, formerNames = [] }: Pick<Known
     target,
     omits,
     masks: (name: string) => masked.includes(name),
-    /** Whether `except` or `map` hides the column explicitly. Merely missing from `columns` does not count. */
+    /** Whether `except` or `map` explicitly hides the column. Being absent from `columns` does not count. */
     conceals: (name: string) => except.includes(name) || masked.includes(name),
     hides: (name: string) => omits(name) || masked.includes(name),
     mayMap: (name: string) =>
@@ -79,10 +79,10 @@ export const viewsOf = (rules: Rules, table: KnownTable): View[] =>
 
 const escaped = (text: string): string => text.replaceAll(/\W/g, '\\$&');
 
-/** Values that most masks accept and change. */
+/** Test values that most masking functions accept and modify. */
 const PROBES = ['1234567890123456', 'Ana.Example@example.org'];
 
-/** Guesses which columns `map` masks: it finds assignments in the function's source, and runs it on made-up rows. Real rows may reveal others. */
+/** Guesses which columns `map` masks by scanning its source for assignments and running it on dummy rows. May miss some columns. */
 function maskedBy(map: (row: Record<string, string>) => unknown, names: readonly string[]): string[] {
   const changed = PROBES.flatMap((value) => {
     try {
@@ -100,14 +100,14 @@ function maskedBy(map: (row: Record<string, string>) => unknown, names: readonly
   return names.filter((name) => changed.includes(name) || assignment(escaped(name)).test(String(map)));
 }
 
-/** Whether the config hides any data of a table. The `except` of a pattern only counts if it names a column of this table. */
+/** Whether the config hides any of a table's data. A pattern's `except` only counts if it lists one of this table's columns. */
 export function hidesData(rules: Rules, { name, columns, formerNames = [] }: KnownTable): boolean {
   const { isLeftOut, targets } = rules.of(name);
   const has = (one: string) => formerNames.includes(one) || columns.some((column) => column.name === one);
   return isLeftOut || targets.some((target) => restricts({ ...target, except: target.except?.filter(has) }));
 }
 
-/** Whether the config already covers the rows that a table got from `origin`, so that no operator has to decide. */
+/** Whether the config already covers the rows that came from `origin`, in which case no operator decision is needed. */
 export function isCovered(rules: Rules, table: KnownTable, origin: TableOrigin): boolean {
   if (origin.name === table.name) return true;
   const [own, other] = [rules.of(table.name), rules.of(origin.name)];
@@ -115,7 +115,7 @@ export function isCovered(rules: Rules, table: KnownTable, origin: TableOrigin):
   if (own.isExact && !table.isSuccessor && origin.how !== 'attached') return true;
   if (origin.how === 'copied') return false;
   if (!own.isExact && own.pattern === other.pattern) return true;
-  // An origin without restrictions does not count, because an operator may have removed its entry when the table seemed to be gone.
+  // An unrestricted origin proves nothing: an operator may have removed its config entry when the table seemed to be gone.
   const strict = other.targets.filter(restricts);
   return strict.length > 0 && own.targets.every((one) => strict.every((model) => hidesAsMuch(one, model)));
 }

@@ -1,4 +1,4 @@
-// Compares the first values of new tables and columns with the values that other tables withhold.
+// Checks the first values in new tables and columns against the values withheld from other tables.
 import { findAmong, findAnyValue, type Part, sampleOf } from '../../capture/copied-values.ts';
 import type { Catalog, Inventory, KnownColumn, KnownTable } from '../../capture/inventory.ts';
 import { askBriefly } from '../../capture/pages.ts';
@@ -12,20 +12,20 @@ import { holdsAnything } from './lineage.ts';
 import { isCovered, type Rules, viewsOf } from './rules.ts';
 import type { Database } from '../../../db/pool.ts';
 
-/** The rows in which a page has shown the first values of a column, as an SQL condition. */
+/** Identifies a column and, through the SQL condition `where`, the rows where its first values appeared. */
 export interface FirstValues {
   id: number;
   number: number;
   where: string;
 }
 
-/** Keeps the functions in filters from writing. It also cancels a slow statement before the server counts as unavailable, which would stop all tables. */
+/** Read-only mode stops filter functions from writing. The timeout cancels a slow query before the server is deemed unavailable, which would stop all tables. */
 const limited = (text: string) =>
   `set transaction read only; set local statement_timeout = ${responseTimeout(3_000)}; ${text}`;
 
 const hasKey = ({ columns }: KnownTable) => columns.some(({ isKey }) => isKey);
 
-/** Divides the values of a table into those that it withholds and those that are known to be public. */
+/** Splits a table's data into withheld and known-public parts. */
 function divide(table: KnownTable, rules: Rules) {
   const { name } = table;
   const views = viewsOf(rules, table);
@@ -39,7 +39,7 @@ function divide(table: KnownTable, rules: Rules) {
       ? looksSecret(column.name)
       : views.some((view) => view.conceals(column.name) || waits({ table, column, view, rules })),
   );
-  // A table without a key must be excluded anyway, so its exclusion does not mean that its values are sensitive.
+  // Keyless tables have to be excluded anyway, so excluding one does not imply that its values are sensitive.
   const others = all.filter(
     (one) => hasKey(table) && !secrets.includes(one) && !one.isKey && !baseNameOf(one.name).endsWith('_id'),
   );
@@ -59,7 +59,7 @@ function divide(table: KnownTable, rules: Rules) {
   };
 }
 
-/** Notes in the inventory where the values come from. Resolves with the errors of the tables that could not be compared. */
+/** Records the sampled values' origins in the inventory. Resolves with a map from table name to error for failed comparisons. */
 export async function compareSamples(
   client: Database,
   { tables }: Inventory,
@@ -79,7 +79,7 @@ export async function compareSamples(
   const search = (part: Part, hashes: string[]): Promise<string[]> =>
     ask(findAmong(part, hashes)).catch((error: unknown) => {
       if (isCanceled(error) && !part.isSlow) return search({ ...part, isSlow: true }, hashes);
-      // If the filter fails, any row may be hidden, so we search all of them.
+      // If the filter fails, any row could be hidden, so fall back to searching all rows.
       if ((isDatabaseError(error) || isCanceled(error)) && part.where)
         return search({ ...part, where: undefined }, hashes);
       if (isDatabaseError(error, 'insufficient_privilege')) return [];
@@ -122,7 +122,7 @@ export async function compareSamples(
   return failures;
 }
 
-/** In tables that have lost a hidden column, marks the new columns that contain only nulls. They cannot have received the hidden values. */
+/** Where a hidden column was dropped, marks the table's new all-null columns, since those cannot contain the hidden values. */
 export async function markEmptyColumns(client: Database, catalog: Catalog, before: Inventory, rules: Rules) {
   const known = new Map(before.tables.map((one) => [one.id, one]));
   for (const { id, name, columns } of catalog.tables) {

@@ -1,10 +1,10 @@
-// Finds names in `except` and `hide` that may be misspelled, which would expose the columns that they are meant to hide.
+// Finds likely typos in `except` and `hide`. A typo would expose the column it was meant to hide.
 import type { Logger } from '../../../runtime/logger.ts';
 import type { OpenedTables } from '../tables.ts';
 
-/** A table that a pattern matches may lack a column in `except` or `hide`, but at least one of them should have it. */
+/** Warns if a column listed in `except` or `hide` exists in none of the tables that the pattern matches. */
 export function warningsOfUnused({ tables, stopped }: OpenedTables): string[] {
-  // A stopped table may be the one that has the column.
+  // The column could belong to a stopped table, so do not warn.
   if (stopped.length > 0) return [];
   const isUsed = new Map<string, boolean>();
   for (const { shape, targets } of tables)
@@ -20,7 +20,7 @@ export function warningsOfUnused({ tables, stopped }: OpenedTables): string[] {
   return [...isUsed].flatMap(([text, used]) => (used ? [] : text));
 }
 
-/** Returns a function that logs each of these warnings once, however often the tables are opened. */
+/** Returns a function that logs each warning only once, no matter how often the tables are reopened. */
 export function createUnusedCheck(logger: Logger): (opened: OpenedTables) => void {
   const logged = new Set<string>();
   return (opened) => {

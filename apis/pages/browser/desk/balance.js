@@ -23,7 +23,7 @@ const ICONS = {
   stopped: 'alert',
   different: 'alert',
 };
-/** The problems of stopped tables that have a translated text. */
+/** Stopped-table problem codes that have translations. */
 const PROBLEMS = /** @type {const} */ ([
   'unusable',
   'not_attached',
@@ -34,7 +34,7 @@ const PROBLEMS = /** @type {const} */ ([
   'policy',
   'locked',
 ]);
-/** The number of verified tables that are shown at once. */
+/** Table lists longer than this start out collapsed. */
 const LISTED_TABLES = 3;
 /** The states of a source's rows, in processing order. */
 const PARTS = /** @type {const} */ ([
@@ -49,7 +49,7 @@ const PARTS = /** @type {const} */ ([
 
 /** @typedef {NonNullable<SourceBalance['verified']>[number]} Verified */
 
-/** Counts the rows of a table that differ, except dead letters. @param {Verified} verified */
+/** Counts a table's mismatched rows, excluding dead letters. @param {Verified} verified */
 const differencesOf = ({ result }) => (result ? result.missing + result.different + result.surplus - result.dead : 0);
 /** @param {SourceBalance} source */
 const allDifferencesOf = ({ verified = [] }) => verified.reduce((sum, one) => sum + differencesOf(one), 0);
@@ -64,7 +64,7 @@ export const partsOf = (source) =>
     return count === undefined ? [] : { name, count: count && Math.max(0, count) };
   });
 
-/** The parts of a webhook or queue, with the labels that differ from those of rows. @param {SourceBalance} source @param {Received} received */
+/** Like `partsOf`, but for a webhook or queue, where some labels differ. @param {SourceBalance} source @param {Received} received */
 const receivedPartsOf = (source, { waiting, queues }) => [
   ...(queues.length > 0
     ? [
@@ -115,7 +115,7 @@ export function startBalance(page) {
     </button>`;
   }
 
-  /** Progress in publishing all rows of a table. @param {NonNullable<SourceBalance['walk']>} walk */
+  /** Describes the progress of a table snapshot. @param {NonNullable<SourceBalance['walk']>} walk */
   function progressOf({ table, rows, rate, seconds_left: left }) {
     const said = text('balance.walk', { table, rows: number(rows), rate: number(rate) });
     return left === null ? said : `${said} ${text('balance.walk.left', { time: page.formats.duration(left * 1000) })}`;
@@ -147,7 +147,7 @@ export function startBalance(page) {
     )}
   `;
 
-  /** The source's own reason is in English, and has the names and statements. @param {NonNullable<SourceBalance['stopped']>[number]} stopped */
+  /** Includes the untranslated `reason`, which contains the names and SQL. @param {NonNullable<SourceBalance['stopped']>[number]} stopped */
   function stoppedNote({ table, problem, reason }) {
     const known = PROBLEMS.find((one) => one === problem) ?? 'failed';
     return html`<p class="note" data-part="stopped">
@@ -186,7 +186,7 @@ export function startBalance(page) {
     </li>`;
   }
 
-  /** A long list stays closed unless a table needs attention. @param {SourceBalance} source */
+  /** A long list stays collapsed unless a table needs attention. @param {SourceBalance} source */
   function verifiedList({ verified }) {
     if (!verified) return nothing;
     const hasProblem = verified.some((one) => differencesOf(one) > 0 || one.result?.problem);
@@ -200,7 +200,7 @@ export function startBalance(page) {
 
   /** @param {SourceBalance} source */
   function sourceCard(source) {
-    // During an upgrade, a web process of release 1.3.0 may respond, which sends no verdict.
+    // During an upgrade, the response may come from a 1.3.0 web process, which sends no verdict.
     const { verdict = 'moving' } = source;
     const isOff = ['unaccounted', 'stopped', 'different'].includes(verdict);
     const { received, rows } = source;

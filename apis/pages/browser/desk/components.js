@@ -77,7 +77,7 @@ export function operatorButton(page, kind, run, { className = '', of, isDirect =
 export function commandButtons(page, state, command, { hasPrimary = false, ...how } = {}) {
   /** @type {Command['kind'][]} */
   const kinds = state === 'dead' ? ['redrive', 'discard'] : ['restore'];
-  // Keeps one element per action, so that the focused button does not turn into a different one.
+  // Key the buttons by action, so that the focused button is never reused for a different action.
   return repeat(
     kinds,
     (kind) => kind,

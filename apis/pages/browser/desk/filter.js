@@ -26,7 +26,7 @@ const REASONS = [
 ];
 
 const isTime = (/** @type {string} */ value) => !Number.isNaN(Date.parse(value));
-/** Validates values as the API does. @type {Map<string, (value: string) => boolean>} */
+/** Per-field validators that mirror the API's rules. @type {Map<string, (value: string) => boolean>} */
 const FITS = new Map([
   ['state', (value) => STATES.some((state) => state === value)],
   ['source', (value) => value.length <= 63],
@@ -39,9 +39,9 @@ const FITS = new Map([
   ['message_id', isMessageId],
 ]);
 
-/** Reads a filter from a URL's query, ignoring invalid values. @param {string} search */
+/** Parses a filter from a query string, ignoring invalid values. @param {string} search */
 export function filterOfAddress(search) {
-  // The links of earlier releases call the title `product`.
+  // Links from earlier releases use `product` instead of `title`.
   const given = [...new URLSearchParams(search.replace(/([?&])product=/, '$1title='))].filter(([name, value]) =>
     FITS.get(name)?.(value),
   );
@@ -54,7 +54,7 @@ export function addressOfFilter({ state, ...others }) {
   return parameters.size > 0 ? `?${parameters}` : '';
 }
 
-/** Returns a changed filter; undefined removes a field. @param {DeskFilter} filter @param {Fields} change */
+/** Returns a copy of the filter with `change` applied. Undefined values remove fields. @param {DeskFilter} filter @param {Fields} change */
 export function changeFilter(filter, change) {
   const set = Object.entries({ ...filter, ...change }).filter(([, value]) => value !== undefined && value !== '');
   return /** @type {DeskFilter} */ (Object.fromEntries(set));
@@ -64,7 +64,7 @@ export function changeFilter(filter, change) {
 export const queryOf = (filter) =>
   filter.message_id === undefined ? { ...filter } : { message_id: filter.message_id };
 
-/** The filter for a command on all matching dead letters. Each command implies the state, so the filter has none. @param {DeskFilter} filter */
+/** Returns the filter for a bulk command. Omits the state, which the command implies. @param {DeskFilter} filter */
 export const commandFilter = (filter) => changeFilter(filter, { state: undefined, message_id: undefined });
 
 /** Converts the value of a `datetime-local` field to ISO 8601. @param {string} local */

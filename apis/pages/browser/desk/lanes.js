@@ -9,7 +9,7 @@ import { EVERY, operatorButton, whyStale } from './components.js';
 /** @typedef {import('typebox').Static<typeof import('../../../web/lanes/lanes.ts').Lane>} Lane */
 /** @typedef {import('typebox').Static<typeof import('../../../web/lanes/lanes.ts').LaneList>} LaneList */
 
-/** With this many messages in its queue, a lane has a backlog. */
+/** The queue depth at which a lane counts as backlogged. */
 const BACKLOG = 100;
 /** How many healthy lanes are shown initially, and how many kinds a lane lists by name. */
 const FEW = 5;
@@ -20,7 +20,7 @@ function laneStateOf({ paused_at: pausedAt, waits_for: service }) {
   return service === null ? undefined : 'waiting';
 }
 
-/** A system with a single lane that works as usual has nothing to show. @param {readonly Lane[]} lanes */
+/** The panel is hidden if there is only one lane and it is running normally. @param {readonly Lane[]} lanes */
 const isWorthShowing = (lanes) =>
   lanes.length > 1 ||
   lanes.some((lane) => laneStateOf(lane) !== undefined || (lane.ready ?? 0) >= BACKLOG || lane.line !== undefined);
@@ -34,7 +34,7 @@ export function createLanes(page, loadSchedulerLists) {
   const { text, count } = page.text;
   /** @type {readonly Lane[]} */
   let lanes = [];
-  /** The names of the lanes in the list. A lane stays there, so that its button does not vanish after a click. @type {Set<string>} */
+  /** Names of the visible lanes. Entries are never removed, so a lane's button does not vanish when clicked. @type {Set<string>} */
   const listed = new Set();
 
   /** Explains why a lane is paused or waiting. @param {Lane} lane */

@@ -10,18 +10,18 @@ import { kindOfBody, readable } from './message-text.js';
 /** A body is truncated to this many characters, because browsers take seconds to lay out a megabyte. */
 const LONGEST = 100_000;
 
-/** Formatted bodies, because the dialog is drawn far more often than it is loaded. @type {WeakMap<Body, ReturnType<typeof format>>} */
+/** Caches formatted bodies, since the dialog renders far more often than it loads. @type {WeakMap<Body, ReturnType<typeof format>>} */
 const formatted = new WeakMap();
 
 /** @param {Body} body @returns {{ kind: ReturnType<typeof kindOfBody> | undefined, shown: string, isCut: boolean }} */
 function format(body) {
-  // The beginning of a body does not say whether the whole is JSON.
+  // There is no way to tell whether a truncated body is JSON.
   const kind = body.cut && body.encoding === 'utf8' ? undefined : kindOfBody(body);
   const whole = kind === 'json' ? readable(body.text) : body.text;
   return { kind, shown: whole.slice(0, LONGEST), isCut: body.cut || whole.length > LONGEST };
 }
 
-/** Collapsible sections. The body is deleted some time after the message was stored. @param {Desk} page @param {LetterDetails} letter */
+/** Renders the collapsible sections. A stored message's body may have been purged. @param {Desk} page @param {LetterDetails} letter */
 export function contents(page, { message_id: id, body, headers, type, received, error_stack: stack }) {
   const { text, count } = page.text;
 

@@ -23,11 +23,11 @@ import { diffLines, readable } from './message-text.js';
 
 /** Unchanged lines shown around a change. */
 const AROUND = 2;
-/** The sign of each kind of line, and the outcome whose colors it uses. */
+/** Maps each diff line type to its marker and to the outcome that determines its color. */
 const DIFF_LOOKS = { same: ['\u00a0', 'unknown'], removed: ['−', 'dead'], added: ['+', 'succeeded'] };
-/** The fields of the sender's metadata that the dialog shows. */
+/** The sender metadata fields shown in the dialog. */
 const SENT = /** @type {const} */ (['type', 'queue', 'exchange', 'routing_key']);
-/** The maximum length of a body for a diff, in characters. */
+/** Bodies longer than this many characters are not diffed. */
 const LONGEST_DIFF = 300_000;
 const EVENT_SYMBOLS = { redriven: 'retrying', edited: 'edit', discarded: 'trash', restored: 'undo', updated: 'edit' };
 

@@ -18,7 +18,7 @@ const MAX_BY_NAME = 1_000;
 
 const keyOf = (/** @type {Letter} */ { message_id: id }) => id;
 
-/** The icon of each state, and the outcome whose colors it uses. */
+/** Maps each state to its icon and to the outcome that determines its color. */
 export const LOOKS = /** @type {const} */ ({
   dead: ['dead', 'dead'],
   discarded: ['trash', 'unknown'],
@@ -33,7 +33,7 @@ export function createLetters(page, filter, sum) {
   const { text, count, known } = page.text;
   let isOldestFirst = false;
   let hasChanged = false;
-  /** IDs, or `all` for every matching dead letter, including those not loaded yet. @type {Set<string> | 'all'} */
+  /** The selected IDs, or `all` for every matching dead letter, whether loaded or not. @type {Set<string> | 'all'} */
   let chosen = new Set();
   const list = createList(page, keyOf, async (asked, signal) => {
     const query = { ...queryOf(filter.current()), order: isOldestFirst ? 'oldest' : undefined, ...asked };
@@ -43,7 +43,7 @@ export function createLetters(page, filter, sum) {
 
   const isChosen = (/** @type {string} */ id) => chosen === 'all' || chosen.has(id);
   const ids = () => list.items.map(keyOf).filter(isChosen);
-  /** A dead letter found by its ID may be in any state, so its actions are only offered in its dialog. */
+  /** An ID search can return a message in any state, so selection is disabled. Actions are still available in the dialog. */
   const canChoose = () => filter.current().message_id === undefined;
 
   /** @param {Set<string> | 'all'} which */
@@ -70,7 +70,7 @@ export function createLetters(page, filter, sum) {
     load();
   }
 
-  /** Whether to keep the list as it is, because the user is reading it or has selected rows. */
+  /** Whether to defer reloading the list, because the user is reading it or has selected rows. */
   function isHeld() {
     const rows = document.getElementById('letter-list');
     const isThere = rows !== null && (rows.matches(':hover') || rows.contains(document.activeElement));
@@ -153,7 +153,7 @@ export function createLetters(page, filter, sum) {
   function said() {
     const { message_id: one, state } = filter.current();
     if (list.failure !== '' || list.isBusy || list.items.length > 0) return list.failure;
-    // The API limits the time of a text search, so a page may be empty although there are more results.
+    // Text searches have a time limit, so a page may be empty even though more results exist.
     if (list.next !== null) return text('letters.look-on');
     if (one !== undefined) return text('letters.unknown');
     return text(filter.isSet() ? 'letters.none-fit' : `letters.none.${state}`);
@@ -200,7 +200,7 @@ export function createLetters(page, filter, sum) {
 }
 
 const FEW = 6;
-/** How many kinds a cause lists, starting with the most frequent. */
+/** The maximum number of kinds listed per cause, most frequent first. */
 const NAMED_KINDS = 2;
 
 const causeOf = (/** @type {LetterGroup} */ { cause_key: key }) => key;

@@ -1,4 +1,4 @@
-// The parts of the desk for groups and scheduled messages. They are loaded once a lane or a message uses the scheduler.
+// The desk's UI for groups and scheduled messages. Lazy-loaded when a lane or message uses the scheduler.
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { letterLink, messageLink } from '../view/hash-link.js';
@@ -17,7 +17,7 @@ import { linkTo, openScheduled, releaseButton, reloads, startWaitingDialog } fro
 /** @typedef {NonNullable<Lane['line']>} Line */
 
 const { text, count } = schedulerText;
-/** The number of groups in a panel. The others are in a dialog. */
+/** The maximum number of groups shown in a panel. The full list opens in a dialog. */
 const SHOWN = 5;
 
 /** @param {Desk} page @param {() => readonly Lane[]} lanes */
@@ -174,7 +174,7 @@ export function createSchedulerLists(page, lanes) {
   return {
     groups: () => [blocked(), held()],
     scheduled,
-    /** The backlog and the shared limits of a lane. @param {Line} line */
+    /** Renders a lane's backlog and shared limits. @param {Line} line */
     laneNotes(line) {
       const depths = [
         text('line.depth', { backlog: formats.number(line.backlog), running: formats.number(line.running) }),

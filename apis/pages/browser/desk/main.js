@@ -40,7 +40,7 @@ const line = () =>
 
 /** @type {{ hurry: () => void } | undefined} */
 let letter;
-// Once it is loaded, the dialog follows the URL by itself.
+// Once loaded, the dialog tracks URL changes itself.
 const startLetterDialog = onDemand(page, async () => {
   const { createLetterDialog } = await import('./letter-dialog.js');
   return () => (letter ??= createLetterDialog(page, loadSchedulerLists));
@@ -88,10 +88,10 @@ startDrawing(
   `,
 );
 
-/** Milliseconds after which a link to a section is no longer followed, because the user has begun to read. */
+/** Give up scrolling to a linked section after this many milliseconds, since the user will have started reading. */
 const SCROLLS_WITHIN = 15_000;
 
-/** The browser cannot follow a link such as `#lanes`, because the sections only appear with their data. */
+/** Scrolls to an anchor such as `#lanes`. The browser cannot do this itself, because sections render only after their data loads. */
 function scrollToSection() {
   const section = document.getElementById(location.hash.slice(1));
   const isReady = section !== null && document.querySelector('main [aria-busy=true]') === null;

@@ -19,7 +19,7 @@ export function kindOfBody({ encoding, text }) {
 
 /** @typedef {{ kind: 'same' | 'removed' | 'added', text: string }} DiffLine */
 
-/** How many lines to search for the next common line. If there is none, the rest counts as changed. */
+/** How many lines to look ahead for a match. If none is found, all remaining lines count as changed. */
 const MAX_SKIPPED = 500;
 
 /** @param {string} before @param {string} after */

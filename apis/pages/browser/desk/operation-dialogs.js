@@ -18,7 +18,7 @@ const PERMANENT_ERRORS = new Set(['LETTER_IS_COPY', 'ORDER_STORED', 'STEPS_DONE'
 
 /** @param {Desk} page @param {unknown} error */
 function whyNotStarted({ text: texts }, error) {
-  // Without a response the command may have been accepted, and repeating it may run it twice.
+  // The command may have been accepted even though no response arrived, so a retry could run it twice.
   if (error instanceof RequestFailed && error.status === undefined) return texts.text('command-unknown');
   return texts.text('command-failed', { why: whyItFailed(error, texts) });
 }
@@ -39,7 +39,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
     failure = '';
     form.draw();
     try {
-      // The API requires a reason for a discard even in a dry run, which runs before the user has entered one.
+      // The API requires a discard reason even for a dry run. The user has not entered one yet, so send a placeholder.
       const wanted = { selection, again, dry_run: true, ...(isDiscard && { reason: '–' }) };
       counted = /** @type {DryRunAnswer} */ (await page.withLogin(() => post(path, wanted)));
     } catch (error) {
@@ -141,7 +141,7 @@ export function openCommand(page, { kind, selection, again, scope, inWords = [],
   void preview();
 }
 
-/** Opens the form to edit a message. The API validates it. @param {Desk} page @param {LetterDetails} letter */
+/** Opens the message edit form. Validation is left to the API. @param {Desk} page @param {LetterDetails} letter */
 export function openEdit(page, letter) {
   page.addTexts(commandTexts);
   const { text } = page.text;
@@ -151,7 +151,7 @@ export function openEdit(page, letter) {
   let json = draft.text;
   let { cycle } = letter;
 
-  /** Loads the current cycle of the dead letter, so that the user's edit can be sent again without a conflict. */
+  /** Fetches the dead letter's current cycle, so that the edit can be resubmitted without a conflict. */
   async function takeNewest() {
     try {
       const now = /** @type {LetterDetails} */ (await ask(path, {}, AbortSignal.timeout(30_000)));

@@ -13,14 +13,14 @@ import { bar, EVERY, legendEntry, openTable, operatorButton, SYMBOLS, whyStale }
 /** @typedef {import('typebox').Static<typeof import('../../../web/dead-letters/operations.ts').OperationMessagePage>} OperationMessagePage */
 /** @typedef {'pause' | 'resume' | 'cancel'} Control */
 
-/** Operations shown initially, added by "More", and returned per API request. */
+/** `FEW` operations are shown initially, and each click on "More" adds `MORE`. `MAX_AT_ONCE` is the page size limit per request. */
 const FEW = 8;
 const MORE = 50;
 const MAX_AT_ONCE = 200;
 /** How long the notice about a new operation is shown, in milliseconds. */
 const NOTICE_DURATION = 12_000;
 
-/** Returns the available controls of an operation. @param {Operation} operation @returns {Control[]} */
+/** Returns the controls available in the operation's current state. @param {Operation} operation @returns {Control[]} */
 export function controlsOf({ state }) {
   if (state === 'cancelled' || state === 'done') return [];
   return [state === 'running' ? 'pause' : 'resume', 'cancel'];
@@ -71,7 +71,7 @@ export function createOperations(page, filter) {
   let limit = FEW;
   let hasMore = false;
 
-  /** Announces a new state. Screen readers do not announce each new count. @param {Operation} operation */
+  /** Announces a state change to screen readers. Count updates are not announced. @param {Operation} operation */
   function onState(operation) {
     const { id, kind, state } = operation;
     const reason = whyItStands(page, operation);
@@ -137,7 +137,7 @@ export function createOperations(page, filter) {
     return filter.inWords({ ...of, state: 'dead' }).join(' · ') || text('scope.every');
   }
 
-  /** Empty if the filter of the operation already names its kind. @param {Operation} operation */
+  /** Lists the operation's kinds, unless its filter already specifies a kind. @param {Operation} operation */
   function kindsOf({ kinds, filter: of }) {
     if (of?.kind || kinds.length === 0) return '';
     return kinds.length > FEW

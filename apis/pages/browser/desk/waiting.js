@@ -1,4 +1,4 @@
-// The dialogs in which operators cancel waiting messages, or run them now.
+// Dialogs that let operators cancel waiting messages or run them immediately.
 import { html, nothing } from 'lit-html';
 import { repeat } from 'lit-html/directives/repeat.js';
 import { openDialog } from '../view/dialog.js';
@@ -19,17 +19,17 @@ import { operatorButton } from './components.js';
 
 const { text, count } = schedulerText;
 
-/** Open dialogs and group panels reload after each request, even a refused one, which means that the message has changed. @type {Set<() => void>} */
+/** Reload callbacks for open dialogs and group panels. They also run after a rejected request, which implies stale data. @type {Set<() => void>} */
 export const reloads = new Set();
 
 /** @param {Named} message */
 const nameOf = ({ title, kind }) => title ?? kind ?? '';
 
-/** Opens the dialog of a waiting message. @param {Named} message */
+/** A link that opens a waiting message's dialog. @param {Named} message */
 export const linkTo = (message) =>
   html`<a href=${messageLink.hashOf(message.message_id)}>${foreignText(nameOf(message))}</a>`;
 
-/** Sends a change, and announces its success. @param {Desk} page @param {string} path @param {string} success */
+/** Posts a change and announces `success` if it goes through. @param {Desk} page @param {string} path @param {string} success */
 async function sendChange(page, path, success) {
   await page
     .withLogin(() => post(path))
@@ -49,7 +49,7 @@ function directButton(page, label, of, send) {
   return operatorButton(page, 'run', run, { className: 'is-small', of, label, isDirect: true });
 }
 
-/** Releases the held group of a message. @param {Desk} page @param {string} id @param {string | null} group */
+/** A button that releases the message's held group. @param {Desk} page @param {string} id @param {string | null} group */
 export const releaseButton = (page, id, group) =>
   directButton(page, text('held.release'), group ?? '', () =>
     sendChange(page, `/v0/held-groups/${id}/release`, text('held.released')),

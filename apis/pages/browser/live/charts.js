@@ -25,7 +25,7 @@ export function startCharts(page) {
       formats.minute(minute.at),
       ...shown.map((outcome) => formats.number(minute[outcome])),
     ]);
-    // The newest attempts are in the rates before their bar is complete.
+    // Check the rates too, because they include new attempts whose bucket is still incomplete.
     const isQuiet =
       OUTCOMES.every((outcome) => sum[outcome] === 0) &&
       Object.values(state.rates.outcomes).every((rate) => rate === 0);
@@ -145,7 +145,7 @@ export function roundUp(value) {
   return ([1, 2, 5].find((step) => step * power >= value) ?? 10) * power;
 }
 
-/** Adds up several bars. `succeeded` does not include those that ended early. @param {string} at @param {readonly Bucket[]} buckets */
+/** Sums the buckets. `succeeded` excludes messages that ended early. @param {string} at @param {readonly Bucket[]} buckets */
 function addUp(at, buckets) {
   const sum = { at, succeeded: 0, ended: 0, retrying: 0, dead: 0 };
   for (const { ended_early: ended = 0, ...bucket } of buckets) {
@@ -166,7 +166,7 @@ export function byMinute(buckets) {
   });
 }
 
-/** The maximum number of empty rows to show, because MAX_ATTEMPTS may be a thousand. */
+/** Caps the number of empty rows, because MAX_ATTEMPTS can be as high as 1,000. */
 const MAX_ROWS = 12;
 
 /** Returns a row for each possible attempt. @param {{ attempt: number, messages: number }[]} needed @param {number} maxAttempts */

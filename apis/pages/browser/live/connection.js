@@ -9,9 +9,9 @@ import { sumOf } from './state.js';
 
 /** Milliseconds of silence after which the connection counts as lost. The feed sends at least every 5 seconds. */
 const SILENCE = 15_000;
-/** Milliseconds after which a connection counts as stable. */
+/** A connection is considered stable after this many milliseconds. */
 const STABLE_AFTER = 5_000;
-/** How long the notice after a reconnect is shown, in milliseconds. */
+/** How long to show the reconnect notice, in milliseconds. */
 const NOTICE_DURATION = 15_000;
 
 /** The close code for a token that is no longer valid. */
@@ -32,16 +32,15 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
   /** @type {{ copy_id: string, seq: number } | undefined} */
   let place;
   let failures = 0;
-  /** When the connection went live, in milliseconds since 1970. */
+  /** When the connection went live, in epoch milliseconds. */
   let liveSince = 0;
   /** Timeout for the next frame, or delay before the next attempt. @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
 
-  /** Connects, unless there is already a connection. */
   function connect() {
     if (socket) return;
     const token = tokenOf();
-    // A browser cannot set the headers of a WebSocket.
+    // Browsers cannot set WebSocket headers, so pass the token as a subprotocol.
     const protocols = token ? ['feed', `bearer.${token}`] : [];
     const opened = new WebSocket(new URL('ws', location.href).href.replace(/^http/, 'ws'), protocols);
     socket = opened;
@@ -83,7 +82,7 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
     if (frame.type !== 'delta') {
       liveSince = Date.now();
       onState('live');
-      // A connection that breaks soon after its first frame still counts as a failure for the backoff.
+      // Reset the backoff only once the connection is stable. An early drop still counts as a failure.
     } else if (Date.now() - liveSince > STABLE_AFTER) failures = 0;
     onFrame(frame);
   }
@@ -97,7 +96,7 @@ export function createConnection(onFrame, onState, tokenOf = () => '') {
     onState('waiting', Date.now() + delay);
   }
 
-  /** Closes the connection until `connect` is called. */
+  /** Closes the connection and stops reconnecting until `connect` is called. */
   function stop() {
     clearTimeout(timer);
     const closed = socket;
@@ -151,7 +150,7 @@ export function startConnection({ text: { text, count }, formats, notices, state
   /** @param {ConnectionState} next */
   function onState(next, at = 0) {
     connection = next;
-    // The notice stays during the next attempt.
+    // Keep the notice visible while reconnecting.
     if (next !== 'connecting') triedAt = at;
     if (next === 'waiting') {
       // Browsers do not reveal why a handshake failed, so check whether the session has ended.

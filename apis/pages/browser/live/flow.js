@@ -14,7 +14,7 @@ const COLORS = { attempts: 'running', retry: 'retrying', destination: 'succeeded
 export function startFlow({ text: { text, count, source: nameOf }, formats, state, drawings }) {
   const narrow = matchMedia('(max-width: 640px)');
 
-  /** Returns the title of a component and the line below it. @param {PartName} name @param {FlowNumber} part */
+  /** Returns a component's title and subtitle. @param {PartName} name @param {FlowNumber} part */
   function describe(name, { name: source = '', number, rate }) {
     /** @param {Parameters<typeof count>[0]} key */
     const counted = (key, unknown = '–') =>
@@ -26,7 +26,7 @@ export function startFlow({ text: { text, count, source: nameOf }, formats, stat
     return [text(`flow.${name}`), counted(`flow.${name}.count`)];
   }
 
-  /** Draws a component for the diagram and for the table. @param {PartName} name @param {FlowNumber} part @param {Place} place */
+  /** Renders a component as a diagram node and a table row. @param {PartName} name @param {FlowNumber} part @param {Place} place */
   function show(name, part, { at: [x, y], way, label }) {
     const [title = '', said] = describe(name, part);
     const rate = part.rate ?? 0;
@@ -50,7 +50,7 @@ export function startFlow({ text: { text, count, source: nameOf }, formats, stat
     const { parts, others } = flowNumbers(state);
     const { box, places } = narrow.matches ? tall : wide;
     const names = /** @type {PartName[]} */ (Object.keys(places));
-    // With fewer than two sources, a missing one has no name.
+    // If there are fewer than two sources, hide the unused slots, which have no title.
     const shown = names.map((name) => show(name, parts[name], places[name])).filter(({ row: [title] }) => title !== '');
     const columns = [text('flow.table.part'), text('flow.table.number'), text('flow.table.rate')];
     const rows = shown.map(({ row }) => row);
@@ -82,7 +82,7 @@ export function flowNumbers({ totals, rates, queues, connections }) {
   /** @param {number | undefined} number @param {number} [perSecond] @param {string} [name] @returns {FlowNumber} */
   const part = (number, perSecond, name) => ({ name, number, rate: isBrokerAway ? undefined : perSecond });
 
-  /** Processed messages by source. A source that has just started has none. */
+  /** Processed message counts by source. A source that has just started is not in the totals yet. */
   const settled = new Map(totals?.sources.map((of) => [of.source, of.stored + of.dead + of.discarded]));
   for (const { source } of rates.sources) if (!settled.has(source)) settled.set(source, 0);
   const most = [...settled].sort(([, a], [, b]) => b - a).slice(0, 2);

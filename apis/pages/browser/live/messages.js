@@ -13,19 +13,19 @@ import { whyQuiet } from './state.js';
 /** @import { MessageDetails } from '../../../web/messages/details.ts' */
 /** @import { AttemptEvent, LivePage, ServerFrame } from './state.js' */
 
-/** Rows in the list, and rows added per update. */
+/** The list holds `ROWS` rows, and each update adds at most `ROWS_AT_ONCE`. */
 const ROWS = 40;
 const ROWS_AT_ONCE = 5;
 /** How many recent attempts are kept to refill the list when the user selects another kind. */
 const KEPT = 500;
 
-/** Shows attempts as they finish. Returns the listener for the feed. @param {LivePage} page @param {() => string[]} kinds */
+/** Shows attempts as they finish. Returns a feed listener. @param {LivePage} page @param {() => string[]} kinds */
 export function startLiveMessages(page, kinds) {
   const { formats, state } = page;
   const { text, count, known } = page.text;
   const stream = byId('message-stream');
   const hold = byId('messages-pause');
-  /** On touch screens, `:hover` stays after a tap. */
+  /** Used to ignore `:hover` on touch screens, where it sticks after a tap. */
   const canPoint = matchMedia('(hover: hover)');
   let attempts = createAttemptList(ROWS, []);
   /** Newest first. @type {readonly AttemptEvent[]} */
@@ -34,16 +34,16 @@ export function startLiveMessages(page, kinds) {
   let chosen = '';
   const isChosen = (/** @type {AttemptEvent} */ { kind }) => chosen === '' || kind === chosen;
   let isOnHold = false;
-  /** A clicked row has the focus, but that does not mean that the list is being read by keyboard. */
+  /** Distinguishes click focus from keyboard focus. Only keyboard focus pauses the list. */
   let isClicked = false;
 
-  /** Says how complete the list is. @param {boolean} isHeld */
+  /** Returns a note on whether the list is complete, sampled or paused. @param {boolean} isHeld */
   function note(isHeld) {
     const waiting = attempts.waiting();
     if (waiting > 0 && isHeld) return count('messages.held', waiting);
     if (chosen !== '') return text('messages.of-kind');
     const sample = attempts.sampled(performance.now());
-    // The feed has only examples of a burst, and of the successes that a copy does not record.
+    // The list may be incomplete, because the feed only samples bursts and the unrecorded successes of table copies.
     const counted = state.buckets.reduce((sum, { succeeded, retrying, dead }) => sum + succeeded + retrying + dead, 0);
     const lacksSome = attempts.shown().length + waiting < Math.min(ROWS, counted);
     if (sample === undefined) return lacksSome ? count('messages.some', counted) : text('messages.all');
@@ -120,7 +120,7 @@ export function startLiveMessages(page, kinds) {
   };
 }
 
-/** With more attempts than this, only the numbers are shown. */
+/** If the attempt limit is higher than this, rows show numbers only, without dots. */
 const MAX_MARKS = 8;
 
 /**
@@ -141,7 +141,7 @@ export function row({ text: texts, formats, state, openMessage }, message, { out
     <span aria-hidden="true">${text('messages.attempt.short', { attempt, of })}</span>
     <span class="unseen">${text('messages.attempt', { attempt, of })}</span>
   `;
-  /** Shows the step, unless the message ended early, which the label already says. @param {Pick<AttemptEvent, 'steps' | 'step' | 'step_attempt'>} event */
+  /** Shows the step, unless the label already says that the message ended early. @param {Pick<AttemptEvent, 'steps' | 'step' | 'step_attempt'>} event */
   function steps({ steps: all = 0, step = '', step_attempt: tried = 1 }) {
     if (outcome === 'ended') return nothing;
     const name = texts.known(`step.${step}`, step);
@@ -166,10 +166,10 @@ export function row({ text: texts, formats, state, openMessage }, message, { out
 /** @param {{ message_id: string, cycle: number, attempt: number }} event */
 export const attemptKey = (event) => `${event.message_id}:${event.cycle}:${event.attempt}`;
 
-/** The feed may report an attempt twice after a broker failure. @param {readonly AttemptEvent[]} events */
+/** Deduplicates attempts, which the feed may repeat after a broker failure. @param {readonly AttemptEvent[]} events */
 const withoutCopies = (events) => [...new Map(events.map((event) => [attemptKey(event), event])).values()];
 
-/** Milliseconds over which the shown share is measured. */
+/** The window for measuring the sampling rate, in milliseconds. */
 const SPAN = 3_000;
 
 /**
@@ -181,21 +181,21 @@ export function createAttemptList(most, last) {
   let shown = withoutCopies(last).slice(0, most);
   /** @type {AttemptEvent[]} */
   let waiting = [];
-  /** Attempts since the last `take` that will never be shown. */
+  /** The number of attempts dropped since the last `take`. */
   let leftOut = 0;
   /** @type {{ at: number, taken: number, leftOut: number }[]} */
   let lately = [];
   return {
     shown: () => shown,
-    /** Number of attempts not shown, including those that never will be. */
+    /** The number of attempts that are queued for display or were dropped. */
     waiting: () => waiting.length + leftOut,
-    /** Adds the attempts of a delta. @param {readonly AttemptEvent[]} events newest first @param {number} of their total number */
+    /** Queues a delta frame's attempts. @param {readonly AttemptEvent[]} events newest first @param {number} of the total before sampling */
     note(events, of) {
       const all = [...events, ...waiting];
       waiting = chooseAttempts(all, most);
       leftOut += of - events.length + all.length - waiting.length;
     },
-    /** Shows the oldest attempts of the backlog, at most `limit`. @param {number} limit @param {number} now milliseconds */
+    /** Moves up to `limit` attempts from the backlog to the list, oldest first. @param {number} limit @param {number} now milliseconds */
     take(limit, now) {
       const chosen = waiting.slice(-limit);
       waiting = waiting.slice(0, -limit);
@@ -209,7 +209,7 @@ export function createAttemptList(most, last) {
       const taken = lately.reduce((sum, part) => sum + part.taken, 0);
       const missing = lately.reduce((sum, part) => sum + part.leftOut, 0);
       if (missing === 0) return undefined;
-      // A single burst does not count as a rate of thousands per second.
+      // Average over at least one second, so that a single burst does not inflate the rate.
       const seconds = Math.max(1, (now - (lately[0]?.at ?? now)) / 1000);
       return { shown: taken / seconds, of: (taken + missing) / seconds };
     },
@@ -225,7 +225,7 @@ export function chooseAttempts(events, limit) {
   return events.filter((event) => chosen.has(event));
 }
 
-/** The dialog for the message in the URL fragment. Returns the listener for the feed. @param {LivePage} page */
+/** Starts the dialog for the message in the URL fragment. Returns a feed listener. @param {LivePage} page */
 export function startMessageDialog(page) {
   const { text } = page.text;
   const loadQueuePosition = whenLoaded(page, () => import('../view/standing.js'));

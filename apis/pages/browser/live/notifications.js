@@ -6,13 +6,13 @@ import { extension } from './extension.js';
 
 /** @import { LivePage, ServerFrame } from './state.js' */
 
-/** Messages announced on arrival are not announced again when they are stored. This is how many are remembered. */
+/** How many arrival IDs to remember, to avoid announcing a message a second time when it is stored. */
 const MAX_ARRIVALS = 200;
 
-/** Minimum milliseconds between two announcements for screen readers. */
+/** The minimum interval between screen reader announcements, in milliseconds. */
 const ANNOUNCE_INTERVAL = 10_000;
 
-/** Shows notifications of new messages. Returns the listener for the feed. @param {LivePage} page */
+/** Shows notifications for new messages. Returns a feed listener. @param {LivePage} page */
 export function startNotifications({ text: { text, count }, formats, drawings, refresh, announce, openMessage }) {
   const button = byId('notify-switch');
   let groups = createNotificationGroups();
@@ -75,7 +75,7 @@ export function startNotifications({ text: { text, count }, formats, drawings, r
 
 /** How long a notification is shown, in milliseconds. */
 const TOAST_DURATION = 5_000;
-/** More notifications than this are merged into one that shows a count. */
+/** Above this limit, notifications are collapsed into a single count. */
 const MAX = 3;
 
 /** @typedef {{ message_id: string, title: string | null }} NewMessage */

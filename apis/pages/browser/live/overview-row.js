@@ -21,7 +21,7 @@ export const LOOKS = {
 /** @param {Record<string, string>} filter */
 const lettersAt = (filter) => `desk?${new URLSearchParams(filter)}#groups`;
 
-/** Says what is wrong, in the language of the page. @param {LivePage} page @param {Problem} problem @param {string} now */
+/** Renders a localized description of a problem. @param {LivePage} page @param {Problem} problem @param {string} now */
 export function problemNote({ text: { count, known }, formats }, problem, now) {
   const { code, name = '', detail = '', since, section } = problem;
   const n = problem.count ?? 0;
@@ -29,7 +29,7 @@ export function problemNote({ text: { count, known }, formats }, problem, now) {
     .duration(since ? Math.max(1000, Date.parse(now) - Date.parse(since)) : n * 1000)
     .replace(/\.$/, '');
   const template = known(`problem.${code}`, '');
-  // A newer server may report a problem that this page has no text for.
+  // Fall back to the server's text, because a newer server may report a problem that has no translation here.
   const said = foreignText(template ? count(`problem.${code}`, n, { name, detail, age }) : problem.text);
   const addsDetail = detail && template && !template.includes('{detail}');
   const reason = addsDetail ? html`<span lang="en">${foreignText(detail)}</span>` : nothing;

@@ -12,10 +12,10 @@ import { COLUMNS, LOOKS, overviewRow, problemNote } from './overview-row.js';
 
 /** Polling interval in milliseconds. */
 const EVERY = 2_000;
-/** Rows that are always shown, and the most that are shown before "Show more" if they have problems. */
+/** The collapsed table shows `FEW` rows, or up to `MAX` if more rows have problems. */
 const FEW = 6;
 const MAX = 10;
-/** The number of kinds that the verdict names. */
+/** The maximum number of kinds listed in the verdict banner. */
 const NAMED = 5;
 const SEVERITY = { problem: 3, warning: 2, unknown: 1, ok: 0 };
 
@@ -51,7 +51,7 @@ function rowsOf({ kinds, tables }) {
   );
 }
 
-/** Says whether anything is wrong, and shows each kind and table. Returns a function that lists the kinds. @param {LivePage} page */
+/** Renders the overall health and the status of each kind and table. Returns a getter for the kind names. @param {LivePage} page */
 export function startOverview(page) {
   const { formats, session } = page;
   const { text, count } = page.text;
@@ -112,7 +112,7 @@ export function startOverview(page) {
       ${text('login.submit')}
     </button>`;
     if (needsLogin) return banner('unknown', text('verdict.login'), logIn);
-    // An old answer must never say that nothing is wrong.
+    // Never report a healthy system based on stale data.
     if (poll.failure !== '') {
       const why = { why: poll.failure, time: formats.time(poll.answeredAt) };
       return banner('warning', text('verdict.unknown'), text(overview ? 'stale' : 'failed', why));
@@ -190,7 +190,7 @@ export function startOverview(page) {
   page.drawings.add(() => {
     const section = byId('overview');
     const known = overview;
-    // The feed redraws the page many times a second, but these parts only change with an answer or an input.
+    // The feed triggers many redraws per second, so rerender these parts only after a poll or user input.
     draw(byId('verdict'), guard([known, poll.failure, needsLogin], verdictView));
     draw(section, known ? guard([known, words, showsAll], () => tableView(known)) : nothing);
     section.hidden = !known;

@@ -13,13 +13,13 @@
  *   openMessage: (messageId: string) => void }} LivePage
  */
 
-/** In the order of the legend and of the stacked bars. */
+/** Listed in legend order, which is also the stacking order. */
 export const OUTCOMES = /** @type {const} */ (['succeeded', 'ended', 'retrying', 'dead']);
 
-/** Bars in the chart. The server keeps the same number. */
+/** The number of bars in the chart. The server keeps the same number of buckets. */
 export const BARS = 150;
 
-/** The state of the system, updated by applying the frames of the feed in order. */
+/** Holds the system state, which is updated by applying feed frames in order. */
 export function createFeedState() {
   const connecting = /** @type {const} */ ({ state: 'connecting', since: '' });
   const state = {
@@ -52,7 +52,7 @@ export function createFeedState() {
   return { state, apply };
 }
 
-/** Adds up all sources. @param {Totals} totals */
+/** Sums the totals across all sources. @param {Totals} totals */
 export function sumOf({ sources }) {
   const sum = { stored: 0, dead: 0, discarded: 0, waiting: 0 };
   for (const source of sources)

@@ -4,7 +4,7 @@ import { extension } from './extension.js';
 
 /** @import { LivePage, Totals } from './state.js' */
 
-/** Attempts per second above which animations are turned off. */
+/** Animations are disabled above this many attempts per second. */
 const BUSY = 50;
 
 /** The four totals at the top, and the instructions for an empty system. @param {LivePage} page */

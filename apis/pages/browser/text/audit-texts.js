@@ -1,4 +1,4 @@
-/** The texts of the audit log, loaded on demand. @satisfies {import('./texts.js').Texts} */
+/** UI strings for the audit log, loaded on demand. @satisfies {import('./texts.js').Texts} */
 export const auditTexts = {
   'audit.when': ['Time', 'Hora'],
   'audit.who': ['User', 'Usuário'],

@@ -1,4 +1,4 @@
-/** The texts of the balance. @satisfies {import('./texts.js').Texts} */
+/** UI strings for the balance. @satisfies {import('./texts.js').Texts} */
 export const balanceTexts = {
   'balance.title': ['Balance', 'Balanço'],
   'balance.rows': ['{n} {row|rows}', '{n} {linha|linhas}'],

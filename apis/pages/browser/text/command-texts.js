@@ -1,4 +1,4 @@
-/** The texts of the forms that start operations, loaded on demand. @satisfies {import('./texts.js').Texts} */
+/** UI strings for the operation forms, loaded on demand. @satisfies {import('./texts.js').Texts} */
 export const commandTexts = {
   comment: ['Comment', 'Comentário'],
   'comment.hint': ['Saved in the history with your name.', 'Fica no histórico com o seu nome.'],

@@ -2,7 +2,7 @@ import { balanceTexts } from './balance-texts.js';
 import { operationTexts } from './operation-texts.js';
 import { texts } from './texts.js';
 
-/** The texts that the desk needs at startup. @satisfies {import('./texts.js').Texts} */
+/** UI strings that the desk needs at startup. @satisfies {import('./texts.js').Texts} */
 export const deskTexts = {
   ...texts,
   ...balanceTexts,

@@ -10,7 +10,7 @@ export function chooseLocale(wanted) {
   return 'en';
 }
 
-/** Creates a format on first use: creating all of them at startup takes tens of milliseconds. @template T @param {() => T} make */
+/** Creates a formatter lazily, since creating them all at startup takes tens of milliseconds. @template T @param {() => T} make */
 function once(make) {
   /** @type {T | undefined} */
   let made;
@@ -20,7 +20,7 @@ function once(make) {
 /** @template {Texts} T @param {T} texts @param {string} locale */
 export function createText(texts, locale) {
   const numbers = once(() => new Intl.NumberFormat(locale));
-  /** Returns the text of a key, or `otherwise` for a key that this page does not have. @param {string} key @param {string} otherwise */
+  /** Looks up the translation for `key`, falling back to `otherwise`. @param {string} key @param {string} otherwise */
   const known = (key, otherwise) =>
     (Object.hasOwn(texts, key) && texts[key]?.[locale === 'pt-BR' ? 1 : 0]) || otherwise;
   /** @param {string} template @param {Record<string, string | number>} values */
@@ -28,7 +28,7 @@ export function createText(texts, locale) {
     template.replace(/\{(\w+)\}/g, (whole, /** @type {string} */ name) => String(values[name] ?? whole));
   return {
     known,
-    /** Returns the name under which a source is shown. @param {string} name */
+    /** Returns a source's display name. @param {string} name */
     source: (name) => known(`source.${name}`, name),
     /** @param {keyof T & string} key @param {Record<string, string | number>} [values] */
     text: (key, values = {}) => fill(known(key, key), values),
@@ -56,7 +56,7 @@ export function createFormats(locale) {
   const percent = numbers({ style: 'percent', maximumFractionDigits: 2 });
   const relative = once(() => new Intl.RelativeTimeFormat(locale, { numeric: 'always', style: 'short' }));
 
-  /** Returns an invalid time unchanged. @param {Intl.DateTimeFormatOptions} how */
+  /** Creates a time formatter that passes invalid input through unchanged. @param {Intl.DateTimeFormatOptions} how */
   const times = (how) => {
     const format = once(() => new Intl.DateTimeFormat(locale, how));
     return (/** @type {string | number} */ time) => {
@@ -78,10 +78,10 @@ export function createFormats(locale) {
     rate: (value) => (value < 10 ? one() : whole()).format(value),
     /** @param {number} share 0 to 1 */
     percent: (share) => percent().format(share),
-    /** Formats the string without converting it to a number, so that no digit is lost. The price of a dead letter may be any text. @param {string} amount */
+    /** Formats a decimal string without losing precision. Other strings, which dead letters may contain, pass through. @param {string} amount */
     money: (amount) =>
       /^-?\d+(\.\d+)?$/.test(amount) ? cents().format(/** @type {Intl.StringNumericLiteral} */ (amount)) : amount,
-    /** A price of the shop, with its currency. @param {string} amount */
+    /** Formats a shop price with its currency symbol. @param {string} amount */
     price: (amount) => price().format(/** @type {Intl.StringNumericLiteral} */ (amount)),
     /** @param {string} amount */
     shortMoney: (amount) =>
@@ -90,7 +90,7 @@ export function createFormats(locale) {
     preciseTime: times({ ...minute, second: '2-digit', fractionalSecondDigits: 3 }),
     minute: times(minute),
     dateTime: times({ dateStyle: 'medium', timeStyle: 'medium' }),
-    /** Such as "in 7 sec." or "2 min. ago". @param {number} milliseconds from now; negative for the past */
+    /** Formats a relative time, such as "in 7 sec." or "2 min. ago". @param {number} milliseconds from now; negative for the past */
     fromNow: (milliseconds) => {
       const seconds = Math.round(milliseconds / 1000);
       if (Math.abs(seconds) < 60) return relative().format(seconds, 'second');

@@ -1,4 +1,4 @@
-/** The texts of the dead-letter dialog, loaded on demand. @satisfies {import('./texts.js').Texts} */
+/** UI strings for the dead-letter dialog, loaded on demand. @satisfies {import('./texts.js').Texts} */
 export const letterTexts = {
   'letter.kind': ['Kind of message', 'Tipo de mensagem'],
   'letter.died': ['Died', 'Morreu'],

@@ -1,6 +1,6 @@
 import { chooseLocale, createText } from './language.js';
 
-/** The texts about groups and scheduled messages. They are loaded only in projects that use the scheduler. @satisfies {import('./texts.js').Texts} */
+/** UI strings for groups and scheduled messages, loaded only if the project uses the scheduler. @satisfies {import('./texts.js').Texts} */
 export const schedulerTexts = {
   'line.lane': ['Lane', 'Fila'],
   'line.group': ['Group', 'Grupo'],

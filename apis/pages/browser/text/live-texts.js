@@ -1,7 +1,7 @@
 import { overviewTexts } from './overview-texts.js';
 import { texts } from './texts.js';
 
-/** The texts of the first page. @satisfies {import('./texts.js').Texts} */
+/** UI strings for the home page. @satisfies {import('./texts.js').Texts} */
 export const liveTexts = {
   ...texts,
   ...overviewTexts,

@@ -1,4 +1,4 @@
-/** The texts about operations and their progress. @satisfies {import('./texts.js').Texts} */
+/** UI strings for operations and their progress. @satisfies {import('./texts.js').Texts} */
 export const operationTexts = {
   'operations.title': ['Operations', 'Operações'],
   'operations.none': [

@@ -1,4 +1,4 @@
-/** The texts of the overview by kind and table. @satisfies {import('./texts.js').Texts} */
+/** UI strings for the overview of kinds and tables. @satisfies {import('./texts.js').Texts} */
 export const overviewTexts = {
   'verdict.ok': ['Nothing is wrong', 'Está tudo certo'],
   'verdict.unknown': ['The status is unknown', 'O estado é desconhecido'],

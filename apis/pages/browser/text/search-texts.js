@@ -1,4 +1,4 @@
-/** The texts of the message search, loaded on demand. @satisfies {import('./texts.js').Texts} */
+/** UI strings for message search, loaded on demand. @satisfies {import('./texts.js').Texts} */
 export const searchTexts = {
   'found.words': ['ID, key or title', 'ID, chave ou título'],
   'found.state': ['State', 'Estado'],

@@ -1,4 +1,4 @@
-/** Texts by key. @typedef {Record<string, [english: string, portuguese: string]>} Texts */
+/** Maps keys to translations. @typedef {Record<string, [english: string, portuguese: string]>} Texts */
 
 /**
  * The texts shared by all pages, in English and Brazilian Portuguese. `{name}` is a placeholder. `{row|rows}` picks the

@@ -38,11 +38,11 @@ export function openDialog(page, { title, id = '', className = '', view, foot, f
   }
 
   dialog.addEventListener('click', (event) => {
-    // The dialog has no padding, so this is a click on the backdrop. A form stays open to keep what was typed.
+    // The dialog has no padding, so this is a backdrop click. Forms stay open to avoid losing input.
     if (event.target === dialog && !foot) close();
   });
   dialog.addEventListener('close', () => {
-    // If the element that had the focus before is gone, the dialog below gets it. `activeElement` may still be in this dialog.
+    // If the previously focused element is gone, focus the underlying dialog. `activeElement` may still point into the closed dialog.
     const focused = document.activeElement;
     const isLost = focused === null || focused === document.body || dialog.contains(focused);
     if (isLost) [...document.querySelectorAll('dialog[open]')].at(-1)?.querySelector('h2')?.focus();
@@ -87,7 +87,7 @@ export function onDemand(page, load) {
   };
 }
 
-/** Milliseconds after which a part that could not be loaded is requested again. */
+/** The delay before retrying a failed module load, in milliseconds. */
 const LOAD_AGAIN = 5_000;
 
 /**

@@ -115,14 +115,14 @@ export function openForm(
   return {
     form,
     draw,
-    /** Removes all errors, because the form now asks for something else. */
+    /** Clears all errors. Call this when the form switches modes. */
     reset: () => {
       faults = {};
       failure = '';
       wasTried = false;
       draw();
     },
-    /** Replaces the message about the failure. @param {unknown} said */
+    /** Replaces the failure message. @param {unknown} said */
     say(said) {
       failure = said;
       draw();

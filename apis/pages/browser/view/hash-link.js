@@ -1,4 +1,4 @@
-/** Fragment links to a message, such as `#message=08d0382e-...`. @param {string} kind @param {string} [alias] a name in the links of earlier releases */
+/** Builds and parses links such as `#message=08d0382e-...`. @param {string} kind @param {string} [alias] the legacy parameter name */
 const createHashLink = (kind, alias = kind) => ({
   /** Returns the ID in a fragment, or undefined. @param {string} hash */
   named: (hash) => {

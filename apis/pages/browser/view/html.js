@@ -18,17 +18,17 @@ export function draw(parent, content, otherwise) {
   const hadFocus = focused !== null && focused !== parent && parent.contains(focused);
   render(content, parent);
   if (!hadFocus || document.activeElement === focused) return;
-  // Moving an element takes the focus from it.
+  // An element loses focus when it is moved, so restore the focus.
   (parent.contains(focused) ? focused : otherwise)?.focus({ preventScroll: true });
 }
 
 /** An icon from `icons.svg`, hidden from screen readers. @param {string} name */
 export const icon = (name) => html`<svg class="icon" aria-hidden="true"><use href=${`icons.svg#${name}`}></use></svg>`;
 
-/** User-provided text, whose direction does not affect the text around it. @param {string} text @param {string} [className] */
+/** Isolates user-provided text, so that its direction cannot affect surrounding text. @param {string} text @param {string} [className] */
 export const foreignText = (text, className) => html`<bdi dir="auto" class=${className ?? nothing}>${text}</bdi>`;
 
-/** Returns an element of the page's markup; throws if it does not exist. @param {string} id */
+/** Like `getElementById`, but throws if the element is missing. @param {string} id */
 export function byId(id) {
   const found = document.getElementById(id);
   if (found === null) throw new Error(`element ${id} is missing from the page`);
@@ -60,7 +60,7 @@ export const panel = (id, title, { isBusy = false, isStale = false, head }, cont
   </section>
 `;
 
-/** A status line for a list: why it is empty or out of date. @param {string} id @param {string} said */
+/** A status line that explains why a list is empty or stale. @param {string} id @param {string} said */
 export const stateOf = (id, said) => html`<p class="panel-state note" id=${id} role="status">${said}</p>`;
 
 /** @param {unknown} label @param {() => unknown} run */

@@ -1,4 +1,4 @@
-/** Reads and writes JSON without rounding its numbers. In between, a number that JavaScript would write differently is a marked string. */
+/** To round-trip JSON losslessly, numbers that JavaScript would round or reformat are held as strings with this prefix. */
 
 const MARK = `number-${Math.random().toString(36).slice(2)}:`;
 const MARKED = new RegExp(`"${MARK}([^"]*)"`, 'g');
@@ -7,7 +7,7 @@ const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 /** Returns undefined for invalid JSON. @param {string} text @returns {unknown} */
 export function parseJson(text) {
   try {
-    // Marking could make an invalid number look valid.
+    // Validate the original text first, because marking could hide an invalid number.
     JSON.parse(text);
     const marked = text.replace(STRING_OR_NUMBER, (token) =>
       token.startsWith('"') || String(Number(token)) === token ? token : `"${MARK}${token}"`,

@@ -16,7 +16,7 @@ export const MAX = 200;
  */
 export function createList(page, keyOf, read, failed = 'failed') {
   let asking = new AbortController();
-  /** Whether the failed request is worth repeating. */
+  /** Whether the last failure is retryable. */
   let mayBeAnswered = false;
   const list = {
     /** @type {Item[]} */
@@ -38,7 +38,7 @@ export function createList(page, keyOf, read, failed = 'failed') {
       try {
         const answer = await read({ after: after ?? undefined, limit: String(limit) }, signal);
         if (signal.aborted) return;
-        // An item may move to the next page between two requests.
+        // Deduplicate, because an item may move to the next page between requests.
         const before = after === null ? [] : list.items;
         const keys = new Set(before.map(keyOf));
         list.items = [...before, ...answer.items.filter((item) => !keys.has(keyOf(item)))];
@@ -54,7 +54,7 @@ export function createList(page, keyOf, read, failed = 'failed') {
       page.draw();
     },
     more: () => void list.load({ after: list.next }),
-    /** Call this when the server responds again. */
+    /** Retries a failed load. Call this when the server is reachable again. */
     tryAgain: () => void (list.failure !== '' && mayBeAnswered && list.load()),
     clear: () => {
       asking.abort();
@@ -64,5 +64,5 @@ export function createList(page, keyOf, read, failed = 'failed') {
   return list;
 }
 
-/** Milliseconds between the last keystroke and the search. */
+/** The search debounce delay, in milliseconds. */
 export const PAUSE = 200;

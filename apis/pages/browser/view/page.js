@@ -11,7 +11,7 @@ import { startTheme } from './theme.js';
  * @template {SharedTexts} [T=SharedTexts] @typedef {ReturnType<typeof startPage<T>>} Page
  */
 
-/** The scripts of plugins add their texts here before the page starts. They replace those with the same key. */
+/** Plugin scripts add UI strings here before the page starts. Plugin strings override built-in strings with the same key. */
 export const pluginTexts = {};
 
 /** Sets up a page in the browser's preferred language. @template {SharedTexts} T @param {T} texts */
@@ -26,7 +26,7 @@ export function startPage(texts) {
   let isAsked = false;
   return {
     text,
-    /** Adds the texts of a part that is loaded later. @param {import('../text/texts.js').Texts} more */
+    /** Registers the UI strings for a lazy-loaded module. @param {import('../text/texts.js').Texts} more */
     addTexts: (more) => void Object.assign(all, more, pluginTexts),
     formats: createFormats(locale),
     clock: createServerClock(),
@@ -34,7 +34,7 @@ export function startPage(texts) {
     everySecond,
     announce: createAnnouncer(byId('announcer')),
     drawings,
-    /** Redraws everything, once per task. */
+    /** Schedules a full redraw. Calls in the same tick are batched. */
     draw: () => {
       if (isAsked) return;
       isAsked = true;
@@ -46,10 +46,10 @@ export function startPage(texts) {
   };
 }
 
-/** Maps the attributes that name a text in the markup to the properties that show it. */
+/** Maps each `data-*` translation attribute to the DOM property that it sets. */
 const PLACES = { text: 'textContent', label: 'ariaLabel', placeholder: 'placeholder', content: 'content' };
 
-/** Translates the markup, which is in English, to Portuguese. @param {Pick<Text, 'text'>} text */
+/** Translates the static English markup into Portuguese. @param {Pick<Text, 'text'>} text */
 function translateMarkup({ text }) {
   document.documentElement.lang = 'pt-BR';
   for (const [name, property] of Object.entries(PLACES))
@@ -68,9 +68,9 @@ function everySecond(callback) {
   document.addEventListener('visibilitychange', tick);
 }
 
-/** Estimates the server's clock, because the user's may be wrong. The smallest difference has the least network delay. */
+/** Estimates server time, since the local clock may be wrong. Uses the smallest observed offset, which includes the least latency. */
 function createServerClock() {
-  /** Milliseconds by which the server's clock is behind. @type {number | undefined} */
+  /** How far the server's clock lags behind the local clock, in milliseconds. @type {number | undefined} */
   let behind;
   return {
     /** @param {string} at the server's time when it sent a response */
@@ -81,7 +81,7 @@ function createServerClock() {
     /** Resets the estimate: another server may have a different clock. */
     forget: () => (behind = undefined),
     isKnown: () => behind !== undefined,
-    /** The server's time in milliseconds since 1970. */
+    /** The server's time in epoch milliseconds. */
     now: () => Date.now() - (behind ?? 0),
   };
 }
@@ -89,7 +89,7 @@ function createServerClock() {
 /** Milliseconds between clearing the live region and writing to it. Without a pause, screen readers may miss the change. */
 const PAUSE = 100;
 
-/** Returns a function that makes screen readers announce a text, even if it repeats the previous one. @param {{ textContent: string | null }} place */
+/** Returns a function that announces a string to screen readers, even if it is a repeat. @param {{ textContent: string | null }} place */
 export function createAnnouncer(place) {
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   let timer;
@@ -119,7 +119,7 @@ function startNotices({ text }) {
       ${canDismiss ? iconButton('close', text('dismiss'), () => hide(subject)) : nothing}
     </div>`;
 
-  /** A changed text gets a new element, so that screen readers announce it. @param {[subject: string, notice: Notice]} entry */
+  /** Keyed by text, so that a change creates a new element for screen readers to announce. @param {[subject: string, notice: Notice]} entry */
   const keyOf = ([subject, notice]) => `${subject} ${notice.text}`;
   const show = () => draw(byId('notices'), repeat(shown, keyOf, row));
 

@@ -52,7 +52,7 @@ export function createPoll(page, { read, every, onAnswer, onFailure }) {
     answeredAt: '',
     /** Why the last request failed, as shown to the user; empty if it succeeded. */
     failure: '',
-    /** Polls now, and from then on. */
+    /** Polls immediately and keeps polling. */
     now: () => {
       isOn = true;
       void run();

@@ -1,4 +1,4 @@
-/** Values that local storage did not accept. They last as long as the page. @type {Map<string, string>} */
+/** In-memory fallback for values that could not be saved to local storage. @type {Map<string, string>} */
 const unkept = new Map();
 
 /** Prefixes a key with the base path, because the host's pages and other desks share the local storage. @param {string} name */

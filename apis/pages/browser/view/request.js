@@ -1,7 +1,7 @@
 import { writeJson } from './json.js';
 import { recall } from './remembered.js';
 
-/** Local storage key of the session token. It is not a cookie because cookies are sent to every port of the host. */
+/** The session token's local storage key. A cookie would leak the token to every other port on the host. */
 export const DESK_TOKEN = 'desk-token';
 
 /** `status` is undefined if there was no response; `code` is the error's stable name. */
@@ -14,7 +14,7 @@ export class RequestFailed extends Error {
   }
 }
 
-/** Whether repeating the request may succeed. @param {unknown} error */
+/** Whether the error is retryable. @param {unknown} error */
 export const mayPass = (error) => error instanceof RequestFailed && (error.status === undefined || error.status >= 500);
 
 /** Whether the API responded that a login is required. @param {unknown} error */
@@ -23,7 +23,7 @@ export const needsLogin = (error) => error instanceof RequestFailed && error.sta
 /** @typedef {Record<string, string | undefined>} Query */
 /** @typedef {{ method?: string, signal: AbortSignal, headers?: Record<string, string>, body?: string }} Options */
 
-/** Sends a GET request. Throws `RequestFailed`, also if it is aborted. @param {string} path @param {Query} query @param {AbortSignal} signal */
+/** Sends a GET request. Throws `RequestFailed` on failure or abort. @param {string} path @param {Query} query @param {AbortSignal} signal */
 export async function ask(path, query, signal) {
   const given = Object.entries(query).flatMap(([name, value]) => (value === undefined ? [] : [[name, value]]));
   const parameters = new URLSearchParams(given);

@@ -13,12 +13,12 @@ import { STATE_SYMBOLS } from './timeline.js';
 
 const STATES = /** @type {const} */ (['waiting', 'stored', 'dead', 'discarded', 'deleted']);
 
-/** How many requests, of about a second each, a search makes automatically while it finds nothing. */
+/** How many empty pages a search fetches before it waits for the user. Each request takes about a second. */
 const MAX_REQUESTS = 20;
 
 const keyOf = (/** @type {Found} */ { message_id: id }) => id;
 
-/** Opens the search for messages in any state. @param {SessionPage} page @param {string} typed @param {(found: Found) => string} linkOf */
+/** Opens the search dialog, which covers all states. @param {SessionPage} page @param {string} typed @param {(found: Found) => string} linkOf */
 export function openSearch(page, typed, linkOf) {
   page.addTexts(searchTexts);
   const { formats } = page;
@@ -54,7 +54,7 @@ export function openSearch(page, typed, linkOf) {
 
   function search(pause = 0) {
     clearTimeout(timer);
-    // Until the new answer arrives, "Continue" would combine the new words with the old cursor.
+    // Clear the list now. Otherwise "Continue" could send the new query with the stale cursor.
     list.clear();
     list.isBusy = true;
     last = undefined;

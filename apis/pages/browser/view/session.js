@@ -10,14 +10,14 @@ import { ask, DESK_TOKEN, needsLogin, post, whyItFailed } from './request.js';
 /** A page with a login. @typedef {ReturnType<typeof withSession<Page>>} SessionPage */
 /** @typedef {'in' | 'out' | 'ended'} Change */
 
-/** The server notes in the markup whether nothing can be read without a login, and whether a proxy or a host logs users in. */
+/** Flags set by the server. `isPrivate`: reading requires a login. `hasOutsideLogin`: a proxy or host application handles logins. */
 export const isPrivate = () => document.body.dataset.reading === 'private';
 const hasOutsideLogin = () => document.body.dataset.login !== undefined;
 
-/** Minimum milliseconds between two renewals: shortly before a login reaches its maximum age, renewing no longer extends it. */
+/** The minimum renewal interval in milliseconds. Prevents a renewal loop when a session nears its maximum age and cannot be extended. */
 const LEAST_PAUSE = 10_000;
 
-/** Whether to renew the session: in the second half of its lifetime, if the page was used. @param {Record<'madeAt' | 'endsAt' | 'usedAt' | 'now', number>} times milliseconds */
+/** True if the session is over halfway to expiry and the user has been active. @param {Record<'madeAt' | 'endsAt' | 'usedAt' | 'now', number>} times milliseconds */
 export const isTimeToRenew = ({ madeAt, endsAt, usedAt, now }) =>
   now < endsAt && usedAt > madeAt && now - madeAt > Math.max(LEAST_PAUSE, (endsAt - madeAt) / 2);
 
@@ -48,7 +48,7 @@ function createSession({ clock, everySecond }, onAnonymous) {
     if (isOther) for (const listener of listeners) listener(how);
   }
 
-  /** Applies a response about the session. Resolves with false if the API is unavailable. @param {Promise<unknown>} answer */
+  /** Updates the session from an API response. Resolves with false if the API is unavailable. @param {Promise<unknown>} answer */
   async function take(answer) {
     try {
       set(/** @type {Session} */ (await answer), 'in');
@@ -59,7 +59,7 @@ function createSession({ clock, everySecond }, onAnonymous) {
     return true;
   }
 
-  /** Checks with the API who is logged in, if anyone can be. */
+  /** Fetches the current session. Skips the request if there is no token and no external login. */
   async function look() {
     if (!recall(DESK_TOKEN) && !hasOutsideLogin()) set(undefined, 'ended');
     else if (!(await take(ask('/v0/session', {}, AbortSignal.timeout(30_000))))) {
@@ -99,11 +99,11 @@ function createSession({ clock, everySecond }, onAnonymous) {
     begin: (session) => set(session, 'in'),
     /** Call this when the API responds that a login is required. */
     forget: () => set(undefined, 'ended'),
-    /** Logs out. Rejects if the API is unavailable; the session then continues. */
+    /** Logs out. If the API is unavailable, rejects and leaves the session active. */
     end: async () => {
       await post('/v0/logout');
       set(undefined, 'out');
-      // Removes everything that the user has seen.
+      // Reload to clear private data from the page.
       if (isPrivate()) location.reload();
     },
     /** @param {(how: Change) => void} listener called when the user changes or logs out */
@@ -135,7 +135,7 @@ export function withSession(page, login) {
   /** @param {string} [why] @returns {Promise<boolean | undefined>} */
   async function askLogin(why) {
     if (!session.isFromOutside()) return openLogin(why);
-    // The proxy or the host shows its own login when the page is requested again.
+    // Reloading triggers the proxy's or host application's own login.
     location.reload();
     return false;
   }
@@ -145,7 +145,7 @@ export function withSession(page, login) {
     try {
       return await send();
     } catch (error) {
-      // The API refused the request, so it can safely be repeated after the login.
+      // A request rejected with 401 had no effect, so it is safe to retry after login.
       if (!needsLogin(error)) throw error;
       session.forget();
       if (!(await askLogin(text('login.again')))) throw error;
@@ -156,7 +156,7 @@ export function withSession(page, login) {
   return {
     ...page,
     session,
-    /** Opens the login dialog. Resolves with whether the user logged in. */
+    /** Opens the login dialog. Resolves with true if the user logged in. */
     askLogin,
     withLogin,
     /**
@@ -204,7 +204,7 @@ export function startDrawing({ text: { text, known }, notices, session, announce
     `;
   }
 
-  // The same button logs in and out, so that it keeps the focus.
+  // Login and logout share one button, so that focus is preserved.
   const who = () => {
     const current = session.current();
     if (current?.via) return name(current);

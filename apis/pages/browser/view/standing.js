@@ -9,7 +9,7 @@ import { foreignText } from './html.js';
 export const schedulerText = createSchedulerText();
 const { text } = schedulerText;
 
-/** The key of a group, which only viewers can read. @param {string | null} key @param {string} [className] */
+/** Renders a group key, or a login hint if the key is hidden from this user. @param {string | null} key @param {string} [className] */
 export const groupKey = (key, className) =>
   key === null ? html`<span class="quiet">${text('line.group.hidden')}</span>` : foreignText(key, className);
 

@@ -27,10 +27,10 @@ export const STATE_SYMBOLS = {
   unsettled: 'unknown',
 };
 
-/** Polling intervals in milliseconds: while the message is being processed, and otherwise. */
+/** Polling intervals in milliseconds: `SOON` while the message is being processed, and `LATER` otherwise. */
 const SOON = 1_500;
 const LATER = 10_000;
-/** Milliseconds within which an operation normally reaches the message. */
+/** How long to poll rapidly after `hurry`, in milliseconds. An operation normally reaches the message within this time. */
 const BEGINS_WITHIN = 20_000;
 
 /**
@@ -138,7 +138,7 @@ export function createMessageDialog(page, { kind, link, path, title, className =
 export const shownOutcome = ({ outcome, step_number: at = 0, steps = 0 }) =>
   outcome === 'succeeded' && at < steps ? 'ended' : outcome;
 
-/** Describes the outcome `ended` by the status that was stored, if there is one. @param {Text} texts @param {string | undefined} result */
+/** Returns the label for an `ended` outcome, using the stored status if available. @param {Text} texts @param {string | undefined} result */
 export const endedBecause = ({ text, known }, result) => known(`status.${result}`, text('outcome.ended'));
 
 /**
@@ -152,7 +152,7 @@ export function stepOf({ text, known }, { outcome, step = '', step_attempt: atte
   return text('message.step.attempt', { step: name, attempt });
 }
 
-/** Lists the attempts of a message and when the next one is due. @param {Page} page @param {MessageDetails} message */
+/** Lists a message's attempts and shows when the next attempt is due. @param {Page} page @param {MessageDetails} message */
 export function timeline({ text: texts, formats, clock }, message) {
   const { text, known } = texts;
   const { max_attempts: of, position, next_attempt_at: due } = message;
@@ -194,7 +194,7 @@ export function timeline({ text: texts, formats, clock }, message) {
   }
 
   function next() {
-    // A message that waits for another one has no known start time.
+    // A message queued behind another has no known start time.
     if (message.line?.behind || message.state !== 'waiting' || !due || !position || !of) return nothing;
     const last = message.timeline.at(-1);
     const attempt = position.attempt + 1;
@@ -268,7 +268,7 @@ export function messageState(texts, { state, reason, timeline }, symbol, said) {
 export const codeBlock = (label, code) =>
   html`<pre class="code" tabindex="0" role="group" aria-label=${label}><code dir="ltr">${code}</code></pre>`;
 
-/** The stack of the last error, folded. @param {Text} texts @param {string | null | undefined} stack */
+/** Renders the last error's stack trace in a collapsed section. @param {Text} texts @param {string | null | undefined} stack */
 export const stackOf = ({ text }, stack) =>
   stack
     ? html`<details class="fold box stack-trace">

@@ -10,11 +10,11 @@ interface Lender {
 }
 
 /**
- * The parts of a pool and of its clients that query builders use. Drizzle mistakes a plain object for its options, and only calls `connect` for a
- * transaction if the name of the class contains "Pool".
+ * The subset of the pool and client APIs that query builders use. This must be a class: Drizzle treats a plain object as options, and only
+ * calls `connect` for a transaction if the class name contains "Pool".
  */
 class LentPool {
-  /** A minifier would change the name. */
+  /** Set explicitly so that the name survives minification. */
   static readonly name = 'LentPool';
   readonly #lender: Lender;
   readonly escapeIdentifier = pg.escapeIdentifier;
@@ -24,7 +24,7 @@ class LentPool {
     this.#lender = lender;
   }
 
-  /** node-postgres reads this if it gets the client as a configuration. It would then connect to its default database. */
+  /** node-postgres reads this if the client is passed as a connection config. Throw, or it would connect to the default database. */
   get password(): never {
     return this.#lender.refuse(
       "the client of store was used as a connection configuration, as Prisma's adapter does. Another connection would write outside the transaction of the message. Use client.query, Drizzle or Kysely in store",
@@ -39,12 +39,12 @@ class LentPool {
     return undefined;
   };
 
-  /** All clients share one connection. Their identity shows which transaction a statement belongs to. */
+  /** All clients share one connection, but each is a distinct object so that we can tell which transaction a statement belongs to. */
   connect(): Promise<LentPool> {
     return Promise.resolve(new LentPool(this.#lender));
   }
   release(): void {
-    // The connection belongs to the transaction.
+    // No-op: the transaction owns the connection.
   }
   end(): Promise<void> {
     return Promise.resolve();
@@ -53,7 +53,7 @@ class LentPool {
 
 const textOf = (query: Query): string => (typeof query === 'string' ? query : (query.text ?? ''));
 
-/** A transaction that `store` begins, for example through an ORM, is nested in ours. */
+/** If `store` starts its own transaction, for example through an ORM, it becomes a savepoint inside our transaction. */
 const NESTED: Partial<Record<Control, string>> = {
   begin: 'savepoint ingestion_nested',
   commit: 'release ingestion_nested',
@@ -62,28 +62,28 @@ const NESTED: Partial<Record<Control, string>> = {
 
 export interface Loan {
   client: StoreClient;
-  /** The errors of its statements, even if `store` has caught them. */
+  /** All query errors, including any that `store` caught. */
   errors: unknown[];
-  /** Set if `store` has tried something forbidden, such as ending our transaction. The attempt then fails, even if `store` has caught the error. */
+  /** Set if `store` tried something forbidden, such as ending our transaction. The attempt then fails even if `store` caught the error. */
   misuse: Error | undefined;
-  /** Whether `store` has changed when constraints are checked, which lasts until the end of the transaction. */
+  /** Whether `store` ran SET CONSTRAINTS, which stays in effect until the transaction ends. */
   hasSetConstraints: boolean;
   /** Returns an error message if `store` has left a nested transaction open, or a rollback has undone unrelated writes. */
   faultOfTransactions: () => string | undefined;
   isBusy: () => boolean;
   /** Resolves when no statement is running or waiting. */
   idle: () => Promise<void>;
-  /** Refuses all statements that have not started. */
+  /** Rejects all queued and future statements. */
   revoke: () => void;
 }
 
-/** Lends a connection to one call of `store`. Its statements run one after the other. */
+/** Lends a connection to a single `store` call. Statements run sequentially. */
 export function lend(connection: pg.ClientBase): Loan {
   let last: Promise<unknown> = Promise.resolve();
   let pending = 0;
   let depth = 0;
   let isRevoked = false;
-  /** The last statement has failed, so the transaction only accepts a rollback. */
+  /** True if the last statement failed, in which case the transaction only accepts a rollback. */
   let isAborted = false;
   const savepoints = trackSavepoints();
 
@@ -129,7 +129,7 @@ export function lend(connection: pg.ClientBase): Loan {
   const send: Lender['send'] = (sender, query, values) => {
     if (typeof query === 'object' && query.submit) refuse('store cannot use cursors or streams. Send ordinary queries');
     pending += 1;
-    // A statement that is sent too late would be lost, so its rejection must not look handled.
+    // A late statement never runs. Don't attach a `catch`, which would mark the rejection as handled and hide the lost write.
     if (isRevoked) return run(sender, query, values);
     const result = pending === 1 ? run(sender, query, values) : last.then(() => run(sender, query, values, true));
     last = result.catch(() => undefined);
@@ -153,7 +153,7 @@ export function lend(connection: pg.ClientBase): Loan {
     async idle() {
       do {
         await last;
-        // Code that `store` does not await may be about to send a statement, and query builders take a moment for that.
+        // Yield to the event loop: code that `store` did not await, such as a query builder, may be about to send a statement.
         await new Promise(setImmediate);
       } while (pending > 0);
     },
@@ -162,7 +162,7 @@ export function lend(connection: pg.ClientBase): Loan {
   return loan;
 }
 
-/** A rollback undoes everything since its savepoint. This notices if that includes statements from outside its transaction. */
+/** Detects when rolling back to a savepoint also undoes statements sent from outside that nested transaction. */
 function trackSavepoints() {
   const open: { name: string; owner: LentPool; isShared: boolean; isRolledBack?: true }[] = [];
   let hasLostWork = false;
@@ -177,7 +177,7 @@ function trackSavepoints() {
         const index = open.findLastIndex((one) => one.name === name);
         const found = open[index];
         if (verb === 'savepoint') {
-          // If a client uses a name twice, we cannot tell which of the two a rollback means.
+          // If a client reuses a savepoint name, we cannot tell which savepoint a rollback is meant for.
           const twins = open.filter((one) => one.name === name && one.owner === sender && !one.isRolledBack);
           for (const one of twins) one.isShared = true;
           open.push({ name, owner: sender, isShared: twins.length > 0 });

@@ -18,7 +18,7 @@ import { withApplicationParsers } from '../../../client.ts';
 import { lend, type Loan } from './client.ts';
 
 export interface RunOptions {
-  /** Milliseconds that one call of `store` may take. */
+  /** Timeout for each `store` call, in milliseconds. */
   timeout: number;
   /** Interrupts `store`. */
   cutOff: AbortSignal;
@@ -27,16 +27,16 @@ export interface RunOptions {
 }
 
 export interface Run extends Pick<Loan, 'errors' | 'hasSetConstraints'> {
-  /** Undefined if `store` has succeeded. */
+  /** Undefined if `store` succeeded. */
   failure: { error: unknown } | undefined;
-  /** The attempt with the follow-ups of this call of `store`. */
+  /** The attempt, including any follow-ups sent by this `store` call. */
   completed: Attempt;
 }
 
-/** The client of a test may come from another driver, so this error is recognized by its SQLSTATE alone. */
+/** Matches on the SQLSTATE alone, because tests may use a client from another driver. */
 export const isInFailedTransaction = (error: unknown): boolean => fieldsOf(error).code === '25P02';
 
-/** The error of a `store` that has returned although its transaction has failed. `errors` are those of its statements. */
+/** Builds the error for a `store` call that returned normally after its transaction had failed. `errors` holds the call's query errors. */
 export const ignoredError = (errors: readonly unknown[]): Error =>
   new TransientError('store returned although one of its statements had failed', {
     cause: errors.findLast((error) => !isInFailedTransaction(error)),
@@ -46,8 +46,8 @@ export const ignoredError = (errors: readonly unknown[]): Error =>
 const TIME_TO_CANCEL = 2_000;
 
 /**
- * Calls the `store` or `storeDeletion` of an attempt. Resolves when the connection is free again, and rejects if it stays busy. `cancel` cancels the statement
- * that is running on it.
+ * Calls `store` or `storeDeletion` for an attempt. Resolves once the connection is idle again, and rejects if it stays busy. The `cancel`
+ * callback cancels the connection's current statement.
  */
 export async function runStore(
   connection: pg.ClientBase,

@@ -3,8 +3,8 @@ import { statementsIn, tokensOf } from '../../../sql-tokens.ts';
 const MAY_CONTROL = /\b(begin|start|commit|end|rollback|abort|prepare|constraints)\b/i;
 
 /**
- * The effect of a query on its transaction. `begin`, `commit` and `rollback` are these statements alone and without options. `other` is any
- * other query that begins or ends a transaction. `constraints` changes when constraints are checked.
+ * How a query affects its transaction. `begin`, `commit` and `rollback` mean the query is just that statement, with no options. `other` is
+ * any other query that begins or ends a transaction. `constraints` means SET CONSTRAINTS.
  */
 export type Control = 'begin' | 'commit' | 'rollback' | 'other' | 'constraints';
 
@@ -16,7 +16,7 @@ const ALONE: [Control, RegExp][] = [
 const BEGINS_OR_ENDS =
   /^(begin|start|commit|end|abort|prepare transaction \?|rollback(?!( work| transaction)? to ))( |$)/;
 
-/** Undefined for an ordinary statement, and for those about savepoints. */
+/** Returns undefined for ordinary statements and savepoint commands. */
 export function controlOf(text: string): Control | undefined {
   if (!MAY_CONTROL.test(text)) return undefined;
   const statements = statementsIn(text);
@@ -28,7 +28,7 @@ export function controlOf(text: string): Control | undefined {
 const ON_SAVEPOINT =
   /(?:^|; )(savepoint|release|rollback)(?: work| transaction)?(?: to)?(?: savepoint)? ([^;]+?)(?= ;|$)/g;
 
-/** Lists what a query does with savepoints. `verb` is `savepoint`, `release` or `rollback`. */
+/** Extracts the savepoint commands from a query. `verb` is `savepoint`, `release` or `rollback`. */
 export function savepointsIn(text: string): { verb: string; name: string }[] {
   if (!/\b(savepoint|release|rollback)\b/i.test(text)) return [];
   const words = tokensOf(text).map((token) => (token.endsWith("'") ? '?' : token.replaceAll('"', '')));

@@ -1,5 +1,5 @@
-// The `store` calls of many messages share a transaction. Each runs in a savepoint, and the messages are settled last, when it is known
-// which of them have succeeded. If another process has settled one of them first, everything is rolled back and the others run again.
+// Batches many `store` calls into one transaction, each in its own savepoint. Messages are settled last, once we know which calls
+// succeeded. If another process has already settled one of the messages, the batch is rolled back and the remaining calls are retried.
 import type pg from 'pg';
 import { TransientError } from '../../../../messages/failure.ts';
 import type { Attempt } from '../../../../messages/message.ts';
@@ -12,42 +12,42 @@ import { readSessionSettings } from '../../access/user-sessions.ts';
 import type { Sinks } from '../sinks.ts';
 import { ignoredError, isInFailedTransaction, type RunOptions, runStore } from './run.ts';
 
-/** An attempt whose `store` has to run. */
+/** A pending `store` call for one attempt. */
 export interface Job {
   attempt: Attempt;
-  /** The attempt with the follow-ups of the last call of `store`. Each call starts again from `attempt`. */
+  /** `attempt` plus the follow-ups sent by the latest `store` call. A retry starts over from `attempt`. */
   completed?: Attempt;
-  /** How often it was rolled back after a deadlock or a lost connection. That only counts as a failure if it keeps happening. */
+  /** The number of rollbacks caused by deadlocks or lost connections. The job only fails once this reaches `MAX_SETBACKS`. */
   setbacks: number;
-  /** If true, the job gets a separate transaction, to find out which of several jobs the database refuses. */
+  /** If true, the job runs in its own transaction. Used to find out which job in a batch the database rejects. */
   isAlone: boolean;
 }
 
 export interface StoreOptions extends RunOptions {
-  /** A separate pool, for canceling the statements of the transactions. */
+  /** A separate pool, used to cancel running `store` statements. */
   pool: Pool;
   sinks: Sinks;
   onFailure: (attempt: Attempt, error: unknown) => void;
 }
 
-/** PostgreSQL caches 64 subtransactions for each connection. More of them would slow down every query on the server. */
+/** PostgreSQL caches 64 subtransactions per connection. Overflowing that cache would slow down every query on the server. */
 const MAX_JOBS = 50;
-/** Milliseconds after which a transaction takes no more jobs, so that slow ones do not keep the locks of others. */
+/** A transaction stops taking jobs after this many milliseconds, so that slow jobs do not prolong the locks held by earlier jobs. */
 const TIME_FOR_JOBS = 100;
 const MAX_SETBACKS = 3;
 /**
- * Transactions that collect the locks of many messages would deadlock all the time. So a job that is not the first waits only this long for
- * a lock. Then the jobs before it are committed, and it runs again as the first of another transaction.
+ * Transactions that accumulate locks for many messages would deadlock constantly, so every job after the first gets a short lock timeout.
+ * On timeout, the earlier jobs are committed and the blocked job is retried at the start of a new transaction.
  */
 const SHORT_WAIT = `set local lock_timeout to '10ms'`;
-/** Settings such as the tenant of row-level security must not reach the next message. */
+/** Session settings, such as the tenant for row-level security, must not leak into the next message. */
 const RESET = 'reset role; reset all; discard temp';
-/** Cursors, listeners and advisory locks would outlive the transaction. */
+/** Releases cursors, listeners and advisory locks, which would otherwise outlive the transaction. */
 const CLEAN_UP = 'close all; unlisten *; select pg_catalog.pg_advisory_unlock_all()';
 
 /**
- * Runs jobs from the front of `queue` in one transaction, and resolves with the attempts that it has settled. Jobs that have to run again
- * return to the queue, even if it rejects. Failed jobs go to `onFailure`, and jobs that another process has settled are dropped.
+ * Runs jobs from the front of `queue` in one transaction, and resolves with the settled attempts. Jobs that need a retry are requeued, even
+ * if this function rejects. Failed jobs go to `onFailure`, and jobs already settled by another process are dropped.
  */
 export async function storeSome(stores: Pool, queue: Job[], options: StoreOptions): Promise<Attempt[]> {
   const written: Job[] = [];
@@ -61,14 +61,14 @@ export async function storeSome(stores: Pool, queue: Job[], options: StoreOption
   }
 }
 
-/** Begins a transaction, and moves the jobs that succeed in it from `queue` to `written`. */
+/** Begins a transaction and runs jobs in it, moving each successful job from `queue` to `written`. */
 async function runJobs(client: pg.PoolClient, queue: Job[], written: Job[], options: StoreOptions): Promise<void> {
   const session = await sessionOf(client);
   const cancel = () => options.pool.query('select pg_cancel_backend($1)', [session.pid]);
   await client.query('begin; savepoint ingestion_store');
   const until = performance.now() + TIME_FOR_JOBS;
 
-  /** Resolves with whether the transaction may take another job. */
+  /** Resolves with true if the transaction can take another job. */
   async function runJob(job: Job): Promise<boolean> {
     const isFirst = written.length === 0;
     const run = await runStore(client, job.attempt, cancel, options);
@@ -82,7 +82,7 @@ async function runJobs(client: pg.PoolClient, queue: Job[], written: Job[], opti
     await client.query('rollback to ingestion_store');
     const full = run.errors.find((error) => isDatabaseError(error, 'disk_full'));
     if (full) throw full;
-    // This rejects if the server has become read-only, which is an outage.
+    // The probe throws if the server has become read-only, which counts as an outage.
     if (!hadToWait && run.errors.some(isTemporary)) await probeDestination(client);
     const hasConflict = run.errors.some(isConflict);
     if (hadToWait || options.cutOff.aborted || (hasConflict && (job.setbacks += 1) < MAX_SETBACKS)) {
@@ -110,7 +110,7 @@ async function runJobs(client: pg.PoolClient, queue: Job[], written: Job[], opti
 
 const isConflict = (error: unknown): boolean => isDatabaseError(error, 'deadlock_detected', 'serialization_failure');
 
-/** Keeps the writes of a job, and prepares for the next. Resolves with a failure if `store` has ignored the error of a statement. */
+/** Releases the job's savepoint and prepares for the next job. Resolves with a failure if `store` swallowed a query error. */
 async function keepWrites(client: pg.ClientBase, { between }: Session, errors: readonly unknown[]) {
   try {
     await client.query(between);
@@ -123,7 +123,7 @@ async function keepWrites(client: pg.ClientBase, { between }: Session, errors: r
 
 const completedOf = ({ attempt, completed = attempt }: Job): Attempt => completed;
 
-/** Settles the messages of `written` and ends the transaction. Leaves those jobs in `written` that have to run again. */
+/** Settles the messages in `written` and ends the transaction. Afterward, `written` contains only the jobs that need a retry. */
 async function commit(client: pg.PoolClient, written: Job[], options: StoreOptions): Promise<Attempt[]> {
   const rollBack = () => client.query(`rollback; ${CLEAN_UP}`).then((): Attempt[] => []);
   const [first, second] = written;
@@ -131,7 +131,7 @@ async function commit(client: pg.PoolClient, written: Job[], options: StoreOptio
   const separate = () => written.forEach((job) => (job.isAlone = true));
 
   try {
-    // Deferred constraints and triggers are checked here, because a commit cannot time out.
+    // Run deferred constraints and triggers now, because the statement timeout does not apply to COMMIT.
     await client.query(
       `release ingestion_store; ${(await sessionOf(client)).restore}; set local statement_timeout to ${options.timeout}; set constraints all immediate;
        reset statement_timeout; set local enable_seqscan to off; set local jit to off`,
@@ -168,9 +168,9 @@ async function commit(client: pg.PoolClient, written: Job[], options: StoreOptio
 
 interface Session {
   pid: number | undefined;
-  /** Runs after each job that has succeeded. */
+  /** SQL to run after each successful job. */
   between: string;
-  /** Restores all settings of the new connection. */
+  /** SQL that restores the connection's initial settings. */
   restore: string;
 }
 const sessions = new WeakMap<pg.ClientBase, Session>();
@@ -178,10 +178,10 @@ const sessions = new WeakMap<pg.ClientBase, Session>();
 async function sessionOf(client: pg.ClientBase): Promise<Session> {
   const known = sessions.get(client);
   if (known) return known;
-  // Behind a pooler, the driver does not know the process ID of the server.
+  // Query the backend PID, because the driver does not know it when connected through a pooler.
   const [own] = await rowsOf<{ pid: number }>(client, 'select pg_backend_pid() as pid');
   const settings = await readSessionSettings(client);
-  // The timeout for idle transactions also notices a dead client, so the slow settings of the socket can wait until the commit.
+  // TCP settings are slow to apply, so restore them only at commit. Until then, the idle transaction timeout detects a dead client.
   const needed = settings.filter((statement) => !/^set (tcp_|lock_timeout)/.test(statement));
   const between = ['release ingestion_store', RESET, ...needed, SHORT_WAIT, 'savepoint ingestion_store'].join('; ');
   const session = { pid: own?.pid, between, restore: ['reset session authorization', ...settings].join('; ') };

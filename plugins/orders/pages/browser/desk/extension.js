@@ -19,7 +19,7 @@ extension.editFields = (page, letter) => {
   return {
     hint: text('edit.json.hint'),
     view(json, faults) {
-      // While the text is not valid JSON, the fields keep their last values.
+      // Keep the last field values while the text is not valid JSON.
       const parsed = fieldsOf(json);
       fields = parsed ?? fields;
       const both = { autocomplete: 'off', disabled: parsed === undefined };
@@ -38,7 +38,7 @@ extension.unaccounted = (page) => {
   const text = textOf(page);
   return {
     columns: ['Id', text('order.product'), text('order.price'), text('unaccounted.created')],
-    // A row of an attached table has only a key.
+    // Rows from attached tables have no order fields, so show their key and table instead.
     cells: (row) => [
       row.id ?? foreignText(Object.values(row.key ?? {}).join(', ')),
       foreignText(row.product ?? row.table ?? '', 'clamp'),

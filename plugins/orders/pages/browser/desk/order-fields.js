@@ -3,7 +3,7 @@ import { parseJson, writeJson } from '../../../../../apis/pages/browser/view/jso
 
 /** @import { LetterDetails } from '../../../../../apis/pages/browser/desk/components.js' */
 
-/** Whether a dead letter is an order, whose product and price get their own form fields. @param {Pick<LetterDetails, 'template'>} letter */
+/** Whether a dead letter is an order. Orders get form fields for product and price. @param {Pick<LetterDetails, 'template'>} letter */
 export const isOrder = ({ template }) => isRecord(template?.order);
 
 /** Returns product and price as text; undefined if the draft is not a JSON object. @param {string} text */
@@ -30,7 +30,7 @@ function shown(value) {
   return typeof value === 'string' && json.startsWith('"') ? value : json;
 }
 
-/** Returns the form field that an error message of the API is about. @param {string} said @returns {'product' | 'price' | 'json'} */
+/** Maps an API error message to a form field. @param {string} said @returns {'product' | 'price' | 'json'} */
 export function fieldOfRefusal(said) {
   if (/\bproduct\b/i.test(said)) return 'product';
   return /\bprice\b/i.test(said) ? 'price' : 'json';

@@ -14,16 +14,16 @@ const { text } = page.text;
 
 /** @type {File | undefined} */
 let file;
-/** Query parameters that correct how the file is read. @type {Record<string, string>} */
+/** Query parameters that override format detection. @type {Record<string, string>} */
 let parameters = {};
-/** How the server read the file. @type {Understood | null} */
+/** The file format detected by the server. @type {Understood | null} */
 let understood = null;
 /** Questions from the server that the user has to answer. @type {readonly Question[]} */
 let questions = [];
 /** @type {Preview | undefined} */
 let preview;
 let failure = '';
-/** The share of the file that is uploaded, while its preview is made. @type {number | undefined} */
+/** Upload progress from 0 to 1. Only set while a preview is loading. @type {number | undefined} */
 let uploaded;
 let previewing = new AbortController();
 let system = '';
@@ -123,7 +123,7 @@ function view() {
 page.drawings.add(() => draw(byId('main'), view()));
 page.draw();
 
-// The whole window accepts the file. Otherwise, a file that misses the drop zone would replace the page.
+// Accept drops anywhere in the window. Otherwise, the browser would navigate to a file that misses the drop zone.
 for (const kind of /** @type {const} */ (['dragover', 'dragleave', 'drop']))
   window.addEventListener(kind, (event) => {
     event.preventDefault();
@@ -132,7 +132,7 @@ for (const kind of /** @type {const} */ (['dragover', 'dragleave', 'drop']))
   });
 window.addEventListener('beforeunload', (event) => run.isBusy() && event.preventDefault());
 
-// The system's name only distinguishes one source from another, so the page still works if this request fails.
+// The system name is only a label, so ignore a failed request.
 const state = await ask('/v0/process', {}, AbortSignal.timeout(10_000)).catch(() => undefined);
 ({ system = '' } = /** @type {{ system?: string }} */ (state ?? {}));
 page.draw();

@@ -6,10 +6,10 @@ import { foreignText, panel, withValue } from '../../../../../apis/pages/browser
 /** @import { Preview, Question, Result, Understood } from './request.js' */
 /** @typedef {Page<ImportTexts>} ImportPage */
 
-/** The possible uses of a column. The first two are required. */
+/** The roles a column can have. The first two are required. */
 const USES = /** @type {const} */ (['product', 'price', 'created_at', 'security_check', 'key']);
 
-/** The values with which the user can override the detected format. */
+/** The choices offered for overriding the detected format. */
 const READINGS = {
   delimiter: [',', ';', '|', 'tab'],
   quotes: ['double', 'none'],
@@ -18,7 +18,7 @@ const READINGS = {
   encoding: ['utf-8', 'windows-1252', 'iso-8859-2', 'windows-1251', 'utf-16le', 'utf-16be'],
 };
 
-/** Names of the separators that a text key cannot contain. @type {Record<string, string>} */
+/** Names for delimiters that cannot appear in a translation key. @type {Record<string, string>} */
 const SIGNS = { ',': 'comma', ';': 'semicolon', '|': 'bar' };
 
 /**
@@ -52,7 +52,7 @@ export function createCorrections(page, choose) {
       const value = all.find(({ used_as }) => used_as.includes(use))?.parameter ?? '';
       const none = text(index < 2 ? 'columns.choose' : use === 'created_at' ? 'columns.now' : 'columns.none');
       const isOpen = questions.some(({ parameter }) => parameter === use);
-      // A required column can be exchanged for another one, but not removed.
+      // A required column can be changed but not unset.
       const options = index < 2 && value !== '' ? named : [/** @type {[string, string]} */ (['', none]), ...named];
       return select(use, text(`columns.${use}`), value, options, isOpen);
     });
@@ -89,7 +89,7 @@ export function createCorrections(page, choose) {
   `;
 }
 
-/** The counts, warnings and rejections of an import or of its preview. @param {ImportPage} page @param {Result} result */
+/** Renders the counts, warnings and rejected rows for an import or preview. @param {ImportPage} page @param {Result} result */
 export function outcome({ text: { text, count } }, { rejected_count, rejected, already_imported, warnings }) {
   const listed = rejected.map(
     ({ line, reason }) =>

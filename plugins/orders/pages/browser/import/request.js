@@ -24,7 +24,7 @@ export const upload = (file, parameters, { key, signal, onProgress }) =>
     const request = new XMLHttpRequest();
     request.open('POST', `.${IMPORTS}?${new URLSearchParams(parameters)}`);
     request.responseType = 'json';
-    // The server recognizes the format. Browsers name it after the file extension and the programs that are installed.
+    // Let the server detect the format. Browsers only guess the content type from the file extension and installed programs.
     request.setRequestHeader('content-type', 'application/octet-stream');
     if (key !== undefined) request.setRequestHeader('idempotency-key', key);
     request.upload.onprogress = ({ loaded, total }) => onProgress(total === 0 ? 1 : loaded / total);

@@ -8,7 +8,7 @@ import { IMPORTS, upload } from './request.js';
 /** @import { Progress, Result } from './request.js' */
 /** @typedef {{ published: number, unpublished: number, state: string }} Publishing */
 
-/** Polling interval for the progress, in milliseconds. */
+/** In milliseconds. */
 const POLL_INTERVAL = 500;
 
 /** Waits for one interval and fetches the progress. Retries while the server is unavailable. @param {string} path */
@@ -23,14 +23,14 @@ async function progressOf(path) {
   }
 }
 
-/** Imports a file and publishes its orders, with their progress. @param {ImportPage} page */
+/** Imports a file, publishes its orders and shows the progress. @param {ImportPage} page */
 export function createRun(page) {
   const { text, count } = page.text;
-  /** Repeats the import with the same key, so that it continues. @type {(() => Promise<void>) | undefined} */
+  /** Retries with the same idempotency key, which resumes the import. @type {(() => Promise<void>) | undefined} */
   let again;
   let isBusy = false;
   let failure = '';
-  /** The share of the file that is uploaded. */
+  /** Upload progress from 0 to 1. */
   let uploaded = 0;
   /** @type {Progress | undefined} */
   let progress;
@@ -63,7 +63,7 @@ export function createRun(page) {
       };
       try {
         const { accepted, refused } = await upload(file, { ...parameters, wait: 'false' }, { key, onProgress });
-        // The file has changed since its preview.
+        // A rejection here means that the file has changed since the preview.
         if (refused) throw new RequestFailed(400, refused.message);
         progress = /** @type {Progress} */ (accepted);
         while (progress.state === 'receiving' || progress.state === 'running') {
@@ -83,7 +83,7 @@ export function createRun(page) {
       publishFailure = '';
       try {
         await post('/v0/process/run').catch((/** @type {unknown} */ error) => {
-          // Another run publishes these orders as well.
+          // If a run is already in progress, it will publish these orders too.
           if (!(error instanceof RequestFailed) || error.code !== 'RUN_IN_PROGRESS') throw error;
         });
         do {

@@ -10,12 +10,12 @@ import { createSearch } from './search-box.js';
 /** @import { Product } from '../../../web/products.ts' */
 /** @import { Storefront } from './search-box.js' */
 
-/** The order search, which replaces the live list. Returns a function that shows the orders of a product. @param {Storefront} page */
+/** Sets up order search. Results replace the live list. Returns a function that shows a product's orders. @param {Storefront} page */
 export function startOrderSearch(page) {
   const { text, count } = page.text;
   const live = [byId('message-stream'), byId('messages-note'), byId('messages-pause')];
   const more = byId('orders-more');
-  /** Name of the product whose orders are shown; empty if there is none. */
+  /** The selected product's name, or '' if none is selected. */
   const chosen = () => search.product()?.name ?? '';
   /** @type {OrderPage['left_out']} */
   let leftOut = [];
@@ -75,16 +75,16 @@ export function startOrderSearch(page) {
     more.hidden = list.next === null;
   });
   more.addEventListener('click', list.more);
-  // Searches by key, because the name may match other products or look like an ID.
+  // Search by key, because the name may match other products or look like an ID.
   return (/** @type {Product} */ { key, product }) => {
     search.searchFor({ key, name: product });
-    // On a phone, and further down the page, the list is out of view.
+    // The list may be off screen on a phone, or if the user has scrolled down.
     const { top } = byId('messages').getBoundingClientRect();
     if (top < 0 || top > innerHeight / 2) byId('messages').scrollIntoView();
   };
 }
 
-/** `system_1#149` names an order of a source; anything else is a text search. @param {string} words @returns {Record<string, string>} */
+/** Parses `system_1#149` as source and order ID. Anything else is a text search. @param {string} words @returns {Record<string, string>} */
 export function orderQuery(words) {
   const ofSource = /^([^\s#]{1,63})#(-?\d{1,15})$/.exec(words);
   return ofSource ? { source: ofSource[1] ?? '', source_id: ofSource[2] ?? '' } : { search: words };

@@ -10,16 +10,16 @@ import { createSearch } from './search-box.js';
 /** @import { Product, ProductPage } from '../../../web/products.ts' */
 /** @import { Storefront } from './search-box.js' */
 
-/** The number of cards shown before "Show all", and the maximum number of search results. */
+/** `FEW` and `FEW_ON_A_PHONE` limit the cards shown before "Show all". `FOUND` limits the search results. */
 const FEW = 20;
 const FEW_ON_A_PHONE = 6;
 const FOUND = '48';
-/** The minimum time between reorderings of the cards, in milliseconds. */
+/** The throttle interval for reordering cards, in milliseconds. */
 const REORDER_PAUSE = 1_500;
 
 const keyOf = (/** @type {Product} */ { key }) => key;
 
-/** Follows the list `products` of the feed: the best sellers, best first, and the number of all products. */
+/** Tracks the feed's `products` list: the ranked best sellers and the total product count. */
 export function createBestSellers() {
   const list = {
     best: /** @type {Product[]} */ ([]),
@@ -38,7 +38,7 @@ export function createBestSellers() {
   return list;
 }
 
-/** Adds the revenue of all sources in whole cents, so the sum is exact. @param {Totals} totals */
+/** Sums revenue across sources, using integer cents to avoid rounding. @param {Totals} totals */
 export function revenueOf({ sources }) {
   let hundredths = 0n;
   for (const { revenue } of sources) {
@@ -65,7 +65,7 @@ export function startProducts(page, showOrders) {
   /** @type {readonly Product[]} */
   let shown = [];
 
-  /** Returns the best sellers. Their order changes only now and then, so that a card can be read and clicked. */
+  /** Returns the best sellers. Reordering is throttled, so that cards stay put long enough to be read and clicked. */
   function inOrder() {
     const { best } = sellers;
     const isHeld = cards.contains(document.activeElement) || cards.matches(':hover');
@@ -109,7 +109,7 @@ export function startProducts(page, showOrders) {
     draw(cards, repeat(products, keyOf, card));
     shown = products;
     if (noMotion.matches) return;
-    // With constant sales, the highlight would mean nothing.
+    // Skip the highlight when sales are constant, because it would just be noise.
     const isBusy = byId('main').dataset.pace === 'busy';
     for (const [index, { key, orders }] of products.entries()) {
       const known = before.get(key);
@@ -168,7 +168,7 @@ function slide(card, from) {
 
 /** @param {HTMLElement} card */
 function glow(card) {
-  // Does not restart a highlight.
+  // Don't restart a running highlight.
   if (card.getAnimations().length > 0) return;
   card.animate({ outline: ['2px solid var(--succeeded)', '2px solid transparent'] }, 900);
 }

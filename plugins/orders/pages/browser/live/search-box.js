@@ -5,7 +5,7 @@ import { createList, PAUSE } from '../../../../../apis/pages/browser/view/list.j
 /** @import { liveTexts } from '../../../../../apis/pages/browser/text/live-texts.js' */
 /** @import { Page } from '../../../../../apis/pages/browser/view/page.js' */
 /** @import { orderTexts } from '../text/order-texts.js' */
-/** The live page with the texts of orders. @typedef {Omit<LivePage, 'text'> & Pick<Page<typeof liveTexts & typeof orderTexts>, 'text'>} Storefront */
+/** The live page, extended with the order translations. @typedef {Omit<LivePage, 'text'> & Pick<Page<typeof liveTexts & typeof orderTexts>, 'text'>} Storefront */
 
 /**
  * Connects a search box in the page's markup to the list of its results.
@@ -45,11 +45,11 @@ export function createSearch(page, input, keyOf, read) {
   }
   return {
     list,
-    /** The current search; empty if there is none. */
+    /** The current search text, or ''. */
     words: () => words,
-    /** Why there are no results yet; empty once there are. */
+    /** A loading or error message, or '' once the results have loaded. */
     state: () => (list.isBusy ? page.text.text('searching') : list.failure),
-    /** The product that was selected instead of typing words, if there is one. */
+    /** The selected product. Undefined for a text search. */
     product: () => product,
     /** Filters the results by a product. @param {{ key: string, name: string }} chosen */
     searchFor: (chosen) => {

@@ -23,7 +23,7 @@ import { mark } from '../view/mark.js';
 /** The path that lists the products and accepts orders. */
 const path = document.body.dataset.path ?? '';
 
-/** Polling interval of the stock in milliseconds. */
+/** How often to poll stock levels, in milliseconds. */
 const POLL_INTERVAL = 3_000;
 
 /**
@@ -78,10 +78,10 @@ export function createCatalogue(page, add, inCart) {
   };
 }
 
-/** Local storage key of the idempotency key of an order whose outcome is unknown. */
+/** The localStorage entry that holds an unconfirmed order's idempotency key. */
 const ORDER_KEY = 'order-key';
 
-/** Largest quantity of a product that an order accepts. */
+/** The maximum quantity per product in an order. */
 const MAX = 1_000;
 
 /** Converts a price to cents, so that sums are exact. @param {string} price */
@@ -101,7 +101,7 @@ function keptBasket() {
 /** @param {Shop} page @param {ReturnType<typeof createCatalogue>} catalogue @param {() => void} onStarted */
 export function createBasket(page, catalogue, onStarted) {
   const { text, count } = page.text;
-  /** By product ID. */
+  /** Keyed by product ID. */
   const quantities = keptBasket();
   let isSending = false;
   let failure = '';
@@ -115,7 +115,7 @@ export function createBasket(page, catalogue, onStarted) {
     page.draw();
   }
 
-  /** The contents that are still for sale, at current prices. */
+  /** The cart items that are still for sale, at current prices. */
   const lines = () =>
     [...quantities].flatMap(([id, quantity]) => {
       const product = catalogue.find(id);
@@ -135,7 +135,7 @@ export function createBasket(page, catalogue, onStarted) {
     page.draw();
     try {
       if (!page.session.current() && !(await page.askLogin())) return;
-      // The key stays the same until an order is confirmed, so that a lost response cannot lead to a second order.
+      // Reuse the key until the order is confirmed, so that a lost response cannot cause a duplicate order.
       const key = recall(ORDER_KEY) || `${new Date().toISOString()} ${Math.random()}`;
       remember(ORDER_KEY, key);
       const ordered = lines();
@@ -150,12 +150,12 @@ export function createBasket(page, catalogue, onStarted) {
       const answer = await page.withLogin(() => post(path, body, { 'idempotency-key': key }));
       remember(ORDER_KEY, '');
       if (/** @type {{ failed?: boolean } | undefined} */ (answer)?.failed) {
-        // This repeats an order whose response was lost, and which was declined since. The next click orders again.
+        // This was a retry after a lost response, and the original order has since been declined. The next click places a new order.
         failure = text('basket.ended');
         onStarted();
         return;
       }
-      // Keeps what was added to the cart in the meantime.
+      // Remove only what was ordered, because items may have been added during the request.
       for (const { id, quantity } of ordered) put(id, (quantities.get(id) ?? 0) - quantity);
       page.announce(text('basket.ordered'));
       onStarted();
@@ -193,7 +193,7 @@ export function createBasket(page, catalogue, onStarted) {
   `;
 
   return {
-    /** The quantity of a product in the cart. @param {number} id */
+    /** @param {number} id */
     quantityOf: (id) => quantities.get(id) ?? 0,
     /** @param {ForSale} product */
     add({ id, name }) {

@@ -7,11 +7,11 @@ import { ask, post, saveFile } from '../../../../../apis/pages/browser/view/requ
 /** @import { MyOrder, MyOrderPage } from '../../../web/my-orders.ts' */
 /** @import { Shop } from './basket.js' */
 
-/** Polling intervals in milliseconds: while an order is in progress, and otherwise. */
+/** Polling intervals in milliseconds. `BUSY` applies while an order is in progress, and `QUIET` otherwise. */
 const BUSY = 500;
 const QUIET = 10_000;
 
-/** The result of an order, or its state if it has none. @param {MyOrder} order */
+/** Returns the order's result status, falling back to its state. @param {MyOrder} order */
 const statusOf = ({ state, result }) => {
   if (state !== 'stored') return state;
   return typeof result?.status === 'string' ? result.status : state;
@@ -63,7 +63,7 @@ export function createMyOrders(page) {
   const saveInvoice = (id, number) =>
     void run(() => saveFile(`/v0/my-orders/${id}/document`, text('mine.invoice-file', { number: String(number) })));
 
-  /** The steps of an order that has not ended. @param {MyOrder} order */
+  /** Renders the steps of an unfinished order. @param {MyOrder} order */
   function stepList({ steps, step, state }) {
     const at = steps.indexOf(step ?? '');
     return html`<ol class="legend">

@@ -1,4 +1,4 @@
-/** The live page and the desk use these, too, for the steps and results of purchases. @satisfies {import('../../../../../apis/pages/browser/text/texts.js').Texts} */
+/** Also used by the live page and the desk to label purchase steps and results. @satisfies {import('../../../../../apis/pages/browser/text/texts.js').Texts} */
 export const shopTexts = {
   'error.code.TOO_LATE': [
     'This order is finished or paid, so it can no longer be canceled.',

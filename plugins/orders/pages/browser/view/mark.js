@@ -1,9 +1,9 @@
 import { html } from 'lit-html';
 
-/** Grid size of the mark, in cells per side. */
+/** The grid size, in cells per side. */
 const SIDE = 5;
 
-/** A symmetric pattern generated from a product's key, which makes the product easy to recognize. @param {string} key */
+/** Renders an identicon from a product's key, to make the product easy to recognize. @param {string} key */
 export function mark(key) {
   // FNV-1a, 32 bits.
   let bits = 0x811c9dc5;
